@@ -10,6 +10,7 @@ import enum
 import hashlib
 from collections import deque
 from collections.abc import Callable, Iterable
+from functools import lru_cache
 from pathlib import Path
 from random import Random
 from typing import Any, Final
@@ -67,7 +68,8 @@ class Answer(enum.IntEnum):
     CLOCK_SKEW = 6
 
 
-_answers: Final = frozenset(Answer)
+_answers: Final = {int(each): each for each in Answer}
+_peer: Final = lru_cache(maxsize=limits.members_max)(Peer)
 Callback = Callable[[Answer], None]
 Origin = Callback | tuple[Node, int]  # a caller on this node, or the node that forwarded and its request number
 
@@ -156,7 +158,7 @@ class Raft(Identity):
     def receive(self, node: NodeId, message: messages.Message) -> None:
         """Handle one message of a known node."""
         self.enter()
-        self.routes[type(message)](Peer(node), message)
+        self.routes[type(message)](_peer(node), message)
 
     def tick(self) -> None:
         self.enter()
@@ -196,6 +198,10 @@ class Raft(Identity):
     def applied(self, index: int) -> None:
         self.last_applied = index
         self.voters_row.settle(index)
+
+    def queued_count(self) -> int:
+        """How many commands wait for the next tick."""
+        return len(self._queue)
 
     def has_more_to_do(self) -> bool:
         """True when another tick would move something at once."""
@@ -360,7 +366,7 @@ class Raft(Identity):
         for request, error in message.answers:
             callback = self._awaiting.pop(request, None)
             if callback is not None:
-                callback(Answer(error) if error in _answers else Answer.LOST)
+                callback(_answers.get(error, Answer.LOST))
 
     def _SyncObj__onLeaderChanged(self) -> None:  # noqa: N802 # stock name
         awaiting, self._awaiting = self._awaiting, {}

@@ -18,6 +18,7 @@ from typing import Final
 import trio
 from pysyncobj.node import Node
 
+from mys3d.consensus.gathering import Gathering
 from mys3d.consensus.messages import Confirm, Confirmed, ReadReply, ReadRequest
 from mys3d.consensus.raft import Raft
 from mys3d.model.names import LogIndex, NodeId
@@ -72,6 +73,7 @@ class ReadIndex:
         self._quick: list[Node] = []  # voters, the one that replied fastest in recent rounds first
         self._is_closed = False
         self._starter = trio.lowlevel.ParkingLot()
+        self._gathering = Gathering(lambda: len(self._waiting), clock)
         self._began_at = -math.inf
         self._last_id = raft.request_counter  # random at start: answers to an earlier life match nothing
         raft.routes[ReadRequest] = self._on_request
@@ -89,6 +91,7 @@ class ReadIndex:
         """Begin rounds, each after the tasks that are ready now have had their turn: they share it."""
         while True:
             await self._starter.park()
+            await self._gathering.wait()
             self.pump()
             self._raft.transport.flush_now()
             on_round()

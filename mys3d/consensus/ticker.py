@@ -17,6 +17,7 @@ from mys3d import limits
 from mys3d.consensus import messages
 from mys3d.consensus.anatomy import append_entries_seconds
 from mys3d.consensus.disk import Work
+from mys3d.consensus.gathering import Gathering
 from mys3d.consensus.raft import Raft
 from mys3d.model.names import NodeId
 from mys3d.ports import Clock
@@ -101,9 +102,10 @@ class Ticker:
         self.raft.transport.flush_now()
 
     async def run(self) -> None:
+        gathering = Gathering(self.raft.queued_count, self.clock)
         while True:
-            if not self._wake.is_set():
-                await self._wake.wait()
+            await self._wake.wait()  # other tasks have their turn, also when it is set already
+            await gathering.wait()
             self._wake = trio.Event()
             work = self.begin()
             if work is not None:
@@ -113,7 +115,6 @@ class Ticker:
                 (interlude, done), self._interlude = self._interlude, None
                 await interlude()
                 done.set()
-            await trio.lowlevel.checkpoint()
 
     async def beat(self) -> None:
         """Wake `run` when nothing else does. A deadline for each of its waits would cost 12 us a cycle.
