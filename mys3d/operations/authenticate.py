@@ -14,7 +14,7 @@ from mys3d.engine import sessions
 from mys3d.engine.identities import principal_of
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.access import Credential
-from mys3d.model.names import AccessKey, BucketName
+from mys3d.model.names import AccessKey, BucketName, Instant
 from mys3d.operations import public_host
 from mys3d.operations.answers import REGION_HEADER, region_of
 from mys3d.operations.services import Services
@@ -28,6 +28,10 @@ from mys3d.s3.signing import TOKEN, Way, hoisted
 from mys3d.s3.table import Wire
 
 _DUMMY_SECRET: Final = "the secret that an unknown access key is compared with"
+_CLAIMS_V4: Final[Mapping[Way, Callable[[Request, Instant], sigv4.Claim]]] = {
+    Way.HEADER_V4: sigv4.read_claim,
+    Way.QUERY_V4: sigv4.read_query_claim,
+}
 
 
 class Signer(msgspec.Struct, frozen=True):
@@ -47,22 +51,14 @@ class Signer(msgspec.Struct, frozen=True):
 
 async def authenticate(services: Services, request: Request, way: Way, wire: Wire) -> Signer:
     """Verify the signature of a request's head. Raises S3Error, Unavailable."""
-    if way is Way.ANONYMOUS:
-        return Signer(ANONYMOUS)
     token = wire.headers.get(TOKEN) or (_token_in(wire.query) if wire.query and way.is_query else None)
-    if way in (Way.HEADER_V4, Way.QUERY_V4):
-        return await _authenticate_v4(services, request, way, wire.target.bucket, token)
-    return await _authenticate_v2(services, request, way, wire, token)
-
-
-def _token_in(query: Mapping[str, str]) -> str | None:
-    return next((value for name, value in query.items() if name.lower() == TOKEN), None)
-
-
-async def _authenticate_v4(services: Services, request: Request, way: Way, bucket: str, token: str | None) -> Signer:
-    now = services.ports.clock.now()
-    claim = sigv4.read_query_claim(request, now) if way is Way.QUERY_V4 else sigv4.read_claim(request, now)
-    check_region(services, claim, bucket)
+    read_claim = _CLAIMS_V4.get(way)
+    if read_claim is None:
+        if way is Way.ANONYMOUS:
+            return Signer(ANONYMOUS)
+        return await _authenticate_v2(services, request, way, wire, token)
+    claim = read_claim(request, services.ports.clock.now())
+    check_region(services, claim, wire.target.bucket)
     found: list[bytes] = []
 
     def verify(secret: str) -> None:
@@ -71,6 +67,10 @@ async def _authenticate_v4(services: Services, request: Request, way: Way, bucke
 
     principal = await verify_caller(services, claim.access_key, verify, token)
     return Signer(principal, found[-1], claim)
+
+
+def _token_in(query: Mapping[str, str]) -> str | None:
+    return next((value for name, value in query.items() if name.lower() == TOKEN), None)
 
 
 async def _authenticate_v2(services: Services, request: Request, way: Way, wire: Wire, token: str | None) -> Signer:

@@ -25,7 +25,7 @@ class Payload(KnownSource):
     def __init__(self, body: BodySource, promised: Promises, signer: ChunkSigner | None = None) -> None:
         self.promised: Final = promised
         self._body: Final = body
-        self._known: Final = body if isinstance(body, KnownBody) else None
+        self._known: Final = body if promised.length and isinstance(body, KnownBody) else None
         self._decoder: Final = ChunkedDecoder(promised.trailers, signer) if promised.framing.is_chunked else None
         self._ready: list[bytes] = []  # decoded pieces not returned yet, last first
         self._left = promised.length  # None: no length was promised

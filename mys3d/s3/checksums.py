@@ -132,8 +132,8 @@ def decode_md5(text: str) -> bytes:
 
 def expected(headers: Mapping[str, str], trailers: frozenset[str]) -> Expected | None:
     """Return what the headers promise, or None when they promise nothing. Raises S3Error."""
-    declared = [name for name in headers if name in _BY_HEADER]
-    coming = [name for name in trailers if name in _BY_HEADER]
+    declared = list(filter(_BY_HEADER.__contains__, headers))
+    coming = list(filter(_BY_HEADER.__contains__, trailers))
     if len(declared) > 1 or len(coming) > 1:
         raise S3Error(
             "InvalidRequest", "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed."

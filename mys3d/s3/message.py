@@ -11,7 +11,7 @@ import base64
 import re
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final, Protocol
 
 import msgspec
@@ -65,6 +65,10 @@ class Request:
     remote: str  # peer address, for the log
     id: str  # 16 upper-case hex digits, the x-amz-request-id of the answer
     tls_version: str = ""  # such as 1.3; empty: sent without TLS
+    first: dict[bytes, bytes] = field(init=False, repr=False, compare=False)  # the first value of each header
+
+    def __post_init__(self) -> None:
+        self.first = dict(reversed(self.headers))
 
     @property
     def pairs(self) -> QueryPairs:
@@ -78,10 +82,8 @@ class Request:
 
     def header(self, name: bytes) -> str | None:
         """The value of the first header `name` (lower-case), decoded as latin-1; None when absent."""
-        for candidate, value in self.headers:
-            if candidate == name:
-                return value.decode("latin-1")
-        return None
+        value = self.first.get(name)
+        return None if value is None else value.decode("latin-1")
 
     def listed(self, name: bytes) -> str | None:
         """The values of all headers `name`, as one list; None when absent."""
@@ -146,6 +148,15 @@ class Response(msgspec.Struct):
 
 def texts(headers: Headers) -> dict[str, str]:
     """Return every header by its name in lower case. Raises S3Error InvalidArgument."""
+    try:
+        found = {name.decode("latin-1"): value.decode().strip() for name, value in headers}
+    except UnicodeDecodeError:
+        return _joined_texts(headers)
+    return found if len(found) == len(headers) else _joined_texts(headers)
+
+
+def _joined_texts(headers: Headers) -> dict[str, str]:
+    """As `texts`, for repeated names and values that are not UTF-8."""
     found: dict[str, str] = {}
     for raw_name, value in headers:
         name = raw_name.decode("latin-1")

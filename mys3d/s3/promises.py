@@ -27,15 +27,20 @@ class Framing(enum.StrEnum):
 
     @property
     def is_chunked(self) -> bool:
-        return self in (Framing.UNSIGNED_TRAILER, Framing.SIGNED_CHUNKS, Framing.SIGNED_TRAILER)
+        return self in _CHUNKED
 
     @property
     def has_trailers(self) -> bool:
-        return self in (Framing.UNSIGNED_TRAILER, Framing.SIGNED_TRAILER)
+        return self in _WITH_TRAILERS
 
     @property
     def signs_chunks(self) -> bool:
-        return self in (Framing.SIGNED_CHUNKS, Framing.SIGNED_TRAILER)
+        return self in _SIGNED
+
+
+_SIGNED: Final = (Framing.SIGNED_CHUNKS, Framing.SIGNED_TRAILER)
+_WITH_TRAILERS: Final = (Framing.UNSIGNED_TRAILER, Framing.SIGNED_TRAILER)
+_CHUNKED: Final = (Framing.UNSIGNED_TRAILER, *_SIGNED)
 
 
 _NAMED: Final = {framing.value: framing for framing in Framing if framing is not Framing.PLAIN}
@@ -56,7 +61,7 @@ class Promises(msgspec.Struct, frozen=True):
     def wanted(self, default: str = "") -> frozenset[str]:
         """The hashes to compute while the body arrives. `default`: the one to keep when no checksum is promised."""
         chosen = self.checksum.algorithm.hash if self.checksum is not None else default
-        return frozenset(name for name in (chosen, "sha256" if self.sha256 is not None else "") if name)
+        return frozenset(filter(None, (chosen, "sha256" if self.sha256 is not None else "")))
 
 
 NOTHING: Final = Promises(Framing.UNSIGNED, None, None, None, None, frozenset())
@@ -86,16 +91,21 @@ def read(headers: Mapping[str, str], own: Container[str] = frozenset()) -> Promi
 
     The headers `own` have another meaning in the operation: in CompleteMultipartUpload, checksums are of the object.
     """
-    content_sha256 = headers.get("x-amz-content-sha256", Framing.UNSIGNED.value)
+    content_sha256 = headers.get("x-amz-content-sha256", Framing.UNSIGNED)
     framing = framing_of(content_sha256)
     trailers = _trailers(headers) if framing.has_trailers else frozenset()
     md5 = headers.get("content-md5")
+    others = (
+        {name: text for name, text in headers.items() if name not in own}
+        if any(map(own.__contains__, headers))
+        else headers
+    )
     return Promises(
         framing=framing,
         length=_length(headers, framing),
         sha256=bytes.fromhex(content_sha256) if framing is Framing.PLAIN else None,
         md5=None if md5 is None else checksums.decode_md5(md5),
-        checksum=checksums.expected({name: text for name, text in headers.items() if name not in own}, trailers),
+        checksum=checksums.expected(others, trailers),
         trailers=trailers,
         is_streamed="transfer-encoding" in headers and not framing.is_chunked,
     )

@@ -17,7 +17,7 @@ from mys3d.s3 import checksums, conditions, sigv4
 from mys3d.s3.message import CONTROL, Request
 
 
-class Way(enum.Enum):
+class Way(enum.StrEnum):
     """How a request proves who sent it."""
 
     HEADER_V4 = enum.auto()
@@ -47,23 +47,24 @@ _OF_A_BODY: Final = checksums.HEADERS | {"x-amz-sdk-checksum-algorithm"}
 
 def way_of(request: Request) -> Way:
     """Raises S3Error InvalidArgument (two ways at once, an unknown one), NotImplemented (Signature Version 4A)."""
-    headers = [value for name, value in request.headers if name == b"authorization"]
-    ways = _ways_of_query(request)
-    if len(ways) + len(headers) > 1:
+    header = request.first.get(b"authorization")
+    ways = _ways_of_query(request) if request.raw_query else []
+    headers_count = 0 if header is None else 1
+    if len(request.first) < len(request.headers):
+        headers_count = sum(name == b"authorization" for name, _ in request.headers)
+    if len(ways) + headers_count > 1:
         raise S3Error(
             "InvalidArgument",
             "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, "
             "Signature query string parameter or the Authorization header should be specified",
             ArgumentName="Authorization",
         )
-    if headers:
-        return _way_of_header(headers[0].decode("latin-1"))
+    if header is not None:
+        return _way_of_header(header.decode("latin-1"))
     return ways[0] if ways else Way.ANONYMOUS
 
 
 def _ways_of_query(request: Request) -> list[Way]:
-    if not request.raw_query:
-        return []
     pairs = request.pairs
     names = frozenset(name for name, _ in pairs)
     if any(name == b"X-Amz-Algorithm" and value.startswith(b"AWS4-ECDSA-") for name, value in pairs):

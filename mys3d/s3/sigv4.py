@@ -11,6 +11,7 @@ import hmac
 import re
 from collections.abc import Callable, Iterator
 from functools import lru_cache
+from itertools import repeat
 from operator import itemgetter
 from typing import Final, NamedTuple
 
@@ -29,7 +30,9 @@ ALGORITHM: Final = "AWS4-HMAC-SHA256"
 S3: Final = "s3"  # other services share the S3 port and its keys
 EMPTY_SHA256: Final = hashlib.sha256(b"").hexdigest()
 
-_HEX: Final = frozenset("0123456789abcdef")
+_HEX: Final = re.compile("[0-9a-f]{64}")
+_BLANKS: Final = re.compile(rb"  |:[ \t]|[ \t]\n")  # in canonical headers: some value may have to be trimmed
+_ABSENT: Final = repeat(b"")  # the values of signed headers that were not sent
 _ZEROS: Final = "0" * 64
 _SIGNATURE: Final = b"X-Amz-Signature"
 _CONTENT: Final = b"x-amz-content-sha256"
@@ -94,16 +97,8 @@ def read_claim(request: Request, now: Instant, service: str = S3, content: str |
     content = content or request.header(_CONTENT)
     if content is None:
         raise S3Error("InvalidRequest", "Missing required header for this request: x-amz-content-sha256")
-    return Claim(
-        access_key=access_key,
-        date=date,
-        region=region,
-        signed_headers=signed_headers,
-        signature=signature,
-        timestamp=_timestamp(request, date, now),
-        content_sha256=content,
-        service=service,
-    )
+    timestamp = _timestamp(request, date, now)
+    return Claim(access_key, date, region, signed_headers, signature, timestamp, content, service=service)
 
 
 def read_query_claim(request: Request, now: Instant) -> Claim:
@@ -192,7 +187,7 @@ def wrong_region(claim: Claim, region: str) -> S3Error:
 def verify(request: Request, claim: Claim, key: bytes) -> None:
     """Compare the signature with that of `key` (see `SigningKeys`). Raises S3Error."""
     rest = b"\n%b\n%b\n%b" % (
-        _signed_headers(request.headers, claim),
+        _signed_headers(request, claim),
         claim.signed_headers.encode(),
         claim.content_sha256.encode(),
     )
@@ -254,26 +249,33 @@ def _canonical_paths(raw_path: bytes) -> Iterator[bytes]:
         yield encoded.replace(b"/%2F", b"//")
 
 
-def _signed_headers(headers: Headers, claim: Claim) -> bytes:
+def _signed_headers(request: Request, claim: Claim) -> bytes:
     """Return the canonical headers block. Raises S3Error AccessDenied when a header that must be signed is not."""
-    names = _names(claim.signed_headers)
-    values: dict[bytes, bytes] = {}
-    for name, value in headers:
-        if name not in names.all:
-            # S3 API: every x-amz- header has to be signed. The payload hash always is, at the end of the text.
-            if (name.startswith(b"x-amz-") and name != _CONTENT) or name == b"host":
-                raise _not_signed(headers, names)
-            continue
-        value = value.strip(b" \t")
-        if b"  " in value:
-            value = b" ".join(value.split())
-        values[name] = b"%b,%b" % (values[name], value) if name in values else value
+    names, headers, values = _names(claim.signed_headers), request.headers, request.first
+    for name in values.keys() - names.all:
+        # S3 API: every x-amz- header has to be signed. The payload hash always is, at the end of the text.
+        if (name[:6] == b"x-amz-" and name != _CONTENT) or name == b"host":
+            raise _not_signed(headers, names)
     if b"host" not in values:
         raise _not_signed(((b"host", b""), *headers), names)
     if not names.is_sorted:
         refuse = _malformed_query if claim.is_presigned else malformed
         raise refuse("SignedHeaders is not a sorted list of lower-case names")
-    return b"".join([b"%b:%b\n" % (name, values.get(name, b"")) for name in names.ordered])
+    block = names.lines % tuple(map(values.get, names.ordered, _ABSENT))
+    if len(values) < len(headers) or _BLANKS.search(block):
+        return names.lines % tuple(map(_canonical_values(headers).get, names.ordered, _ABSENT))
+    return block
+
+
+def _canonical_values(headers: Headers) -> dict[bytes, bytes]:
+    """The values of each name as one list, trimmed."""
+    values: dict[bytes, bytes] = {}
+    for name, value in headers:
+        value = value.strip(b" \t")
+        if b"  " in value:
+            value = b" ".join(value.split())
+        values[name] = b"%b,%b" % (values[name], value) if name in values else value
+    return values
 
 
 class _Names(NamedTuple):
@@ -282,6 +284,7 @@ class _Names(NamedTuple):
     ordered: tuple[bytes, ...]
     all: frozenset[bytes]
     is_sorted: bool  # and without duplicates
+    lines: bytes  # the canonical headers, with %b for each value
 
 
 def _names(signed_headers: str) -> _Names:
@@ -291,7 +294,8 @@ def _names(signed_headers: str) -> _Names:
 
 def _read_names(signed_headers: str) -> _Names:
     ordered = tuple(signed_headers.encode().split(b";"))
-    return _Names(ordered, frozenset(ordered), list(ordered) == sorted(set(ordered)))
+    lines = b"".join([name.replace(b"%", b"%%") + b":%b\n" for name in ordered])
+    return _Names(ordered, frozenset(ordered), list(ordered) == sorted(set(ordered)), lines)
 
 
 _known_names: Final = lru_cache(maxsize=limits.signers_max)(_read_names)
@@ -350,7 +354,7 @@ def _fields(header: str) -> dict[str, str]:
 
 
 def _is_signature(text: str) -> bool:
-    return len(text) == 64 and _HEX.issuperset(text)
+    return _HEX.fullmatch(text) is not None
 
 
 def _credential(text: str, refuse: Callable[[str], S3Error]) -> tuple[str, str, str, str]:

@@ -100,7 +100,8 @@ class Row:
     headers: Mapping[str, Field]  # of the record, by name in lower case, and the conditions that it does not support
     queries: Mapping[str, Field]
     is_overridable: bool  # its query may override headers of the response
-    others: tuple[Field, ...]  # from the path, of several headers, from the body
+    paths: tuple[tuple[str, bool], ...]  # names of the fields from the path; True: the bucket, else the key
+    others: tuple[Field, ...]  # of several headers, from the body
     required: frozenset[str]  # names of fields
     is_page: bool  # it answers with a page of a list
     run: Callable[..., Awaitable[Response]]
@@ -143,7 +144,8 @@ def operation(method: str, uri: str, record: type[object], *, action: str = "") 
             | {field.place.name: field for field in fields if isinstance(field.place, Header)},
             queries=queries,
             is_overridable=any(name.startswith(_OVERRIDE) for name in queries),
-            others=tuple(field for field in fields if not isinstance(field.place, Header | Query)),
+            paths=tuple((field.name, field.place.name == "Bucket") for field in fields if isinstance(field.place, Uri)),
+            others=tuple(field for field in fields if not isinstance(field.place, Uri | Header | Query)),
             is_page=record.__name__.startswith("List") and not record.__name__.startswith("Listen"),
             required=frozenset(field.name for field in fields if field.is_required),
             run=run,
@@ -170,10 +172,9 @@ def bind(row: Row, wire: Wire, payload: object = None) -> object:
     Requests set few of the possible fields, so this iterates over the request.
     """
     values: dict[str, object] = {}
-    for name, text in wire.headers.items():
-        found = row.headers.get(name)
-        if found is not None:
-            values[found.name] = text if found.kind is str else _convert(found, name, text)
+    for name in filter(row.headers.__contains__, wire.headers):
+        field, text = row.headers[name], wire.headers[name]
+        values[field.name] = text if field.kind is str else _convert(field, name, text)
     for name, text in wire.query.items():
         found = row.queries.get(name)
         if found is None:
@@ -183,6 +184,8 @@ def bind(row: Row, wire: Wire, payload: object = None) -> object:
             values[found.name] = text
         elif text or found.is_required:
             values[found.name] = _convert(found, name, text)
+    for name, is_bucket in row.paths:
+        values[name] = wire.target.bucket if is_bucket else wire.target.key
     for field in row.others:
         value = _value(field.place, wire, payload)
         if value is not None:
@@ -194,12 +197,10 @@ def bind(row: Row, wire: Wire, payload: object = None) -> object:
 
 def _value(place: Place, wire: Wire, payload: object) -> object:
     match place:
-        case Uri():
-            return wire.target.bucket if place.name == "Bucket" else wire.target.key
         case PrefixHeaders():
             return _prefixed(place.prefix, wire.headers)
         case _:
-            assert isinstance(place, XmlBody | TextBody), "headers and queries are bound from the request"
+            assert isinstance(place, XmlBody | TextBody), "path, headers and queries are bound from the request"
             return payload
 
 

@@ -149,7 +149,7 @@ def test_values_of_one_name_may_be_signed_in_their_order(sign: Any) -> None:
     """MinIO's clients for Go do not sort them."""
     request = sign("GET", "/bucket?events=b&events=a")
     claim = sigv4.read_claim(request, NOW)
-    headers = sigv4._signed_headers(request.headers, claim).decode()
+    headers = sigv4._signed_headers(request, claim).decode()
     texts = ("GET", "/bucket", "events=b&events=a", headers, claim.signed_headers, claim.content_sha256)
     digest = hashlib.sha256("\n".join(texts).encode()).hexdigest()
     text = f"AWS4-HMAC-SHA256\n{claim.timestamp}\n{claim.scope}\n{digest}"
@@ -194,6 +194,14 @@ def test_a_second_value_of_a_signed_header_is_noticed(sign: Any) -> None:
     assert (
         refusal(replace(request, headers=(*request.headers, (b"x-amz-meta-a", b"c")))).code == "SignatureDoesNotMatch"
     )
+
+
+@pytest.mark.parametrize("value", [b" a b", b"a b ", b"\ta b", b"a b\t", b"a   b"])
+def test_blanks_in_a_signed_value_are_trimmed(sign: Any, value: bytes) -> None:
+    request = sign("GET", "/bucket/key", headers={"x-amz-meta-%s": "a b"})
+    headers = tuple((name, value if name == b"x-amz-meta-%s" else sent) for name, sent in request.headers)
+    assert headers != request.headers
+    verify(replace(request, headers=headers))
 
 
 def test_an_ordinary_header_need_not_be_signed(sign: Any) -> None:
