@@ -12,7 +12,7 @@ from wsgiref.handlers import format_date_time
 
 Bytes = bytes | bytearray | memoryview
 
-_STATUS_LINES: Final = {int(s): f"HTTP/1.1 {int(s)} {s.phrase}\r\n".encode() for s in HTTPStatus}
+_STATUS_LINES: Final = {int(s): f"HTTP/1.1 {int(s)} {s.phrase}".encode() for s in HTTPStatus}
 _BODILESS: Final = frozenset((204, 304))
 
 
@@ -21,7 +21,7 @@ class BadAnswer(Exception):
 
 
 class DateLine:
-    """The Date header of the current second."""
+    """The Date header of the current second, without a line end."""
 
     def __init__(self) -> None:
         self._second = -1
@@ -31,26 +31,37 @@ class DateLine:
         second = int(time.time())
         if second != self._second:
             self._second = second
-            self._line = f"date: {format_date_time(second)}\r\n".encode()
+            self._line = f"date: {format_date_time(second)}".encode()
         return self._line
 
 
 date_line: Final = DateLine()
 
 
-_FRAMING: Final = frozenset((b"content-length", b"connection", b"transfer-encoding", b"date"))
+_FRAMING: Final = frozenset((b"content-length", b"connection", b"transfer-encoding"))
 
 
 class Answer:
     """One response on its way. `is_complete` once its last byte was returned."""
 
-    __slots__ = ("_framing", "_headers", "_left", "_status", "_to_head", "_version", "is_complete", "keeps_alive")
+    __slots__ = (
+        "_framing",
+        "_headers",
+        "_left",
+        "_length",
+        "_status",
+        "_to_head",
+        "_version",
+        "is_complete",
+        "keeps_alive",
+    )
 
     def __init__(self, method: str, http_version: str, keeps_alive: bool) -> None:
         self._to_head = method == "HEAD"
         self._version = http_version
         self._status = 0
         self._headers: list[tuple[bytes, bytes]] | None = None  # None: no head is waiting to be sent
+        self._length: int | None = None  # for the Content-Length; None: it is not known
         self._framing = ""  # "length", "chunked", "close" or "none"; empty before the head is sent
         self._left = 0  # bytes still to come, when framed by length
         self.keeps_alive = keeps_alive
@@ -67,12 +78,16 @@ class Answer:
         it."""
         return self.is_complete or (self._framing == "length" and self._left == 0)
 
-    def start(self, status: int, headers: Iterable[tuple[bytes, bytes]]) -> None:
-        """Keep the head until the first piece of the body: both are sent together."""
+    def start(self, status: int, headers: Iterable[tuple[bytes, bytes]], length: int | None = None) -> None:
+        """Keep the head until the first piece of the body: both are sent together.
+
+        `length` is the same as a Content-Length among the headers, and costs less.
+        """
         if self._status:
             raise BadAnswer("a response starts once")
         self._status = status
         self._headers = list(headers)
+        self._length = length
 
     def frame(self, body: Bytes, more: bool) -> tuple[bytes, Bytes]:
         """Return what to send for one piece of the body: bytes before it, and the piece itself."""
@@ -96,49 +111,54 @@ class Answer:
         return head, body
 
     def _head(self, headers: list[tuple[bytes, bytes]], size: int, more: bool) -> bytes:
-        lines = [_STATUS_LINES.get(self._status) or b"HTTP/1.1 %d \r\n" % self._status]
-        length: bytes | None = None
-        has_date = False
+        names = dict(headers)
+        if not (_FRAMING.isdisjoint(names) and b"".join(names).islower()):
+            headers = self._without_framing(headers)
+            names = dict(headers)
+        lines = [_STATUS_LINES.get(self._status) or b"HTTP/1.1 %d " % self._status, *map(b": ".join, headers)]
+        if b"date" not in names:
+            lines.append(date_line.get())
+        lines += self._framing_lines(size, more)
+        if not self.keeps_alive:
+            lines.append(b"connection: close")
+        elif self._version == "1.0":
+            lines.append(b"connection: keep-alive")
+        head = b"\r\n".join(lines)
+        if len(head) - len(head.translate(None, b"\r\n\0")) != 2 * len(lines) - 2:
+            raise BadAnswer("a response header holds a line end or NUL")
+        return head + b"\r\n\r\n"
+
+    def _without_framing(self, headers: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
+        """Note what the application says of length and connection. Return the other headers, in lower case."""
+        others = []
         for name, value in headers:
             name = name.lower()
-            if name not in _FRAMING:
-                lines.append(b"%b: %b\r\n" % (name, value))
-            elif name == b"content-length":
-                length = value
+            if name == b"content-length":
+                self._length = int(value)
             elif name == b"connection":
                 self.keeps_alive = self.keeps_alive and b"close" not in value.lower()
-            elif name == b"date":
-                has_date = True
-                lines.append(b"%b: %b\r\n" % (name, value))
-        if not has_date:
-            lines.append(date_line.get())
-        lines.extend(self._framing_lines(length, size, more))
-        if not self.keeps_alive:
-            lines.append(b"connection: close\r\n")
-        elif self._version == "1.0":
-            lines.append(b"connection: keep-alive\r\n")
-        head = b"".join(lines)
-        if head.count(b"\n") != len(lines) or head.count(b"\r") != len(lines) or b"\0" in head:
-            raise BadAnswer("a response header holds a line end or NUL")
-        return head + b"\r\n"
+            elif name != b"transfer-encoding":
+                others.append((name, value))
+        return others
 
-    def _framing_lines(self, length: bytes | None, size: int, more: bool) -> list[bytes]:
+    def _framing_lines(self, size: int, more: bool) -> list[bytes]:
+        length = self._length
         if self._to_head or self._status in _BODILESS:
             self._framing = "none"
             # RFC 9110 8.6: a server MUST NOT send Content-Length in a 204.
-            return [b"content-length: %b\r\n" % length] if length is not None and self._status != 204 else []
+            return [b"content-length: %d" % length] if length is not None and self._status != 204 else []
         if length is None and not more:
-            length = b"%d" % size
+            length = size
         if length is not None:
             self._framing = "length"
-            self._left = int(length)
-            return [b"content-length: %b\r\n" % length]
+            self._left = length
+            return [b"content-length: %d" % length]
         if self._version == "1.0":
             self._framing = "close"
             self.keeps_alive = False
             return []
         self._framing = "chunked"
-        return [b"transfer-encoding: chunked\r\n"]
+        return [b"transfer-encoding: chunked"]
 
 
 def _chunk_before(size: int) -> bytes:

@@ -36,6 +36,7 @@ class Connection:
         self._config = config
         self._ours = context, state  # Hypercorn's, for connections that come in with this one
         self._stream = stream
+        self._tls = stream if isinstance(stream, trio.SSLStream) else None
         self._lender = config.lender
         self._is_lent = False  # a gateway serves it, or has ended it
         self._guest = Guest()
@@ -82,8 +83,7 @@ class Connection:
     async def _converse(self, client: Address, server: Address, has_place: bool) -> None:
         """Answer one request after the other; only one when there are too many connections."""
         wire = self._wire
-        is_tls = isinstance(self._stream, trio.SSLStream)
-        if is_tls and has_place and self._is_wanted(None, client) and not await self._lend(b""):
+        if self._tls is not None and has_place and self._is_wanted(None, client) and not await self._lend(b""):
             return
         await wire.handshake()
         while True:
@@ -102,14 +102,14 @@ class Connection:
 
     async def _request(self, data: bytes, head: Head, client: Address, server: Address, has_place: bool) -> bool:
         """Serve the request whose head is `data`, here or in a gateway. True: another may follow."""
-        stream = self._stream
+        tls = self._tls
         if has_place and self._is_wanted(head, client):
-            if isinstance(stream, trio.SocketStream):
+            if tls is None:
                 return await self._lend(data + self._wire.unread)
             head.keeps_alive = False  # a TLS session cannot move, but the client's next connection can
-        scope = asgi_scope(head, "http" if isinstance(stream, trio.SocketStream) else "https", client, server)
-        if isinstance(stream, trio.SSLStream):
-            scope["extensions"][TLS_VERSION] = stream.version().removeprefix("TLSv")
+        scope = asgi_scope(head, "http" if tls is None else "https", client, server)
+        if tls is not None:
+            scope["extensions"][TLS_VERSION] = tls.version().removeprefix("TLSv")
         return await self._answer(head, scope, has_place)
 
     def _is_wanted(self, head: Head | None, client: Address) -> bool:

@@ -13,7 +13,7 @@ from mys3d.web.head import Head
 from mys3d.web.lobby import Lobby
 from mys3d.web.transfer import BadFraming, Chunked, Counted, Framing
 from mys3d.web.turns import Turn
-from mys3d.web.wire import Stalled, Wire
+from mys3d.web.wire import Bytes, Stalled, Wire
 
 EXCHANGE: Final = "mys3d.exchange"  # our extension of ASGI: the Exchange itself
 TLS_VERSION: Final = "mys3d.tls_version"  # another one: such as 1.3
@@ -127,14 +127,22 @@ class Exchange:
 
     async def send(self, message: Message) -> None:
         """Send one part of the response. Raises trio.BrokenResourceError when the client left."""
-        answer = self._answer
         if message["type"] == "http.response.start":
-            answer.start(message["status"], message.get("headers", ()))
-            return
-        if not answer.has_begun and (self._lobby.is_closing or not self._has_body_at_hand()):
+            self._answer.start(message["status"], message.get("headers", ()))
+        else:
+            await self.write(message.get("body", b""), message.get("more_body", False))
+
+    def begin(self, status: int, headers: list[tuple[bytes, bytes]], length: int | None) -> None:
+        """With `write`, the same as `send` without its messages. `length`: None: there is no Content-Length."""
+        self._answer.start(status, headers, length)
+
+    async def write(self, body: Bytes, has_more: bool) -> None:
+        """Send one piece of the body. Raises trio.BrokenResourceError when the client left."""
+        answer = self._answer
+        may_be_last = self._lobby.is_closing or not self._body.is_done
+        if may_be_last and not answer.has_begun and (self._lobby.is_closing or not self._has_body_at_hand()):
             answer.keeps_alive = False
-        has_more = message.get("more_body", False)
-        before, body = answer.frame(message.get("body", b""), has_more)
+        before, body = answer.frame(body, has_more)
         if before or len(body):
             await self._wire.send(before, body, is_last=not has_more)
 

@@ -6,10 +6,10 @@ Source: RFC 9112 sections 2.2, 3, 5, 6; RFC 9110 sections 7.2, 7.8, 10.1.1.
 """
 
 import re
-from dataclasses import dataclass
 from typing import Final
 
 import httptools
+import msgspec
 
 from mys3d import limits
 
@@ -33,8 +33,7 @@ class BadHead(Exception):
         self.message = message
 
 
-@dataclass(slots=True)
-class Head:
+class Head(msgspec.Struct):
     """A request head. Names are lower-case, values are raw bytes without surrounding blanks, duplicates in order."""
 
     method: str
@@ -47,41 +46,16 @@ class Head:
     keeps_alive: bool
 
 
-_FRAMING: Final = frozenset((b"host", b"content-length", b"connection", b"transfer-encoding", b"expect", b"upgrade"))
-
-
 class _Collector:
     """What httptools reports about the header lines."""
 
-    __slots__ = ("connection", "expect", "headers", "hosts", "lengths", "transfer", "upgrade")
+    __slots__ = ("headers",)
 
     def __init__(self) -> None:
         self.headers: list[tuple[bytes, bytes]] = []
-        self.hosts: list[bytes] = []
-        self.lengths: list[bytes] = []
-        self.transfer: list[bytes] = []
-        self.connection = b""
-        self.expect = b""
-        self.upgrade = b""
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        name = name.lower()
-        value = value.strip(b" \t")
-        self.headers.append((name, value))
-        if name not in _FRAMING:
-            return
-        if name == b"host":
-            self.hosts.append(value)
-        elif name == b"content-length":
-            self.lengths.append(value)
-        elif name == b"connection":
-            self.connection += b"," + value.lower()
-        elif name == b"transfer-encoding":
-            self.transfer.append(value)
-        elif name == b"expect":
-            self.expect += value.lower()
-        elif name == b"upgrade":
-            self.upgrade += b"," + value.lower()
+        self.headers.append((name.lower(), value.strip(b" \t")))
 
 
 def check_beginning(data: bytes, checked: int = 0) -> None:
@@ -107,23 +81,23 @@ def parse_head(data: bytes) -> Head:
     method, target, minor = line.groups()
     if method in (b"CONNECT", b"PRI"):
         raise BadHead("MethodNotAllowed", "This server is neither a proxy nor speaks HTTP/2 in clear text.")
-    found = _headers(data)
-    _check_host(found.hosts, minor)
-    length = _body_length(found, minor)
-    raw_path, _, raw_query = _origin(method, target, found.hosts).partition(b"?")
-    return Head(
-        method=method.decode(),
-        raw_path=raw_path,
-        raw_query=raw_query,
-        http_version="1.1" if minor == b"1" else "1.0",
-        headers=found.headers,
-        length=length,
-        expects_continue=minor == b"1" and found.expect == b"100-continue",
-        keeps_alive=_keeps_alive(found.connection, minor) and (not found.upgrade or _is_harmless(found.upgrade)),
-    )
+    headers = _headers(data)
+    fields = dict(headers)
+    if len(fields) < len(headers):
+        fields = _joined(headers)
+    host, is_current = fields.get(b"host"), minor == b"1"
+    _check_host(host, is_current)
+    length = _body_length(fields, is_current)
+    raw_path, _, raw_query = (target if target[:1] == b"/" else _origin(method, target, host)).partition(b"?")
+    expects_continue = is_current and fields.get(b"expect", b"").lower() == b"100-continue"
+    keeps_alive = _keeps_alive(fields[b"connection"].lower(), is_current) if b"connection" in fields else is_current
+    if b"upgrade" in fields and not _is_harmless(fields[b"upgrade"].lower()):
+        keeps_alive = False
+    version = "1.1" if is_current else "1.0"
+    return Head(method.decode(), raw_path, raw_query, version, headers, length, expects_continue, keeps_alive)
 
 
-def _headers(data: bytes) -> _Collector:
+def _headers(data: bytes) -> list[tuple[bytes, bytes]]:
     found = _Collector()
     try:
         httptools.HttpRequestParser(found).feed_data(data)
@@ -133,41 +107,51 @@ def _headers(data: bytes) -> _Collector:
         raise BadHead("BadRequest", "The request head is malformed.") from error
     if len(found.headers) > limits.headers_count_max:
         raise BadHead("MaxMessageLengthExceeded", f"A request has at most {limits.headers_count_max} headers.")
-    return found
+    return found.headers
 
 
-def _check_host(hosts: list[bytes], minor: bytes) -> None:
+def _joined(headers: list[tuple[bytes, bytes]]) -> dict[bytes, bytes]:
+    """RFC 9110 5.3: lines of one name are one list. No list is a host, a length or "chunked", so these are refused."""
+    fields: dict[bytes, bytes] = {}
+    for name, value in headers:
+        fields[name] = b"%b,%b" % (fields[name], value) if name in fields else value
+    return fields
+
+
+def _check_host(host: bytes | None, is_current: bool) -> None:
     # RFC 9112 3.2: a server MUST answer 400 to a request that lacks Host, or has more than one, or an invalid one.
-    if len(hosts) > 1 or (minor == b"1" and not hosts):
-        raise BadHead("BadRequest", f"A request has exactly one Host header, found {len(hosts)}.")
-    if hosts and (len(hosts[0]) > _HOST_BYTES_MAX or _HOST.fullmatch(hosts[0]) is None):
-        raise BadHead("BadRequest", "The Host header is not a host name.")
+    if host is None:
+        if is_current:
+            raise BadHead("BadRequest", "A request has exactly one Host header, found 0.")
+    elif len(host) > _HOST_BYTES_MAX or _HOST.fullmatch(host) is None:
+        raise BadHead("BadRequest", "The Host header is not one host name.")
 
 
-def _body_length(found: _Collector, minor: bytes) -> int | None:
-    if found.transfer:
+def _body_length(fields: dict[bytes, bytes], is_current: bool) -> int | None:
+    length = fields.get(b"content-length")
+    if b"transfer-encoding" in fields:
         # RFC 9112 6.1: such a message "ought to be handled as an error". Lenient readers are how requests are smuggled.
-        if found.lengths or minor == b"0":
+        if length is not None or not is_current:
             raise BadHead("BadRequest", "Transfer-Encoding needs HTTP/1.1 and excludes Content-Length.")
-        if len(found.transfer) > 1 or found.transfer[0].lower() != b"chunked":
+        if fields[b"transfer-encoding"].lower() != b"chunked":
             raise BadHead("NotImplemented", "The only Transfer-Encoding that is implemented is chunked.")
         return None
-    if not found.lengths:
+    if length is None:
         return 0
-    if len(found.lengths) > 1 or _DIGITS.fullmatch(found.lengths[0]) is None:
+    if _DIGITS.fullmatch(length) is None:
         raise BadHead("BadRequest", "Content-Length is not one decimal number.")
-    return int(found.lengths[0])
+    return int(length)
 
 
-def _origin(method: bytes, target: bytes, hosts: list[bytes]) -> bytes:
-    """Return the target in origin form; "*" stays as it is."""
-    if target[:1] == b"/" or (target == b"*" and method == b"OPTIONS"):
+def _origin(method: bytes, target: bytes, host: bytes | None) -> bytes:
+    """Return a target that is not a path in origin form; "*" stays as it is."""
+    if target == b"*" and method == b"OPTIONS":
         return target
     absolute = _ABSOLUTE.fullmatch(target)
     if absolute is None:
         raise BadHead("InvalidURI", "The request target is neither a path nor an absolute URL.")
     authority, rest = absolute.groups()
-    if not hosts or authority.lower() != hosts[0].lower():
+    if host is None or authority.lower() != host.lower():
         raise BadHead("BadRequest", "The request target names another host than the Host header.")
     return bytes(rest) if rest[:1] == b"/" else b"/" + rest
 
@@ -183,8 +167,6 @@ def _is_harmless(protocols: bytes) -> bool:
     return all(protocol in (b"", b"h2c") or protocol.startswith(b"tls/") for protocol in offered)
 
 
-def _keeps_alive(connection: bytes, minor: bytes) -> bool:
-    if not connection:
-        return minor == b"1"
+def _keeps_alive(connection: bytes, is_current: bool) -> bool:
     options = {option.strip(b" \t") for option in connection.split(b",")}
-    return b"close" not in options and (minor == b"1" or b"keep-alive" in options)
+    return b"close" not in options and (is_current or b"keep-alive" in options)

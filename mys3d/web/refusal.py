@@ -38,4 +38,4 @@ def refusal(error: BadHead, request_id: str) -> bytes:
         f"content-type: application/xml\r\ncontent-length: {len(body)}\r\nx-amz-request-id: {request_id}\r\n"
         f"{later}connection: close\r\n\r\n"
     )
-    return f"HTTP/1.1 {status.value} {status.phrase}\r\n".encode() + date_line.get() + fields.encode() + body
+    return f"HTTP/1.1 {status.value} {status.phrase}\r\n".encode() + date_line.get() + b"\r\n" + fields.encode() + body

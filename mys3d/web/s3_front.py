@@ -3,8 +3,8 @@
 Law: the target and the headers are passed on as the bytes that arrived; bodies are streamed, never held as a whole.
 """
 
-import os
 from collections.abc import AsyncIterator, Awaitable, Callable, MutableMapping
+from random import getrandbits
 from time import perf_counter
 from typing import Any, Final
 
@@ -119,20 +119,20 @@ class S3Front:
         self._busy: Final = Complaint("requests waited for their turn in vain")
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        client = scope["client"]
+        client, extensions = scope["client"], scope["extensions"]
         request = Request(
-            method=scope["method"],
-            raw_path=scope["raw_path"],
-            raw_query=scope["query_string"],
-            headers=tuple(scope["headers"]),
-            scheme=scope["scheme"],
-            remote=client[0] if client else "",
-            id=os.urandom(8).hex().upper(),
-            tls_version=scope["extensions"].get(TLS_VERSION, ""),
+            scope["method"],
+            scope["raw_path"],
+            scope["query_string"],
+            tuple(scope["headers"]),
+            scope["scheme"],
+            client[0] if client else "",
+            f"{getrandbits(64):016X}",  # an id is no secret, so it is not worth a system call
+            extensions.get(TLS_VERSION, ""),
         )
-        exchange: Exchange = scope["extensions"][EXCHANGE]
+        exchange: Exchange = extensions[EXCHANGE]
         if not exchange.has_place:
-            await self._turn_away(request, send, "This node serves as many connections as it can.", 0.0)
+            await self._turn_away(request, exchange, "This node serves as many connections as it can.", 0.0)
             return
         spent = Spent()
         SPENT.set(spent)
@@ -143,7 +143,7 @@ class S3Front:
             except Unavailable:
                 self._busy.happened()
                 why = "This node has too many requests to answer."
-                await self._turn_away(request, send, why, perf_counter() - began)
+                await self._turn_away(request, exchange, why, perf_counter() - began)
                 return
             spent.turn = perf_counter() - began
         turn = Turn(self._turns, exchange.origin)
@@ -151,20 +151,20 @@ class S3Front:
         IN_FLIGHT.series[()] += 1
         try:
             body = (CountedBody if exchange.is_known else ReceivedBody)(receive, turn, exchange)
-            await self._answer(request, body, send, turn, spent)
+            await self._answer(request, body, exchange, turn, spent)
         finally:
             IN_FLIGHT.series[()] -= 1
             exchange.work_under(None)
             turn.end()
 
-    async def _turn_away(self, request: Request, send: Send, why: str, seconds: float) -> None:
+    async def _turn_away(self, request: Request, exchange: Exchange, why: str, seconds: float) -> None:
         """Tell the client to try again later. `seconds`: it waited for so long."""
         if self._recent is not None and seconds >= self._recent.from_seconds:
             event = Event(request.id, request.method, request.remote, "none", status=503, code="SlowDown")
             self._recent.note(Spent(turn=seconds, event=event), seconds, 0, 0)
-        await send_response(slow_down(request, why), send, to_head=request.method == "HEAD")
+        await send_response(slow_down(request, why), exchange, to_head=request.method == "HEAD")
 
-    async def _answer(self, request: Request, body: ReceivedBody, send: Send, turn: Turn, spent: Spent) -> None:
+    async def _answer(self, request: Request, body: ReceivedBody, exchange: Exchange, turn: Turn, spent: Spent) -> None:
         """Send what `dispatch` answers. A request that took long, not counting what its client did, is noted."""
         began, answered, read, response, is_whole = perf_counter(), 0.0, 0.0, None, False
         try:
@@ -173,7 +173,7 @@ class S3Front:
             DURATION.observe(answered - began, response.operation)
             if body.size:
                 RECEIVED.add(body.size, response.operation)
-            await send_response(response, send, to_head=request.method == "HEAD", turn=turn)
+            await send_response(response, exchange, to_head=request.method == "HEAD", turn=turn)
             is_whole = True
         finally:
             now = perf_counter()
@@ -188,36 +188,35 @@ class S3Front:
                 self._recent.note(spent, seconds, body.size, sent)
 
 
-async def send_response(response: Response, send: Send, *, to_head: bool, turn: Turn | None = None) -> None:
+async def send_response(response: Response, exchange: Exchange, *, to_head: bool, turn: Turn | None = None) -> None:
     """Send the whole response. Exceptions of a streamed body reach the caller, which closes the connection.
 
     `turn` lets other requests run when a streamed body has more than one piece.
     """
     REQUESTS.add(1, response.operation, str(response.status))
-    body, length = response.body, _length(response)
-    if response.length is None and not isinstance(body, bytes):
-        await _send_open_ended(response, body, send, turn)
-        return
-    headers = response.headers
-    # To HEAD, an answer without a known length has no Content-Length: 0 would be a statement about the object.
-    if response.length is not None or body or not to_head:
-        headers = [*headers, (b"content-length", b"%d" % length)]
-    await send({"type": "http.response.start", "status": response.status, "headers": headers})
-    if isinstance(body, bytes) or to_head:
-        await send({"type": "http.response.body", "body": b"" if to_head else body})
+    body, length = response.body, response.length
+    if isinstance(body, bytes):
+        # To HEAD, an answer without a known length has no Content-Length: 0 would be a statement about the object.
+        exchange.begin(response.status, response.headers, len(body) or length)
+        await exchange.write(body, False)
         if not to_head:
-            SENT.add(length, response.operation)
-        await _close(body)
+            SENT.add(len(body), response.operation)
         return
+    if length is None:
+        await _send_open_ended(response, body, exchange, turn)
+        return
+    exchange.begin(response.status, response.headers, length)
     left = length
     try:
-        if left == 0:
-            await send({"type": "http.response.body"})
+        if to_head or left == 0:
+            await exchange.write(b"", False)
+        if to_head:
+            return
         async for piece in body:
             left -= len(piece)
             if left > 0 and turn is not None:
                 turn.step_aside()
-            await send({"type": "http.response.body", "body": piece, "more_body": left > 0})
+            await exchange.write(piece, left > 0)
             SENT.add(len(piece), response.operation)
     finally:
         await _close(body)
@@ -225,19 +224,19 @@ async def send_response(response: Response, send: Send, *, to_head: bool, turn: 
 
 
 async def _send_open_ended(
-    response: Response, body: AsyncIterator[bytes | memoryview], send: Send, turn: Turn | None
+    response: Response, body: AsyncIterator[bytes | memoryview], exchange: Exchange, turn: Turn | None
 ) -> None:
     """Such a response mostly waits, so it gives up its turn. Its operation limits how many there are."""
     if turn is not None:
         turn.leave()
     try:
-        await send({"type": "http.response.start", "status": response.status, "headers": response.headers})
+        exchange.begin(response.status, response.headers, None)
         async for piece in body:
-            await send({"type": "http.response.body", "body": piece, "more_body": True})
+            await exchange.write(piece, True)
             SENT.add(len(piece), response.operation)
     finally:
         await _close(body)
-    await send({"type": "http.response.body"})
+    await exchange.write(b"", False)
 
 
 def _length(response: Response) -> int:

@@ -98,11 +98,19 @@ class Wire:
 
     async def head(self) -> bytes:
         """Return the next request head with its empty line, or b"" when the client left. Raises BadHead."""
-        if self.unread:
+        data, guest = self.unread, self._guest
+        if data:
             await trio.lowlevel.checkpoint()  # of requests that came together, each lets other connections have a turn
-        data = self.unread or await self._first_bytes()
-        if not data:
-            return b""
+        else:
+            guest.is_idle = True
+            if self._lobby.is_closing:
+                return b""
+            self._wait(self._deadlines.keep_alive)
+            data = await direct.receive_next(self._stream, limits.receive_bytes)
+            guest.due = guest.yields_from = math.inf
+            guest.is_idle = False
+            if not data:
+                return b""
         # RFC 9112 2.2: a server SHOULD ignore at least one empty line received prior to the request line.
         start = 2 if data[:2] == b"\r\n" else 0
         end = data.find(END, start)
@@ -115,17 +123,6 @@ class Wire:
         self._patience = self._deadlines.body_stall
         self._body_due = self._pause_at = math.inf
         return data[start:stop]
-
-    async def _first_bytes(self) -> bytes:
-        guest = self._guest
-        guest.is_idle = True
-        if self._lobby.is_closing:
-            return b""
-        self._wait(self._deadlines.keep_alive)
-        data = await direct.receive_next(self._stream, limits.receive_bytes)
-        self._wait_is_over()
-        guest.is_idle = False
-        return data
 
     async def _rest_of_head(self, data: bytes) -> tuple[bytes, int, int]:
         """Return the bytes received, where the head starts, and where its end is; -1 when the client left."""
@@ -228,17 +225,13 @@ class Wire:
 
     async def send(self, head: bytes, body: Bytes = b"", *, is_last: bool = False) -> None:
         """Send both, in one system call when they are small. Raises trio.BrokenResourceError when the client left."""
-        size = memoryview(body).nbytes
-        guest = self._guest
-        guest.due = trio.current_time() + self._deadlines.write_stall
-        if size <= _JOIN_BYTES:
-            data = b"".join((head, body)) if size else head
-            sent = direct.give_now(self._stream, [data])
-            if sent < len(data):
-                await self._until_taken(memoryview(data)[sent:])
-        else:
+        if len(body) > _JOIN_BYTES:
             await self._send_large(head, memoryview(body), is_last)
-        guest.due = math.inf
+            return
+        data = head + body
+        sent = direct.give_now(self._stream, [data])
+        if sent < len(data):
+            await self._until_taken(memoryview(data)[sent:])
 
     async def _send_large(self, head: bytes, body: memoryview, is_last: bool) -> None:
         """Write what the kernel takes at once, then wait for a little at a time, each wait with its own deadline.
@@ -246,7 +239,6 @@ class Wire:
         Other tasks run after each write but the last one of a response: then its buffer is free before they need one.
         """
         while body:
-            self._guest.due = trio.current_time() + self._deadlines.write_stall
             piece = body[: limits.read_piece_bytes_max]
             sent = direct.give_now(self._stream, [head, piece] if head else [piece])
             if sent < len(head):
@@ -264,8 +256,9 @@ class Wire:
         turn = self.turn
         if turn is not None:
             turn.wait_for_reader(self._guest)
-        self._stand_still(self._deadlines.standstill)
+        self._guest.due = self._stand_still(self._deadlines.standstill) + self._deadlines.write_stall
         await self._stream.send_all(data)
+        self._guest.due = math.inf
         self._go_on()
         if turn is not None:
             turn.go_on()
@@ -286,6 +279,7 @@ class Wire:
         self.unread = b""
         left = limits.drain_bytes_max
         guest = self._guest
+        guest.due = math.inf  # the deadline of a refused head is over
         # Above the limit, answered connections are closed before those that have not been answered yet.
         guest.is_busy, guest.yields_from = False, trio.current_time() + guest.rest if guest.rest else 0.0
         with trio.move_on_after(self._deadlines.drain):

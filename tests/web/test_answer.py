@@ -98,7 +98,7 @@ def test_the_date_line_is_formatted_once_a_second() -> None:
     line = DateLine()
     first = line.get()
     assert first.startswith(b"date: ")
-    assert first.endswith(b" GMT\r\n")
+    assert first.endswith(b" GMT")
 
 
 def test_a_client_that_has_all_it_was_promised_may_leave_before_the_application_says_the_end() -> None:

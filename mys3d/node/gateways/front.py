@@ -51,10 +51,10 @@ class Borrowed(Connection):
         is_surplus = front.surplus > 0 and not self._is_new
         front.surplus -= is_surplus
         self._is_new = False
-        if isinstance(self._stream, trio.SSLStream):
+        if self._tls is not None:
             if not is_ours:
                 ends = cast(tuple[tuple[str, int], tuple[str, int]], (client, server))
-                return await self._relay(data, head, Client(*ends, self._stream.version().removeprefix("TLSv")))
+                return await self._relay(data, head, Client(*ends, self._tls.version().removeprefix("TLSv")))
             head.keeps_alive &= not is_surplus
         elif is_surplus or not is_ours:
             self.rest = data + self._wire.unread
