@@ -6,7 +6,6 @@ of the requested range are read.
 
 import errno
 import os
-from collections.abc import Callable
 from typing import Final, Protocol
 
 from blake3 import blake3
@@ -58,12 +57,14 @@ class Reader:
             return None
         try:
             name = (volume.header.record_key, place.offset)
-            piece = _Piece(volume, digest, place, start, stop, self._headers.get(name), self._buffers.take)
-            if not self._read(piece, _NOWAIT):
+            found = self._read(volume, digest, place, start, stop, self._headers.get(name), _NOWAIT)
+            if found is None:
                 return None
-            data = piece.verified()
-            self._remember(name, piece.header if stop < place.length else None)
-            return data
+            if stop < place.length:
+                self._remember(name, found[0])
+            else:
+                self._headers.pop(name, None)
+            return found[1]
         finally:
             self._directory.unpin(volume)
 
@@ -95,22 +96,49 @@ class Reader:
             self._directory.unpin(volume)
 
     def _read_once(self, volume: Volume, digest: Digest, place: Place, start: int, stop: int) -> Bytes:
-        piece = _Piece(volume, digest, place, start, stop, None, _new_room)
-        is_read = self._read(piece, 0)
-        assert is_read, "a waiting read ends with data or an error"
-        return piece.verified()
+        found = self._read(volume, digest, place, start, stop, None, 0)
+        assert found is not None, "a waiting read ends with data or an error"
+        return found[1]
 
-    def _remember(self, name: tuple[bytes, int], header: RecordHeader | None) -> None:
-        """Keep the header for the next piece. None: that was the last piece."""
-        if header is None:
-            self._headers.pop(name, None)
-            return
+    def _remember(self, name: tuple[bytes, int], header: RecordHeader) -> None:
+        """Keep the header for the next piece."""
         if len(self._headers) >= limits.headers_kept_max and name not in self._headers:
             del self._headers[next(iter(self._headers))]
         self._headers[name] = header
 
-    def _read(self, piece: "_Piece", flags: int) -> bool:
-        return all(self._fill(piece.volume, piece.digest, room, at, flags) for room, at in piece.rooms)
+    def _read(
+        self,
+        volume: Volume,
+        digest: Digest,
+        place: Place,
+        start: int,
+        stop: int,
+        known: RecordHeader | None,
+        flags: int,
+    ) -> tuple[RecordHeader, Bytes] | None:
+        """Return the header and verified bytes: a copy if they are few, else a view. None: as `_fill` says.
+
+        `known`: the header that an earlier read found at this place. Only reads on the loop have flags, and may use
+        its buffers. Raises Damaged.
+        """
+        assert 0 <= start <= stop <= place.length
+        header = known if known is not None and known.digest == digest else None
+        head, first = record.header_bytes(place.length), start - start % _STRETCH
+        if header is None and first:
+            room = _new_room(head)
+            if not self._fill(volume, digest, room, place.offset, flags):
+                return None
+            header = _parsed(room, volume, digest, place)
+        before = head if header is None else 0  # header and data are adjacent, and read by one call
+        size = before + min(stop + -stop % _STRETCH, place.length) - first
+        room = self._buffers.take(size) if flags else _new_room(size)
+        if not self._fill(volume, digest, room, place.offset + head + first - before, flags):
+            return None
+        if header is None:
+            header, room = _parsed(room, volume, digest, place), room[head:]
+        _verify(room, first, header)
+        data = room[start - first : stop - first]
+        return header, data.toreadonly() if stop - start > _STRETCH else bytes(data)
 
     def _fill(self, volume: Volume, digest: Digest, buffer: memoryview, offset: int, flags: int) -> bool:
         """Fill the whole buffer. False: not all of it is in memory, or this file system does not support RWF_NOWAIT."""
@@ -137,58 +165,23 @@ class Reader:
         raise Damaged(digest, found=str(error)) from error
 
 
-class _Piece:
-    """A range of one record to read and verify, and its buffers. `header` None: it is read with the range."""
+def _parsed(data: memoryview, volume: Volume, digest: Digest, place: Place) -> RecordHeader:
+    """The header of the record that `place` names. Raises Damaged."""
+    try:
+        found = record.parse_header(data, place.offset, volume.header.record_key)
+    except record.Malformed as error:
+        raise Damaged(digest, found=str(error)) from error
+    if found.digest != digest or found.length != place.length or found.flags != record.BLOB:
+        raise Damaged(digest, found=f"the record of {found.digest.hex()}, {found.length} bytes")
+    return found
 
-    __slots__ = ("_data", "_first", "_head", "_place", "_range", "digest", "header", "rooms", "volume")
 
-    def __init__(
-        self,
-        volume: Volume,
-        digest: Digest,
-        place: Place,
-        start: int,
-        stop: int,
-        header: RecordHeader | None,
-        room_for: Callable[[int], memoryview],
-    ) -> None:
-        assert 0 <= start <= stop <= place.length
-        self.volume, self.digest = volume, digest
-        self.header = header if header is None or header.digest == digest else None
-        self._place = place
-        self._range = (start, stop)
-        self._first = start - start % _STRETCH
-        last = min(-(-stop // _STRETCH) * _STRETCH, place.length)
-        head = record.header_bytes(place.length)
-        before = head if self.header is None and self._first == 0 else 0  # header and data are adjacent
-        whole = room_for(before + last - self._first)
-        self._head = whole[:before]
-        self._data = whole[before:]
-        self.rooms = [(whole, place.offset + head + self._first - before)]  # what to fill, from where
-        if self.header is None and not before:
-            self._head = memoryview(bytearray(head))
-            self.rooms.insert(0, (self._head, place.offset))
-
-    def verified(self) -> Bytes:
-        """Return the bytes after all buffers were filled: a copy if small, else a view. Raises Damaged."""
-        header = self.header = self.header or self._parsed()
-        stretch = self._first // _STRETCH
-        for at in range(0, len(self._data), _STRETCH):
-            if blake3(self._data[at : at + _STRETCH]).digest() != header.stretch_digest(stretch + at // _STRETCH):
-                raise Damaged(self.digest, found=f"wrong bytes in [{at}, {at + _STRETCH}) of stretch {stretch}")
-        start, stop = self._range
-        data = self._data[start - self._first : stop - self._first]
-        return data.toreadonly() if len(data) > _STRETCH else bytes(data)
-
-    def _parsed(self) -> RecordHeader:
-        digest, place = self.digest, self._place
-        try:
-            found = record.parse_header(self._head, place.offset, self.volume.header.record_key)
-        except record.Malformed as error:
-            raise Damaged(digest, found=str(error)) from error
-        if found.digest != digest or found.length != place.length or found.flags != record.BLOB:
-            raise Damaged(digest, found=f"the record of {found.digest.hex()}, {found.length} bytes")
-        return found
+def _verify(data: memoryview, first: int, header: RecordHeader) -> None:
+    """Check whole stretches of a blob, which begin at its byte `first`. Raises Damaged."""
+    digests, stretch = header.sub_digests or (header.digest,), first // _STRETCH
+    for at in range(0, len(data), _STRETCH):
+        if blake3(data[at : at + _STRETCH]).digest() != digests[stretch + at // _STRETCH]:
+            raise Damaged(header.digest, found=f"wrong bytes in [{at}, {at + _STRETCH}) of stretch {stretch}")
 
 
 def _new_room(size: int) -> memoryview:

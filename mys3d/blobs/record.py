@@ -29,6 +29,7 @@ HEADER_BYTES_MAX: Final = (
     FIXED_BYTES + DIGEST_BYTES * (limits.blob_bytes_max // limits.sub_digest_bytes) + CHECKSUM_BYTES
 )
 _FIXED: Final = struct.Struct("<4sBBHIIQQ32s")  # magic, version, flags, 0, length, 0, offset, synced end, digest
+_DIGEST: Final = f"{DIGEST_BYTES}s"
 
 VOLUME_MAGIC: Final = b"MYS3DVOL"
 VOLUME_FORMAT: Final = 1
@@ -67,14 +68,12 @@ class RecordHeader(msgspec.Struct, frozen=True):
     synced_end: int
     sub_digests: tuple[bytes, ...]  # of each 64 KiB stretch; empty if there is only one
 
-    def stretch_digest(self, stretch: int) -> bytes:
-        return self.sub_digests[stretch] if self.sub_digests else self.digest
-
 
 def header_bytes(length: int) -> int:
     """Size of the header of a blob of `length` bytes."""
-    stretches = -(-length // limits.sub_digest_bytes)
-    return HEADER_BYTES_MIN + (DIGEST_BYTES * stretches if stretches > 1 else 0)
+    if length <= limits.sub_digest_bytes:
+        return HEADER_BYTES_MIN
+    return HEADER_BYTES_MIN + DIGEST_BYTES * -(-length // limits.sub_digest_bytes)
 
 
 def record_bytes(length: int) -> int:
@@ -110,11 +109,10 @@ def parse_header(data: bytes | bytearray | memoryview, offset: int, record_key: 
     size = header_bytes(length)
     if len(data) < size:
         raise Malformed(f"the header at {offset} has {size} bytes, found {len(data)}")
-    view = memoryview(data)
-    stop = size - CHECKSUM_BYTES
-    if _checksum(view[:stop], record_key) != view[stop:size]:
+    whole, stop = bytes(data[:size]), size - CHECKSUM_BYTES
+    if _checksum(whole[:stop], record_key) != whole[stop:]:
         raise Malformed(f"the checksum of the header at {offset} is wrong")
-    subs = tuple(bytes(view[at : at + DIGEST_BYTES]) for at in range(FIXED_BYTES, stop, DIGEST_BYTES))
+    subs = struct.unpack_from(_DIGEST * ((stop - FIXED_BYTES) // DIGEST_BYTES), whole, FIXED_BYTES)
     return RecordHeader(Digest(digest), length, flags, offset, synced_end, subs)
 
 

@@ -95,7 +95,7 @@ def test_sub_digests_do_not_depend_on_how_a_blob_is_cut_into_pieces(seed: int, l
 
 def test_a_single_stretch_is_named_by_the_blob_itself(blob: Build) -> None:
     name, data = blob(1, 100)
-    assert header_of(data).stretch_digest(0) == name
+    assert (header_of(data).sub_digests, header_of(data).digest) == ((), name)
 
 
 def test_a_volume_header_is_parsed_as_it_was_encoded() -> None:
