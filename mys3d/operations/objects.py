@@ -7,6 +7,7 @@ Source: S3 API, GetObject, HeadObject, GetObjectAttributes, GetObjectTorrent.
 
 from collections.abc import AsyncIterator
 from functools import partial
+from itertools import starmap
 from typing import Annotated, Final
 
 import msgspec
@@ -139,14 +140,16 @@ class HeadObject(Read, frozen=True):
 
 
 @operation("GET", "/{Bucket}/{Key+}", GetObject)
-async def get_object(call: Call, request: GetObject) -> Response:
+async def get_object(call: Call, request: Read) -> Response:
     version, named = await _meant(call, request)
-    encrypted = await _opened(call, request, version)
+    encrypted = None
+    if version.sealing is not None or request.customer_algorithm is not None or request.encryption is not None:
+        encrypted = await _opened(call, request, version)
     refused = _judged(call, request, version, named)
     if refused is not None:
         return refused
     sent = _stretch(call, request, version)
-    data = await _read(call, version, encrypted, sent.start, sent.stop)
+    data = b"" if isinstance(request, HeadObject) else await _read(call, version, encrypted, sent.start, sent.stop)
     headers = _headers(call, request, version, sent, encrypted) + named
     headers += shown(encrypted)
     return Response(206 if sent.content_range else 200, headers, data, sent.stop - sent.start)
@@ -154,21 +157,11 @@ async def get_object(call: Call, request: GetObject) -> Response:
 
 @operation("HEAD", "/{Bucket}/{Key+}", HeadObject, action="s3:GetObject")
 async def head_object(call: Call, request: HeadObject) -> Response:
-    version, named = await _meant(call, request)
-    encrypted = await _opened(call, request, version)
-    refused = _judged(call, request, version, named)
-    if refused is not None:
-        return refused
-    sent = _stretch(call, request, version)
-    headers = _headers(call, request, version, sent, encrypted) + named
-    headers += shown(encrypted)
-    return Response(206 if sent.content_range else 200, headers, b"", sent.stop - sent.start)
+    return await get_object(call, request)
 
 
 async def _opened(call: Call, request: Read, version: Version) -> Encrypted | None:
     """The key of an encrypted object. Raises S3Error, Unavailable."""
-    if version.sealing is None and request.customer_algorithm is None and request.encryption is None:
-        return None
     if request.part_number is not None:
         _stretch(call, request, version)  # a part that does not exist is reported before a missing key, as Ceph does
     return await opened(call, request, version.sealing, request.encryption)
@@ -231,6 +224,8 @@ def _judged(call: Call, request: Read, version: Version, named: Headers) -> Resp
 def _stretch(call: Call, request: Read, version: Version) -> Stretch:
     """The requested bytes. Raises S3Error."""
     wanted = request.range
+    if wanted is None and request.part_number is None:
+        return Stretch(0, version.length, checksums=version.checksums)
     if request.if_range is not None and not conditions.is_same(request.if_range, version.etag, version.modified_at):
         wanted = None
     return stretch_of(call.services.ports.registry.view(), version, wanted, request.part_number)
@@ -251,13 +246,12 @@ def _of_caches(request: Read, version: Version) -> Headers:
 
 def _headers(call: Call, request: Read, version: Version, sent: Stretch, encrypted: Encrypted | None) -> Headers:
     content = version.content
-    headers = {"content-type": content.content_type, **dict(content.headers)}
+    headers = {"content-type": content.content_type}
+    headers.update(content.headers)
     if call.context.query:
         headers |= _overrides(request)
-    found = _validators(version)
-    found.append((b"accept-ranges", b"bytes"))
-    found += [header(name, value) for name, value in headers.items()]
-    found += [metadata_header(name, value) for name, value in content.metadata]
+    found = [*_validators(version), (b"accept-ranges", b"bytes"), *starmap(header, headers.items())]
+    found += starmap(metadata_header, content.metadata)
     if content.storage_class != "STANDARD":
         found.append(header("x-amz-storage-class", content.storage_class))
     if content.tags:

@@ -96,7 +96,7 @@ def content_of(request: Described, guesses_type: bool = True) -> Content:
 
     Raises S3Error MetadataTooLarge, InvalidRedirectLocation, InvalidStorageClass, InvalidTag, InvalidArgument.
     """
-    size = sum(len(name.encode()) + len(value.encode()) for name, value in request.metadata)
+    size = len("".join(map("".join, request.metadata)).encode())
     if size > limits.metadata_bytes_max:
         raise S3Error("MetadataTooLarge", Size=str(size), MaxSizeAllowed=str(limits.metadata_bytes_max))
     if request.website_redirect_location and not request.website_redirect_location.startswith(_PLACES):
@@ -111,7 +111,7 @@ def content_of(request: Described, guesses_type: bool = True) -> Content:
     )
     return Content(
         content_type=request.content_type or (mime.guess(request.key) if guesses_type else mime.DEFAULT),
-        headers=tuple((name, value) for name, value in kept if value),
+        headers=tuple([(name, value) for name, value in kept if value]),
         metadata=request.metadata,
         storage_class=storage_class_of(request),
         tags=tags.from_header(request.tagging),
@@ -129,9 +129,11 @@ def storage_class_of(request: Described) -> str:
 
 def _without_framing(content_encoding: str | None) -> str:
     """aws-chunked describes the request and not the object: `gzip,aws-chunked` stores gzip."""
-    codings = [coding.strip() for coding in (content_encoding or "").split(",")]
+    if not content_encoding:
+        return ""
+    codings = [coding.strip() for coding in content_encoding.split(",")]
     kept = [coding for coding in codings if coding and coding.lower() != "aws-chunked"]
-    return ", ".join(kept) if len(kept) < len(codings) else content_encoding or ""
+    return ", ".join(kept) if len(kept) < len(codings) else content_encoding
 
 
 class PutObject(Described, frozen=True):
@@ -270,6 +272,8 @@ def precondition_of(if_match: str | None, if_none_match: str | None) -> Precondi
     The quotes stay: `""` is an entity tag that no object has, and an empty text would be no condition at all. If-None-
     Match takes entity tags as well as the `*` that S3 knows, also those that a proxy has weakened (RFC 9110, 13.1.2).
     """
+    if if_match is None and if_none_match is None:
+        return Precondition()
     if if_match is not None and if_none_match is not None:
         raise S3Error("NotImplemented", Header="If-Match,If-None-Match", additionalMessage=_TWO_CONDITIONS)
     for name, text in (("If-Match", if_match), ("If-None-Match", if_none_match)):
