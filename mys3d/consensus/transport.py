@@ -51,10 +51,11 @@ class RaftTransport(StockTransport):  # type: ignore[misc] # PySyncObj ships no 
     def send(self, node: Node, message: Message | dict[str, int | str]) -> bool:
         """Queue one message. Stock code sends dictionaries, our handlers send messages."""
         ours = self._translate(node, message) if isinstance(message, dict) else message
-        if not self.knows(NodeId(node.id)):
+        name: NodeId = node.id
+        if not self.knows(name):
             return False
         queue = self._gated if isinstance(ours, messages.GATED) else self._now
-        queue.append((NodeId(node.id), messages.encode(ours)))
+        queue.append((name, messages.encode(ours)))
         return True
 
     def _translate(self, node: Node, message: dict[str, int | str]) -> Message:
@@ -74,10 +75,12 @@ class RaftTransport(StockTransport):  # type: ignore[misc] # PySyncObj ships no 
             self._now.append((NodeId(node.id), frame))
 
     def flush_now(self) -> None:
-        self._flush(self._now)
+        if self._now:
+            self._flush(self._now)
 
     def flush_gated(self) -> None:
-        self._flush(self._gated)
+        if self._gated:
+            self._flush(self._gated)
 
     def _flush(self, queue: list[tuple[NodeId, bytes]]) -> None:
         frames, queue[:] = queue[:], []  # a wire in memory may deliver an answer before `send` returns

@@ -5,10 +5,10 @@ This takes half the CPU time of trio.SSLStream (20 us instead of 46 us for a sma
 locks and checkpoints are for transports that are not sockets. Every failure is an OSError.
 """
 
-import contextlib
 import socket
 import ssl
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
+from itertools import groupby
 from typing import Final
 
 import trio
@@ -17,6 +17,7 @@ from mys3d import limits
 from mys3d.ports import Buffer
 
 _RECORD_BYTES: Final = 16 * limits.KIB  # RFC 8446 section 5.1; one read returns at most one record
+_JOINED_BYTES_MAX: Final = 64 * limits.KIB  # copying this much is cheaper than a record for the head of a frame
 _PROBES_COUNT: Final = 3
 _PROBE_SECONDS: Final = 2
 _SILENCE_MS: Final = int(limits.push_deadline_seconds * 1000)
@@ -45,33 +46,31 @@ class Channel:
             if not self._sock.pending():
                 await ready(self._sock, for_reading=True)
             filled = 0
-            with contextlib.suppress(ssl.SSLWantReadError):  # the rest of the record has not arrived
+            try:
                 while filled < len(room):
-                    taken = self._sock.recv_into(room[filled:])
+                    taken = self._sock.recv_into(room[filled:], len(room) - filled)
                     filled += taken
                     if taken < _RECORD_BYTES:
                         return filled
+            except ssl.SSLWantReadError:
+                pass  # the rest of the record has not arrived
             if filled:
                 return filled
 
     async def send(self, *pieces: Buffer) -> None:
         """Send all of `pieces`. If this fails or is cancelled, the channel must be closed."""
         for piece in joined(pieces):
-            await self._send(piece)
-
-    async def _send(self, data: Buffer) -> None:
-        view = memoryview(data)
-        while view:
-            piece = view[: limits.peer_batch_bytes]
-            try:
-                view = view[self._sock.send(piece) :]
-            except ssl.SSLWantWriteError:
-                await ready(self._sock, for_reading=False)
-            except ssl.SSLWantReadError:
-                await ready(self._sock, for_reading=True)
-            else:
-                if view:
-                    await trio.lowlevel.checkpoint()  # let other connections run
+            view = memoryview(piece)
+            while view:
+                try:
+                    view = view[self._sock.send(view[: limits.peer_batch_bytes]) :]
+                except ssl.SSLWantWriteError:
+                    await ready(self._sock, for_reading=False)
+                except ssl.SSLWantReadError:
+                    await ready(self._sock, for_reading=True)
+                else:
+                    if view:
+                        await trio.lowlevel.checkpoint()  # let other connections run
 
     async def bare(self) -> socket.socket:
         """End TLS on both sides and return the plain socket, which this channel no longer owns.
@@ -95,19 +94,15 @@ class Channel:
             self._sock.close()
 
 
-def joined(pieces: Sequence[Buffer]) -> Iterator[Buffer]:
+def joined(pieces: Sequence[Buffer]) -> Sequence[Buffer]:
     """Join small pieces: each piece costs a TLS record and a system call."""
-    small: list[Buffer] = []
-    for piece in pieces:
-        if len(piece) < _RECORD_BYTES:
-            small.append(piece)
-            continue
-        if small:
-            yield b"".join(small)
-            small.clear()
-        yield piece
-    if small:
-        yield small[0] if len(small) == 1 else b"".join(small)
+    if sum(map(len, pieces)) < _JOINED_BYTES_MAX:
+        return [b"".join(pieces)] if pieces else []
+    found: list[Buffer] = []
+    for is_small, group in groupby(pieces, lambda piece: len(piece) < _RECORD_BYTES):
+        adjacent = list(group)
+        found += [b"".join(adjacent)] if is_small else adjacent
+    return found
 
 
 async def connect(address: str, context: ssl.SSLContext, host: str | None) -> Channel:

@@ -64,25 +64,19 @@ class Connection:
 
     async def receive(self) -> list[Frame]:
         """Return the next frames, at least one. Raises OSError (closed, broken), ValueError (malformed)."""
-        while True:
-            frames = await self._receive_some()
-            if frames:
-                return frames if self._theirs is None else [self._theirs.open(frame) for frame in frames]
-
-    async def _receive_some(self) -> list[Frame]:
-        """Receive once: the rest of a large body directly into its buffer, everything else through the parser."""
-        room = self._parser.awaited
-        if room is not None and len(room) >= _DIRECT_BYTES:
-            count = await self.channel.receive_into(room)
-            frames = self._parser.filled(count)
-        else:
-            data = await self.channel.receive()
-            count = len(data)
-            frames = self._parser.feed(data)
-        if not count:
-            raise OSError("the peer closed the connection")
-        RECEIVED.add(count)
-        return frames
+        frames: list[Frame] = []
+        while not frames:
+            room = self._parser.awaited
+            if room is not None and len(room) >= _DIRECT_BYTES:  # the rest of a large body goes into its buffer
+                count = await self.channel.receive_into(room)
+                frames = self._parser.filled(count)
+            else:
+                room = await self.channel.receive()
+                count, frames = len(room), self._parser.feed(room)
+            if not count:
+                raise OSError("the peer closed the connection")
+            RECEIVED.add(count)
+        return frames if self._theirs is None else [self._theirs.open(frame) for frame in frames]
 
     def send(self, *pieces: Buffer) -> bool:
         """Queue pieces, which must not change after this. False: closed, or the queue is full; nothing was queued.
@@ -101,7 +95,8 @@ class Connection:
             added += SEAL_BYTES
         self._queue.extend(pieces)
         self._queued_bytes += added
-        self._writer.unpark()
+        if len(self._queue) == len(pieces):
+            self._writer.unpark()
         return True
 
     async def drained(self, queued_bytes_max: int) -> None:
@@ -131,6 +126,10 @@ class Connection:
 
     def _take(self) -> list[Buffer]:
         """The pieces of the next write."""
+        if self._queued_bytes <= limits.peer_batch_bytes and len(self._queue) <= limits.peer_batch_pieces:
+            everything = list(self._queue)
+            self._queue.clear()
+            return everything
         gathered: list[Buffer] = []
         size = 0
         while self._queue and size < limits.peer_batch_bytes and len(gathered) < limits.peer_batch_pieces:

@@ -63,15 +63,15 @@ class Serving:
     async def _receive_some(self, nursery: trio.Nursery) -> None:
         """A function of its own, so that no variable keeps a large frame until the next one arrives."""
         for frame in await self._connection.receive():
-            await self._handle(frame, nursery)
+            if frame.kind == Kind.RAFT and not self._is_plain:
+                self._listener.on_frame(self._peer, bytes(frame.payload))
+            else:
+                await self._handle(frame, nursery)
 
     async def _handle(self, frame: Frame, nursery: trio.Nursery) -> None:
-        kind, request, payload = frame
+        kind, request, _ = frame
         if self._is_plain and kind not in (Kind.PUSH, Kind.FETCH):
             raise ValueError(f"a frame of kind {kind} does not belong on a plain lane")
-        if kind == Kind.RAFT:
-            self._listener.on_frame(self._peer, bytes(payload))
-            return
         if kind == Kind.PING:
             self._reply(request, (Kind.PONG, b"", b""))
             return
