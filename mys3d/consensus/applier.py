@@ -104,8 +104,9 @@ class Applier:
         while True:
             await self._wake.wait()
             self._wake = trio.Event()
-            while self.raft.ready_index() > self.raft.last_applied:
+            if self.raft.ready_index() > self.raft.last_applied:
                 await self._apply_or_wait()
+                self.wake()  # the rest follows after other tasks have had their turn
 
     async def _apply_or_wait(self) -> None:
         """Apply one slice. A stalled write is retried; after `limits.store_stall_seconds` no proposals are taken."""
@@ -127,7 +128,6 @@ class Applier:
             if self.raft.is_stalled:
                 self.raft.is_stalled = False
                 log.info("proposals are taken again", stalled_seconds=round(self.clock.monotonic() - started, 1))
-            await trio.lowlevel.checkpoint()
             return
 
     async def wait(self, index: LogIndex) -> None:
@@ -175,9 +175,11 @@ class Applier:
                 return
 
     def _rows_of(self, entries: Sequence[Entry]) -> list[bytes]:
-        rows_of = self.machine.rows_of
-        regular = (entry for entry in entries if entry[0][0] == membership.REGULAR)
-        return [key for entry in regular for key in rows_of(LogIndex(entry[1]), entry[0][1:])]
+        keys: list[bytes] = []
+        for command, index, _ in entries:
+            if command[0] == membership.REGULAR:
+                keys += self.machine.rows_of(LogIndex(index), command[1:])
+        return keys
 
     def _apply(
         self, overlay: OverlayLike, entry: Entry, applied: list[AppliedEntry], outcomes: list[tuple[bytes, Outcome]]

@@ -171,17 +171,17 @@ class Consensus:
 
     async def barrier(self) -> LogIndex:
         self._refuse_when_damaged()
-        began = perf_counter()
+        began, until = perf_counter(), trio.current_time() + limits.barrier_deadline_seconds
         try:
-            return await self._barrier()
+            index = await self.read_index.confirmed()  # at the latest when its round has failed
+            if index is not None and index <= self.raft.last_applied:
+                return index
+            return await self._catch_up(index, until)
         finally:
             SPENT.get().registry += perf_counter() - began
 
-    async def _barrier(self) -> LogIndex:
-        until = trio.current_time() + limits.barrier_deadline_seconds
-        index = await self.read_index.confirmed()  # at the latest when its round has failed
-        if index is not None and index <= self.raft.last_applied:
-            return index
+    async def _catch_up(self, index: LogIndex | None, until: float) -> LogIndex:
+        """The rest of a barrier whose first round failed, or brought an index that is not applied yet."""
         with trio.move_on_at(until):
             while index is None and not self.reach.has_no_majority:
                 await trio.sleep(retry_seconds)

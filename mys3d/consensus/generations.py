@@ -65,7 +65,7 @@ class GenerationStore:
 
     def reader(self) -> LiveReader:
         """The rows as they are at each call. Valid until the next await."""
-        return self._store.reader()
+        return self._store.live
 
     @contextmanager
     def snapshot(self) -> Iterator[SnapshotReader]:

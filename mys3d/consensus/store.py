@@ -101,7 +101,7 @@ class RocksStore:
             self._rows: Final = _opened(path, is_read_only=is_read_only)
         except Exception as error:
             raise self._faults.explain(error) from error
-        self._reader: Final = LiveReader(self._rows, self._faults)
+        self.live: Final = LiveReader(self._rows, self._faults)
         self.applied_at_open: Final[tuple[LogIndex, Term]] = self._applied()
 
     @property
@@ -111,7 +111,7 @@ class RocksStore:
 
     def reader(self) -> LiveReader:
         """The rows as they are at each call. A scan sees the rows as they were when it began."""
-        return self._reader
+        return self.live
 
     @contextmanager
     def snapshot(self) -> Iterator[SnapshotReader]:
@@ -123,12 +123,12 @@ class RocksStore:
         """Write all rows in one batch; None removes a row. Raises Unavailable: nothing was written, try again."""
         self._faults.refuse_when_damaged()
         batch, deletes_count = WriteBatch(raw_mode=True), 0
-        kept, changed = self._reader.kept, {}
+        kept, changed, members = self.live.kept, {}, keys.MEMBERS[0]
         for key, value in writes:
             if key in kept:
                 changed[key] = value
-            elif key[:1] == keys.MEMBERS:
-                self._reader.members = None
+            elif key[0] == members:
+                self.live.members = None
             if value is None:
                 batch.delete(key)
                 deletes_count += key[:1] in _LISTED
@@ -187,7 +187,7 @@ class RocksStore:
 
     def read_through(self) -> None:
         """Read every row, which verifies each block that is not cached. For a thread. Raises StoreDamaged."""
-        for number, _ in enumerate(self._reader.scan(b"", _END)):
+        for number, _ in enumerate(self.live.scan(b"", _END)):
             if number % _ROWS_AT_ONCE == 0:
                 time.sleep(0)  # let the event loop run
 
@@ -211,7 +211,7 @@ class RocksStore:
 
     def _applied(self) -> tuple[LogIndex, Term]:
         try:
-            return applied(self._reader)
+            return applied(self.live)
         except Unavailable:
             self.close()
             raise
