@@ -107,7 +107,7 @@ class CarriedBodies:
                     self._waiting[body.digest] = body
                 elif command.size > self._bytes_max > 0:  # it may have taken the last room on the disk
                     self._decided_at = -math.inf
-            elif not isinstance(command, DeleteObject):
+            elif not isinstance(command, (DeleteObject, ReportStored)):
                 self._decided_at = -math.inf
         if self._waiting:
             self.duty.wake()

@@ -142,13 +142,13 @@ class MissingCopies:
             command = entry.command
             if not isinstance(entry.outcome, Applied):
                 continue
-            if isinstance(command, PutObject | PutPart | StageExtent):
+            if isinstance(command, (PutObject, PutPart, StageExtent)):
                 for blob in _named(command):
                     # A push of what was committed before this start is not on its way any more.
                     self._note(blob, limits.repair_grace_seconds if self._is_level else 0.0)
-            elif isinstance(command, BeginLayout | ReleaseLayout):
+            elif isinstance(command, (BeginLayout, ReleaseLayout)):
                 self._look_again()
-            elif isinstance(command, DeleteObject | Reap) and self._unfound:
+            elif self._unfound and isinstance(command, (DeleteObject, Reap)):
                 self._giving_up.wake()
 
     async def _forget_given_up(self) -> None:

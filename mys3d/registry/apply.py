@@ -30,7 +30,14 @@ def apply_command(
 ) -> tuple[Command | None, Outcome]:
     """Apply a proposal. The command is None when `payload` is none. `changes` receives those of objects."""
     _begin(tx, index, term)
-    return _decide(tx, index, payload, [] if changes is None else changes)
+    try:
+        proposal = decode_proposal(payload)
+    except ValueError as error:
+        return None, Rejected(Reason.INVALID_COMMAND, str(error))
+    fault = fault_of(proposal, index) or levels.fault_of_before(tx, proposal.command)
+    if fault:
+        return proposal.command, Rejected(Reason.INVALID_COMMAND, fault)
+    return proposal.command, _answer(tx, index, proposal, [] if changes is None else changes)
 
 
 def apply_noop(tx: Transaction, index: LogIndex, term: Term) -> None:
@@ -74,19 +81,6 @@ def _begin(tx: Transaction, index: LogIndex, term: Term) -> None:
     entries.put_applied(tx, index, term)
 
 
-def _decide(
-    tx: Transaction, index: LogIndex, payload: bytes, changes: list[Happened]
-) -> tuple[Command | None, Outcome]:
-    try:
-        proposal = decode_proposal(payload)
-    except ValueError as error:
-        return None, Rejected(Reason.INVALID_COMMAND, str(error))
-    fault = fault_of(proposal, index) or levels.fault_of_before(tx, proposal.command)
-    if fault:
-        return proposal.command, Rejected(Reason.INVALID_COMMAND, fault)
-    return proposal.command, _answer(tx, index, proposal, changes)
-
-
 def fault_of(proposal: Proposal, index: LogIndex) -> str:
     """Say what is wrong with a proposal at `index`; empty: nothing."""
     if len(proposal.operation) != entries.OPERATION_BYTES:
@@ -126,14 +120,10 @@ def _advance(tx: Transaction, time: Instant) -> Instant:
 
 
 def _rows_of(command: Command) -> list[bytes]:
-    match command:
-        case PutObject(bucket=bucket, key=key, body=InlineBlobs(blobs=blobs)):
-            return [keys.live(bucket, key), *(keys.reference(blob.digest) for blob in blobs)]
-        case PutObject(bucket=bucket, key=key) | DeleteObject(bucket=bucket, key=key):
-            return [keys.live(bucket, key)]
-        case DeleteObjects(bucket=bucket, keys=names):
-            return [keys.live(bucket, name) for name in names]
-        case PutPart(body=InlineBlobs(blobs=blobs)):
-            return [keys.reference(blob.digest) for blob in blobs]
-        case _:
-            return []
+    """Tests of types, because patterns with keywords cost several times as much."""
+    if isinstance(command, DeleteObjects):
+        return [keys.live(command.bucket, name) for name in command.keys]
+    found = [keys.live(command.bucket, command.key)] if isinstance(command, (PutObject, DeleteObject)) else []
+    if isinstance(command, (PutObject, PutPart)) and isinstance(command.body, InlineBlobs):
+        found += [keys.reference(blob.digest) for blob in command.body.blobs]
+    return found

@@ -270,7 +270,7 @@ def share(tx: Transaction, body: Body) -> None:
 
 def disown(tx: Transaction, at: Moment, body: Body | None) -> None:
     """A version or part that named `body` vanishes. The last owner leaves it dead."""
-    if not isinstance(body, StagedBody | PartsBody):
+    if not isinstance(body, (StagedBody, PartsBody)):
         return
     found = find(tx, body.body)
     assert found is not None and found.owners_count > 0, f"body {body.body}: expected an owner, found {found}"

@@ -4,8 +4,9 @@ Law: equal values have equal bytes on every node. Rows are our own writing: one 
 Encoding: msgpack arrays (msgspec), a format number first; docs/formats/registry.md.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import Final, Generic, TypeVar
 
 import msgspec
@@ -38,6 +39,9 @@ _GROWN: Final[Mapping[str, int]] = {
     "Version": 10,
 }
 _ARRAY: Final = 0x90  # MessagePack: an array of at most 15 begins with this and its length, and None is one byte
+_LATER: Final = attrgetter(*Version.__struct_fields__[_GROWN["Version"] :])
+_NONES: Final = (None,) * (len(Version.__struct_fields__) - _GROWN["Version"])
+_SHORTEST: Final = bytes((_ARRAY + _GROWN["Version"],))
 
 
 def encode(record: msgspec.Struct) -> bytes:
@@ -52,6 +56,8 @@ def encode(record: msgspec.Struct) -> bytes:
 def _without_ends(record: Version, count: int) -> bytes:
     """As `_shortened`, where None is the default of all later fields. Measured: 0.5 us more than writing them all."""
     data, names = _encode(record), record.__struct_fields__
+    if _LATER(record) == _NONES:
+        return _SHORTEST + data[1 : -len(_NONES)]
     stop = len(names)
     while stop > count and getattr(record, names[stop - 1]) is None:
         stop -= 1
@@ -79,7 +85,17 @@ class RowDecoder(Generic[T]):
         try:
             return self._decode(row)
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-            raise RowDamaged(f"a row of kind {self.kind} does not decode: {error}") from error
+            raise self._damaged(error) from error
+
+    def decode_all(self, rows: Iterable[bytes]) -> list[T]:
+        """As `decode`, without a call of Python for each row."""
+        try:
+            return list(map(self._decode, rows))
+        except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+            raise self._damaged(error) from error
+
+    def _damaged(self, error: Exception) -> RowDamaged:
+        return RowDamaged(f"a row of kind {self.kind} does not decode: {error}")
 
 
 def decoder(kind: type[T]) -> RowDecoder[T]:

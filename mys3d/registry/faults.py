@@ -5,6 +5,7 @@ list its bound. A refusal is INVALID_COMMAND, in the same words on every node: o
 """
 
 from collections.abc import Sequence
+from operator import attrgetter
 from typing import Final
 
 from mys3d import limits
@@ -13,6 +14,7 @@ from mys3d.model.body import BlobRef, InlineBlobs, SimpleBody
 from mys3d.model.digest import DIGEST_BYTES
 
 NUMBER_STOP: Final = 2**63
+_LENGTH: Final = attrgetter("length")
 _SEQUENCE_STOP: Final = 2**32 - 1  # four bytes in a key, and its successor as well
 _NAME_BYTES_MAX: Final = 256  # names of nodes, zones, users, access keys: far above what any screen shows
 
@@ -68,7 +70,7 @@ def body(body: SimpleBody, size: int) -> str:
         return number(body.body) or number(body.blobs_count) or number(size)
     if len(body.blobs) > limits.inline_blobs_max:
         return f"{len(body.blobs)} blobs in a row"
-    length = sum(blob.length for blob in body.blobs)
+    length = sum(map(_LENGTH, body.blobs))
     return blobs(body.blobs) or ("" if length == size else f"size {size} for blobs of {length} bytes")
 
 

@@ -328,6 +328,8 @@ def _source(tx: Transaction, command: CopyObject) -> Version | None:
 
 
 def _fault_of_wanted(version: VersionId | None, condition: Precondition) -> str:
+    if version is None and condition == _ALWAYS:
+        return ""
     fault = faults.number(version or 0) or faults.number(condition.if_modified_at or 0)
     return fault or faults.number(condition.if_size or 0)
 

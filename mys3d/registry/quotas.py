@@ -63,8 +63,8 @@ def _fault_of(quota: Quota | None) -> str:
 
 def refusal_of_writes(before: Reader, attempt: Overlay) -> Rejected | None:
     """Judge what a command has written on top of `before`."""
-    for key, row in attempt.writes():
-        if key[:1] != keys.COUNTERS or row is None:
+    for key, row in attempt.writes_to(keys.COUNTERS):
+        if row is None:
             continue
         new = counters.decode_counters(row)
         if new.quota is None and (new.owner is None or counters.of_user(before, new.owner).quota is None):

@@ -50,6 +50,9 @@ def blob_of(key: bytes, row: bytes) -> tuple[BlobRef, int]:
 
 def change(tx: Transaction, removed: Sequence[BlobRef] = (), added: Sequence[BlobRef] = ()) -> None:
     """Count the blobs of one list less and of another one more."""
+    if len(removed) + len(added) == 1:  # a small object comes or goes
+        _count(tx, (added or removed)[0], len(added) - len(removed))
+        return
     changes: dict[bytes, tuple[BlobRef, int]] = {}
     for blobs, step in ((removed, -1), (added, 1)):
         for blob in blobs:

@@ -96,6 +96,11 @@ class Overlay:
         """Every row written, None for a removed one, in the order of the first write to each."""
         return list(self._writes.items())
 
+    def writes_to(self, table: bytes) -> list[tuple[bytes, bytes | None]]:
+        """Those of `writes` whose keys begin with this letter."""
+        letter = table[0]
+        return [(key, self._writes[key]) for key in self._writes if key[0] == letter]
+
     def merge_into(self, tx: Transaction) -> None:
         """Write everything into `tx`."""
         if isinstance(tx, Overlay):
