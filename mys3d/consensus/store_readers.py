@@ -5,6 +5,8 @@ kept in memory are those of the last write.
 """
 
 from collections.abc import Callable, Iterator, Sequence
+from itertools import chain, islice, takewhile
+from operator import itemgetter
 from typing import Final
 
 from rocksdict import Rdict, RdictIter, ReadOptions
@@ -34,6 +36,7 @@ _KEPT: Final = frozenset(
         keys.VOTERS,
     )
 )
+_ROW: Final = itemgetter(1, 2)
 _MEMBERS: Final = keys.stretch(keys.MEMBERS)
 
 
@@ -115,7 +118,13 @@ class SnapshotReader:
             raise self._faults.explain(error) from error
 
     def scan(self, start: bytes, stop: bytes, /, *, reverse: bool = False) -> Iterator[tuple[bytes, bytes]]:
-        """Yield rows of [start, stop), lazily; other reads may come in between."""
+        """Yield rows of [start, stop), lazily; other reads may come in between.
+
+        It reads ahead, but no more rows than it has yielded before.
+        """
+        return chain.from_iterable(self._watched(start, stop, reverse=reverse))
+
+    def _watched(self, start: bytes, stop: bytes, *, reverse: bool) -> Iterator[list[tuple[bytes, bytes]]]:
         try:
             yield from self._walk(start, stop, reverse=reverse)
         except Exception as error:
@@ -131,20 +140,24 @@ class SnapshotReader:
         self._at_end_only(found)
         return None
 
-    def _walk(self, start: bytes, stop: bytes, *, reverse: bool) -> Iterator[tuple[bytes, bytes]]:
+    def _walk(self, start: bytes, stop: bytes, *, reverse: bool) -> Iterator[list[tuple[bytes, bytes]]]:
         if start >= stop:
             return
-        cursor, me = self._cursor, object()
-        step = cursor.prev if reverse else cursor.next
+        cursor, me, count = self._cursor, object(), 1
+        step, is_inside = (cursor.prev, start.__le__) if reverse else (cursor.next, stop.__gt__)
         self._owner = me
         self._seek_first(start, stop, reverse=reverse)
-        while (key := cursor.key()) is not None and start <= key < stop:
-            yield key, cursor.value()
+        # A step to each row but the first, then its key and its value: no Python code runs between them.
+        steps, inside = chain((None,), iter(step, me)), takewhile(is_inside, iter(cursor.key, None))
+        found = map(_ROW, zip(steps, inside, iter(cursor.value, None), strict=False))
+        while len(rows := list(islice(found, count))) == count:
+            yield rows
             if self._owner is not me:
                 self._owner = me
-                cursor.seek(key)
-            step()
-        self._at_end_only(key)
+                cursor.seek(rows[-1][0])
+            count = min(2 * count, limits.rows_ahead_max)
+        self._at_end_only(cursor.key())
+        yield rows
 
     def _seek_first(self, start: bytes, stop: bytes, *, reverse: bool) -> None:
         if not reverse:

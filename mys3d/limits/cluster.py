@@ -58,6 +58,7 @@ listed_deletes_max: Final = 2_000  # in memory: each list skips those where it b
 sweep_rows_seconds: Final = 1.0  # how soon more of them go to the disk, and are compacted there
 gather_seconds_max: Final = 0.005  # a barrier or a cycle begins with the first turn of the loop after this time ...
 gather_count_max: Final = 32  # ... or once so many wait for it: more would save little
+rows_ahead_max: Final = 64  # that a scan of a snapshot reads at once
 compare_rows_max: Final = 20_000  # rows in one comparison of the nodes: about 25 ms of a thread
 compare_tick_seconds: Final = 30.0  # between two of them: a million rows are compared in 25 minutes
 compare_wait_seconds: Final = 5.0  # the other nodes have this long to report their checksum

@@ -8,6 +8,8 @@ Source: S3 API, ListObjectsV2, ListObjects, ListObjectVersions, ListMultipartUpl
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
+from itertools import repeat
+from operator import attrgetter
 from typing import Annotated, Final, Protocol
 
 import msgspec
@@ -43,6 +45,8 @@ from mys3d.s3.message import Response
 from mys3d.s3.table import Header, Query, Uri, operation
 
 Writer = Callable[[str], str]  # text as it stands between tags: escaped, or url-encoded
+_KEY: Final = attrgetter("key")
+_VERSION: Final = attrgetter("version")
 
 
 class Encoded(Protocol):
@@ -115,7 +119,7 @@ async def list_objects_v1(call: Call, request: ListObjects) -> Response:
 class _ObjectRows:
     """One page whose rows are finished XML."""
 
-    rows: bytes
+    rows: list[bytes]
     rows_count: int
     is_truncated: bool
     next_after: str
@@ -124,7 +128,7 @@ class _ObjectRows:
 def _object_list(call: Call, bucket: Bucket, tree: dict[str, xml.Node], page: _ObjectRows) -> Response:
     """S3 tells the region of a bucket with its lists of objects; the model does not say so."""
     region = header(REGION_HEADER, region_of(call.services, bucket))
-    return Response(200, [XML_TYPE, region], xml.write_around("ListBucketResult", tree, page.rows))
+    return Response(200, [XML_TYPE, region], xml.write_around("ListBucketResult", tree, *page.rows))
 
 
 async def _object_page(call: Call, request: List, after: str, *, shows_owner: bool) -> tuple[Bucket, _ObjectRows]:
@@ -145,13 +149,30 @@ def check_encoding(encoding_type: str | None) -> None:
 
 
 def _render_objects(reader: Reader, request: List, bucket: Bucket, after: str, *, shows_owner: bool) -> _ObjectRows:
-    """Cut a page and write its rows; runs in the reader's thread, because a thousand rows take milliseconds."""
-    write = writer_of(request)
-    page = list_objects(reader, bucket.id, request.prefix, request.delimiter, after, keys_max(request))
-    owner_of = owners(reader, bucket) if shows_owner else _unshown
-    rows = [_object_row(write(entry.key), entry.version, owner_of(entry.version)) for entry in page.entries]
-    rows += prefix_rows(page, write)
-    return _ObjectRows(xml.joined(rows), len(rows), page.is_truncated, page.next_after)
+    """Cut a page and write its rows; runs in the reader's thread, because a thousand rows take milliseconds.
+
+    It is made of several smaller pages: their records stay in the caches of the CPU, and use the same memory in turn.
+    """
+    write, owner_of = writer_of(request), owners(reader, bucket) if shows_owner else None
+    contents: list[bytes] = []
+    prefixes: list[bytes] = []
+    count = 0
+    while True:
+        wanted = min(keys_max(request) - count, limits.list_keys_at_once)
+        page = list_objects(reader, bucket.id, request.prefix, request.delimiter, after, wanted)
+        contents.append(_contents(page, write, owner_of))
+        prefixes.append(xml.joined(prefix_rows(page, write)))
+        count, after = count + len(page.entries) + len(page.common_prefixes), page.next_after
+        if not page.is_truncated or count == keys_max(request):
+            return _ObjectRows(contents + prefixes, count, page.is_truncated, after)
+
+
+def _contents(page: Page, write: Writer, owner_of: Callable[[Version], str] | None) -> bytes:
+    """The `<Contents>` of a page. `owner_of`: None: owners are not shown."""
+    found = list(map(_VERSION, page.entries))
+    rests = map(described, found, repeat("") if owner_of is None else map(owner_of, found))
+    pairs = zip(written_keys(page, write), rests, strict=True)
+    return xml.joined([f"<Contents><Key>{key}</Key>{rest}</Contents>" for key, rest in pairs])
 
 
 def writer_of(request: List) -> Writer:
@@ -160,6 +181,13 @@ def writer_of(request: List) -> Writer:
 
 def keys_max(request: List) -> int:
     return min(request.max_keys, limits.list_keys_max)
+
+
+def written_keys(page: Page, write: Writer) -> list[str]:
+    """The keys of a page as they stand between tags. On most pages none changes, and one call finds that out."""
+    keys: list[str] = list(map(_KEY, page.entries))
+    together = "".join(keys)
+    return keys if write(together) == together else list(map(write, keys))
 
 
 def prefix_rows(page: Page, write: Writer) -> list[str]:
@@ -198,19 +226,14 @@ def cut(request: List, *, is_truncated: bool) -> dict[str, xml.Node]:
     return tree
 
 
-def _object_row(key: str, version: Version, owner: str) -> str:
-    """One `<Contents>`, rendered straight. `key` and `owner` are finished XML."""
-    return f"<Contents><Key>{key}</Key>{described(version, owner)}</Contents>"
-
-
 def described(version: Version, owner: str) -> str:
     """The elements for an object's size, ETag and owner, in the order of S3. An entity tag needs no escaping."""
     kept = version.checksums
     checksum = _CHECKSUMS[kept[0].algorithm, kept[0].is_composite] if kept else ""  # an object has one at most
     length = version.size if version.sealing is None else version.length  # a property costs a call for each key
     return (
-        f"<LastModified>{dates.iso_date(version.modified_at)}</LastModified><ETag>&quot;{version.etag}&quot;</ETag>"
-        f"{checksum}<Size>{length}</Size>{owner}"
+        f"<LastModified>{dates.iso_second(version.modified_at // 1000)}</LastModified>"
+        f"<ETag>&quot;{version.etag}&quot;</ETag>{checksum}<Size>{length}</Size>{owner}"
         f"<StorageClass>{version.content.storage_class}</StorageClass>"
     )
 
@@ -233,10 +256,6 @@ def owners(reader: Reader, bucket: Bucket) -> Callable[[Version], str]:
         return known[owner]
 
     return owner_of
-
-
-def _unshown(_version: Version) -> str:
-    return ""
 
 
 class ListObjectVersions(List, frozen=True):
@@ -291,7 +310,8 @@ def _render_versions(reader: Reader, request: ListObjectVersions, bucket: Bucket
     write = writer_of(request)
     page = list_versions(reader, bucket.id, request.prefix, request.delimiter, start, keys_max(request))
     owner_of = owners(reader, bucket)
-    rows = [_version_row(write(entry.key), entry, owner_of(entry.version)) for entry in page.entries]
+    pairs = zip(written_keys(page, write), page.entries, strict=True)
+    rows = [_version_row(key, entry, owner_of(entry.version)) for key, entry in pairs]
     rows += prefix_rows(page, write)
     return _VersionRows(xml.joined(rows), Start(page.next_after, page.next_version) if page.is_truncated else None)
 

@@ -5,8 +5,9 @@ the table. Tables are bytes on disk: never rename or reuse one. docs/formats/reg
 laid out for operations that come later.
 """
 
+from collections.abc import Iterable
 from functools import lru_cache
-from typing import Final
+from typing import Final, cast
 
 from mys3d.model.digest import Digest
 from mys3d.model.names import (
@@ -16,6 +17,7 @@ from mys3d.model.names import (
     BucketName,
     LogIndex,
     NodeId,
+    ObjectKey,
     OperationId,
     Partition,
     UploadId,
@@ -129,6 +131,11 @@ def key_of(name: bytes) -> str:
     """The object key in a name."""
     data = name[8:-2]
     return (data.replace(_NUL, b"\x00") if b"\x00" in data else data).decode()
+
+
+def keys_of(rows: Iterable[bytes]) -> list[ObjectKey]:
+    """The object keys in the keys of live rows."""
+    return cast(list[ObjectKey], [row[9:-2].replace(_NUL, b"\x00").decode() for row in rows])
 
 
 def lives(bucket: BucketId, prefix: str = "") -> tuple[bytes, bytes]:
@@ -375,7 +382,7 @@ def outcome(operation: OperationId) -> bytes:
 
 
 def outcomes_at(index: LogIndex) -> bytes:
-    return OUTCOMES_AT + number(index)
+    return OUTCOMES_AT + index.to_bytes(8, "big")
 
 
 def stretch(start: bytes) -> tuple[bytes, bytes]:

@@ -90,10 +90,9 @@ def list_objects(
 
 def _plain(rows: Iterator[tuple[bytes, bytes]], max_keys: int) -> Page:
     """A page of a list without common prefixes: nothing has to be looked at between a row and its entry."""
-    found = list(islice(rows, max_keys + 1))
-    decode, key_of = versions.decode_version, keys.key_of
-    entries = tuple([Entry(ObjectKey(key_of(key[1:])), decode(row)) for key, row in found[:max_keys]])
-    is_truncated = len(found) > max_keys
+    found = dict(islice(rows, max_keys))
+    entries = tuple(map(Entry, keys.keys_of(found), versions.decode_versions(found.values())))
+    is_truncated = len(found) == max_keys and next(rows, None) is not None
     return Page(entries, (), is_truncated, entries[-1].key if is_truncated else "")
 
 

@@ -34,6 +34,7 @@ class NullRow(msgspec.Struct, frozen=True, array_like=True):
 
 
 decode_version: Final = decoder(Version).decode
+decode_versions: Final = decoder(Version).decode_all
 _null = decoder(NullRow).decode
 _CAUSES: Final = {False: Cause.DELETED, True: Cause.EXPIRED}  # by whether a rule removes it
 

@@ -16,6 +16,7 @@ from mys3d.model.names import Instant
 _ISO: Final = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(?:Z|\+00:00)", re.ASCII)
 _HTTP_CHARS_MAX: Final = 64  # the longest form has 33, and some clients add a comment
 _AMZ_CHARS: Final = 16
+_TWO: Final = tuple(f"{number:02}" for number in range(60))
 _DAYS: Final = ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")
 _MONTHS: Final = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 
@@ -33,13 +34,20 @@ def http_date(instant: Instant) -> str:
 
 
 @lru_cache(maxsize=4096)
-def _iso_date(seconds: int) -> str:
-    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%S.000Z")
+def iso_second(seconds: int) -> str:
+    """As `iso_date`, of seconds. A list calls it for each key, and keys are mostly of different seconds."""
+    hour, minute, second = _TWO[seconds // 3600 % 24], _TWO[seconds // 60 % 60], _TWO[seconds % 60]
+    return f"{_iso_day(seconds // 86_400)}T{hour}:{minute}:{second}.000Z"
+
+
+@lru_cache(maxsize=4096)
+def _iso_day(days: int) -> str:
+    return datetime.fromtimestamp(days * 86_400, UTC).strftime("%Y-%m-%d")
 
 
 def iso_date(instant: Instant) -> str:
     """`2015-10-21T07:28:00.000Z`"""
-    return _iso_date(instant // 1000)
+    return iso_second(instant // 1000)
 
 
 def amz_date(instant: Instant) -> str:

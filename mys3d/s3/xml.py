@@ -66,12 +66,12 @@ def joined(rows: Iterable[str]) -> bytes:
     return "".join(rows).encode()
 
 
-def write_around(root: str, tree: Tree, rows: bytes, *, namespace: str = S3_NAMESPACE) -> bytes:
+def write_around(root: str, tree: Tree, *rows: bytes, namespace: str = S3_NAMESPACE) -> bytes:
     """Return a document with finished rows (from `joined`) after the elements of `tree`."""
     closing = f"</{root}>".encode()
     document = write(root, tree, namespace=namespace)
     assert document.endswith(closing)
-    return b"".join((document.removesuffix(closing), rows, closing))
+    return b"".join((document.removesuffix(closing), *rows, closing))
 
 
 def row(name: str, fields: Iterable[tuple[str, str]]) -> str:

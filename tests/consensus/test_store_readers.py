@@ -53,6 +53,17 @@ def test_reads_of_a_snapshot_may_be_interleaved(store):
     assert {value for _, _, value in found} == {b""}
 
 
+@pytest.mark.parametrize("reverse", [False, True])
+@pytest.mark.parametrize("count", [0, 1, 2, 3, 7, 8, 3 * limits.rows_ahead_max - 1, 3 * limits.rows_ahead_max])
+def test_a_scan_of_a_snapshot_has_each_row_once_wherever_its_reads_ahead_end(store, count, reverse):
+    rows = [(b"k%04d" % number, b"%d" % number) for number in range(count)]
+    store.write([(b"j", b"before"), *rows, (b"l", b"after")])
+    with store.snapshot() as reader:
+        plain = list(reader.scan(b"k", b"l", reverse=reverse))
+        disturbed = [row for row in reader.scan(b"k", b"l", reverse=reverse) if reader.get(b"j") == b"before"]
+    assert plain == disturbed == sorted(rows, reverse=reverse)
+
+
 class Refusing:
     """RocksDB that takes no writes."""
 

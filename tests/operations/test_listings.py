@@ -7,6 +7,8 @@ from urllib.parse import quote, unquote
 
 import pytest
 
+from mys3d import limits
+
 
 @pytest.fixture
 async def filled(bucket: Any) -> Any:
@@ -112,6 +114,21 @@ async def test_a_delimiter_folds_keys_and_pages_of_folders_join(filled: Any) -> 
     token = first["NextContinuationToken"]
     second = (await filled("GET", f"/photos?list-type=2&delimiter=%2F&max-keys=9&continuation-token={token}")).xml
     assert each(second["CommonPrefixes"], "Prefix") == ["d2/", "d3/", "d4/"]
+
+
+@pytest.mark.parametrize(
+    "query", ["", "&max-keys=6", "&delimiter=%2F", "&delimiter=%2F&max-keys=4", "&prefix=d1%2F&delimiter=%2F"]
+)
+async def test_a_page_is_the_same_however_many_keys_are_written_at_once(
+    filled: Any, monkeypatch: Any, query: str
+) -> None:
+    for key in ("a", "d1/", "d1/g/h", "d2 &", "z"):
+        await filled("PUT", f"/photos/{quote(key)}", b"")
+    whole = (await filled("GET", f"/photos?list-type=2{query}")).body
+    assert b"<Contents>" in whole
+    for count in (1, 2, 3):
+        monkeypatch.setattr(limits, "list_keys_at_once", count)
+        assert (await filled("GET", f"/photos?list-type=2{query}")).body == whole
 
 
 async def test_a_prefix_and_a_start_narrow_the_list(filled: Any) -> None:

@@ -1,6 +1,7 @@
 """Dates as HTTP and S3 write them."""
 
 import email.utils
+from datetime import UTC, datetime
 
 import pytest
 from hypothesis import given
@@ -18,6 +19,12 @@ def test_http_shows_whole_seconds() -> None:
 
 def test_xml_shows_the_same_second() -> None:
     assert dates.iso_date(BACK_TO_THE_FUTURE) == "2015-10-21T07:28:00.000Z"
+
+
+@given(st.integers(0, 253_402_300_799_999))
+def test_xml_shows_any_second_as_the_standard_library_does(instant: int) -> None:
+    expected = datetime.fromtimestamp(instant // 1000, UTC).strftime("%Y-%m-%dT%H:%M:%S.000Z")
+    assert dates.iso_date(Instant(instant)) == expected
 
 
 def test_the_basic_form_is_that_of_a_signature() -> None:
