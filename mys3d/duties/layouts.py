@@ -100,4 +100,4 @@ def _previous(layout: Layout, staying: set[NodeId]) -> Homes:
 
 
 def nodes_of(homes: Iterable[Iterable[NodeId]]) -> set[NodeId]:
-    return {node for each in homes for node in each}
+    return set[NodeId]().union(*homes)
