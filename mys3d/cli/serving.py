@@ -31,6 +31,7 @@ def run_child(work: Callable[[], Awaitable[None]]) -> None:
     """Run a further process of a node, with the same tuning."""
 
     async def serve() -> None:
+        _drop_instruments()
         async with trio.open_nursery() as nursery:
             nursery.start_soon(_give_memory_back)
             await work()
@@ -50,7 +51,18 @@ def _share_the_interpreter() -> None:
     sys.setswitchinterval(limits.interpreter_seconds)
 
 
+def _drop_instruments() -> None:
+    """Give the running loop a plain dictionary for its instruments, of which a node has none.
+
+    trio 0.35.0 keeps them in a `UserDict`, and so calls Python code twice for each turn of the loop and three times for
+    each step of a task.
+    """
+    runner = trio.lowlevel.current_task()._runner
+    runner.instruments = runner.instruments.data  # type: ignore[assignment] # the loop only asks which hooks it has
+
+
 async def _serve(node: Callable[[], Awaitable[None]], until_stdin_closes: bool) -> None:
+    _drop_instruments()
     with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(_cancel_on_signal, signals, nursery.cancel_scope)

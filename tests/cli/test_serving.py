@@ -60,6 +60,17 @@ def test_a_node_that_ends_by_itself_ends_the_command() -> None:
     run_until_stopped(node, until_stdin_closes=False)
 
 
+def test_the_loop_of_a_node_calls_no_python_to_look_for_instruments() -> None:
+    found = []
+
+    async def node() -> None:
+        await trio.lowlevel.checkpoint()
+        found.append(trio.lowlevel.current_task()._runner.instruments)
+
+    run_until_stopped(node, until_stdin_closes=False)
+    assert found == [{"_all": {}}] and type(found[0]) is dict
+
+
 def test_what_an_operator_can_mend_is_a_failure() -> None:
     async def node() -> None:
         await trio.lowlevel.checkpoint()
