@@ -1,4 +1,4 @@
-"""A real node whose object requests all go through one gateway."""
+"""A real node whose object requests all go through gateways."""
 
 import os
 import socket
@@ -80,10 +80,11 @@ def rest_of(connection: socket.socket) -> bytes:
 
 
 @contextmanager
-def running(folder: Path, *, has_tls: bool = False, gateways: str = "1") -> Iterator[Running]:
+def running(folder: Path, *, has_tls: bool = False, gateways: str = "1", **more: str) -> Iterator[Running]:
     port, log, authority = free_port_run(1), folder / "log", None
     settings = {"ACCESS_KEY": KEYS[0], "SECRET_KEY": KEYS[1], "GATEWAYS": gateways, "METRICS_OPEN": "true"}
     settings |= {"PORT": str(port), "BIND": "127.0.0.1", "ADVERTISE": "127.0.0.1", "DATA": str(folder / "data")}
+    settings |= more
     if has_tls:
         authority = str(write_pair(folder / "chain.pem", folder / "key.pem"))
         settings |= {"CERTIFICATE": str(folder / "chain.pem"), "CERTIFICATE_KEY": str(folder / "key.pem")}

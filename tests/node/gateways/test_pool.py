@@ -8,6 +8,7 @@ import socket
 from pathlib import Path
 
 import pytest
+from botocore.exceptions import ClientError
 
 from mys3d import limits
 from tests.node.gateways.running import KEYS, Running, rest_of, running
@@ -89,4 +90,27 @@ def test_gateways_come_with_the_load_and_go_after_it(tmp_path: Path, has_tls: bo
         assert load.returncode == 0, load.stdout + load.stderr
         assert node.metric("mys3d_gateway_requests_total") > 1000
         eventually(lambda: not node.gateways(), limits.gateway_unused_seconds + 10, "they end", pause=1)
+        assert node.metric("mys3d_gateway_failures_total") == 0
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("has_tls", [False, True])
+def test_each_of_several_gateways_sees_what_the_others_wrote(tmp_path: Path, has_tls: bool) -> None:
+    def sockets_count(pid: int) -> int:
+        return sum(os.readlink(each).startswith("socket:") for each in Path(f"/proc/{pid}/fd").iterdir())
+
+    with running(tmp_path, has_tls=has_tls, gateways="3") as node:
+        place = {"Bucket": node.bucket(), "Key": "k"}
+        before = {pid: sockets_count(pid) for pid in node.gateways()}
+        clients = [node.client(*KEYS) for _ in range(6)]  # each keeps one connection
+        for size in (10, 20_000, 5_000_000):
+            for writer in clients:
+                data = os.urandom(size)
+                writer.put_object(**place, Body=data)
+                assert all(reader.get_object(**place)["Body"].read() == data for reader in clients)
+                writer.delete_object(**place)
+                for reader in clients:
+                    with pytest.raises(ClientError, match="NoSuchKey"):
+                        reader.get_object(**place)
+        assert [sockets_count(pid) > count for pid, count in before.items()] == [True] * 3
         assert node.metric("mys3d_gateway_failures_total") == 0

@@ -1,12 +1,20 @@
 """Objects through the ports of a gateway."""
 
 import os
+import threading
+from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 import pytest
+import trio
 from botocore.exceptions import ClientError
 
 from mys3d import limits
-from tests.node.gateways.running import Running
+from mys3d.ports import HttpAnswer, HttpRequest
+from tests.engine.test_transit import MemoryVault
+from tests.node.gateways.running import Running, running
+from tests.system.conftest import eventually
 
 
 @pytest.mark.parametrize("options", [{}, {"ServerSideEncryption": "AES256"}])
@@ -44,3 +52,41 @@ def test_damaged_bytes_are_not_served_and_the_node_learns_of_them(plain: Running
         plain.s3.get_object(**place)
     plain.s3.put_object(**place, Body=data)  # is written again only if the node has dropped the record
     assert plain.s3.get_object(**place)["Body"].read() == data
+
+
+@pytest.fixture
+def key_server() -> Iterator[tuple[str, MemoryVault]]:
+    vault = MemoryVault()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            body = self.rfile.read(int(self.headers["content-length"]))
+            answer = trio.run(vault.send, HttpRequest("POST", self.path, dict(self.headers), body))
+            self.send_response(answer.status)
+            self.end_headers()
+            self.wfile.write(answer.body)
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}", vault
+        server.shutdown()
+
+
+@pytest.mark.campaign
+def test_keys_and_refusals_of_a_key_server_reach_a_gateway(tmp_path: Path, key_server: tuple[str, MemoryVault]) -> None:
+    (url, vault), data = key_server, os.urandom(200_000)
+    with running(tmp_path, KMS_URL=url, KMS_TOKEN=vault.token) as node:
+        bucket = node.bucket()
+        for name in ("team", "mys3d"):
+            node.s3.put_object(Bucket=bucket, Key=name, Body=data, ServerSideEncryption="aws:kms", SSEKMSKeyId=name)
+        with pytest.raises(ClientError, match=r"InvalidArgument.*no usable key"):
+            node.s3.put_object(Bucket=bucket, Key="k", ServerSideEncryption="aws:kms", SSEKMSKeyId="mistyped")
+    with running(tmp_path, KMS_URL=url, KMS_TOKEN=vault.token) as node:  # it remembers no key
+        assert node.s3.get_object(Bucket=bucket, Key="team")["Body"].read() == data
+        del vault.versions["mys3d"]
+        with pytest.raises(ClientError, match=r"AccessDenied.*refuses the use of key mys3d"):
+            node.s3.get_object(Bucket=bucket, Key="mys3d")
+        vault.fault = HttpAnswer(503, {}, b'{"errors": ["Vault is sealed"]}')
+        with pytest.raises(ClientError, match="SlowDown"):
+            node.s3.put_object(Bucket=bucket, Key="k", ServerSideEncryption="aws:kms", SSEKMSKeyId="team")
+        eventually(lambda: node.metric("mys3d_gateway_requests_total") == 3, 10, "the gateway has served them")
