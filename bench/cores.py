@@ -9,7 +9,8 @@ python -m bench.cores --loads get:4K,put:4K,get:1M,put:1M --rounds 4
   pair     two nodes without gateways, all cores
 
 They take turns, and the table has medians. `net` is the rate as if the generator ran on another machine: the measured
-one times cores / (cores - those of the generator).
+one times cores / (cores - those of the generator). With `--peak`, memory is the most that ten samples a second found,
+and not what is left after a slice; sampling takes CPU, so the rates of such a run are lower.
 """
 
 import argparse
@@ -17,9 +18,11 @@ import os
 import statistics
 import sys
 import tempfile
+import threading
 import time
-from collections.abc import Sequence
-from contextlib import ExitStack
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -66,27 +69,48 @@ def memory_mb(pid: int) -> float:
     return int(Path(f"/proc/{pid}/smaps_rollup").read_text().partition("Pss:")[2].split()[0]) * 1024 / 1e6
 
 
-def measure(side: Side, workload: Workload, concurrency: int, seconds: float) -> Sample:
+@contextmanager
+def sampled(nodes: Sequence[int], every_seconds: float | None) -> Iterator[list[float]]:
+    """The memory of nodes and their gateways during the block, and after it. None: only after it."""
+    found: list[float] = []
+    done = threading.Event()
+
+    def sample() -> None:
+        is_done = False
+        while not is_done:
+            is_done = done.wait(every_seconds)
+            found.append(sum(map(memory_mb, [*nodes, *children(nodes)])))
+
+    with ThreadPoolExecutor(1) as pool:
+        sampling = pool.submit(sample)
+        try:
+            yield found
+        finally:
+            done.set()
+        sampling.result()
+
+
+def measure(side: Side, workload: Workload, concurrency: int, seconds: float, peak: bool = False) -> Sample:
     """Raises SystemExit when a request fails."""
     os.sched_setaffinity(0, CORES[1:] if side.name == "one" else CORES)
     nodes = list(side.target.pids.values())
     phase = next(iter(workload.phases(concurrency)))
     before, idle_before, began = spent(nodes), idle_seconds(), time.monotonic()
-    result = run(phase.connections, Bounds(seconds))
-    used = [new - old for new, old in zip(spent(nodes), before, strict=True)]
-    idle, elapsed = idle_seconds() - idle_before, time.monotonic() - began
+    with sampled(nodes, 0.1 if peak else None) as memory:
+        result = run(phase.connections, Bounds(seconds))
+        used = [new - old for new, old in zip(spent(nodes), before, strict=True)]
+        idle, elapsed = idle_seconds() - idle_before, time.monotonic() - began
     foreign = len(CORES) * elapsed - idle - sum(used) + used[1]
     count = sum(map(len, result.latencies.values()))
     if result.errors_count or not count:
         raise SystemExit(f"{side.name} {phase.name}: {dict(result.errors)}")
     taken = 0 if side.name == "one" else used[-1] / len(CORES)
-    memory = sum(map(memory_mb, [*nodes, *children(nodes)]))
     costs = (each / count * 1e6 for each in used)
     return Sample(
         count / result.seconds,
         count / (result.seconds - taken),
         *costs,
-        memory,
+        max(memory),
         100 * idle / elapsed,
         100 * foreign / elapsed,
     )
@@ -102,10 +126,13 @@ def compare(sides: Sequence[Side], load: str, words: argparse.Namespace) -> None
         for side in order_of(sides, number):
             if side.name == "auto":  # gateways start, and get their connections
                 measure(side, loads[side.name], words.concurrency, 1 if number else 4)
-            found[side.name].append(measure(side, loads[side.name], words.concurrency, words.slice))
+            found[side.name].append(measure(side, loads[side.name], words.concurrency, words.slice, words.peak))
     for name, samples in found.items():
         ratios = sorted(each.net / first.net for each, first in zip(samples, found[sides[0].name], strict=True))
-        cells = " | ".join(f"{statistics.median(column):,.0f}" for column in zip(*samples, strict=True))
+        row = Sample(*map(statistics.median, zip(*samples, strict=True)))
+        if words.peak:
+            row = row._replace(memory_mb=max(each.memory_mb for each in samples))
+        cells = " | ".join(f"{cell:,.0f}" for cell in row)
         print(f"| {load} | {name} | {cells} | {statistics.median(ratios):.2f} [{ratios[0]:.2f}, {ratios[-1]:.2f}] |")
 
 
@@ -117,6 +144,7 @@ def main(arguments: Sequence[str]) -> None:
     parser.add_argument("--concurrency", type=int, default=32)
     parser.add_argument("--rounds", type=int, default=4)
     parser.add_argument("--slice", type=float, default=1.5, help="seconds")
+    parser.add_argument("--peak", action="store_true", help="sample the memory during each slice")
     words = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory(prefix="mys3d-cores-") as folder, ExitStack() as ending:
         sides = []
