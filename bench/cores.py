@@ -57,7 +57,8 @@ def children(pids: Sequence[int]) -> list[int]:
 
 def spent(nodes: Sequence[int]) -> list[float]:
     loops = sum(int(Path(f"/proc/{pid}/schedstat").read_text().split()[0]) for pid in nodes) / 1e9
-    return [sum(map(cpu_seconds, nodes)), loops, sum(map(cpu_seconds, children(nodes))), time.process_time()]
+    gateways = sum(map(cpu_seconds, children(nodes)))
+    return [sum(map(cpu_seconds, nodes)) - gateways, loops, gateways, time.process_time()]
 
 
 def idle_seconds() -> float:
