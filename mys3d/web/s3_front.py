@@ -127,7 +127,7 @@ class S3Front:
             tuple(scope["headers"]),
             scope["scheme"],
             client[0] if client else "",
-            f"{getrandbits(64):016X}",  # an id is no secret, so it is not worth a system call
+            f"{getrandbits(64):016X}",  # an id is public, so it is not worth a system call
             extensions.get(TLS_VERSION, ""),
         )
         exchange: Exchange = extensions[EXCHANGE]
