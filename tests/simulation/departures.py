@@ -47,6 +47,7 @@ class Departures:
         if (
             is_killed
             and self._is_member(node)
+            and self._has_majority_without(node)
             and all(self._world.laws.has_sound_copy(blob, node) for blob in self._world.laws.named())
         ):
             node.is_retired = True
@@ -65,6 +66,13 @@ class Departures:
         if all(each.node is None for each in self._world.nodes):
             return None
         return queries.member(self._world.laws.newest_rows(), node.id) is not None
+
+    def _has_majority_without(self, node: "SimulatedNode") -> bool:
+        """Most voters are other nodes that are up and have their journals. Otherwise the loss of `node` is a case for
+        `mys3d recover`: for example while the voters are a pair, because a third one lost its journal."""
+        voters = queries.voters(self._world.laws.newest_rows())
+        others = [each.node for each in self._world.nodes if each is not node and each.id in voters]
+        return 2 * sum(each is not None and each.consensus.raft.is_voter() for each in others) > len(voters)
 
     async def _want(self, node: "SimulatedNode", **wish: Intent | MemberState) -> None:
         """Have the cluster know what an operator wants of a node, through another one that answers."""
