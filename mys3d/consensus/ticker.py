@@ -104,7 +104,8 @@ class Ticker:
     async def run(self) -> None:
         gathering = Gathering(self.raft.queued_count, self.clock)
         while True:
-            await self._wake.wait()  # other tasks have their turn, also when it is set already
+            if not self._wake.is_set():
+                await self._wake.wait()
             await gathering.wait()
             self._wake = trio.Event()
             work = self.begin()
@@ -115,6 +116,8 @@ class Ticker:
                 (interlude, done), self._interlude = self._interlude, None
                 await interlude()
                 done.set()
+            if self._wake.is_set():  # else other tasks have their turn during the wait
+                await trio.lowlevel.checkpoint()
 
     async def beat(self) -> None:
         """Wake `run` when nothing else does. A deadline for each of its waits would cost 12 us a cycle.
