@@ -5,6 +5,7 @@ continue seamlessly: a marker is a position in the order of rows, valid even if 
 Source: S3 API, ListObjectsV2, ListObjects, ListObjectVersions, ListMultipartUploads, ListParts.
 """
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -45,6 +46,7 @@ from mys3d.s3.message import Response
 from mys3d.s3.table import Header, Query, Uri, operation
 
 Writer = Callable[[str], str]  # text as it stands between tags: escaped, or url-encoded
+_UNCHANGED: Final = re.compile(r"[A-Za-z0-9_.~/-]*")  # by both writers
 _KEY: Final = attrgetter("key")
 _VERSION: Final = attrgetter("version")
 
@@ -186,8 +188,7 @@ def keys_max(request: List) -> int:
 def written_keys(page: Page, write: Writer) -> list[str]:
     """The keys of a page as they stand between tags. On most pages none changes, and one call finds that out."""
     keys: list[str] = list(map(_KEY, page.entries))
-    together = "".join(keys)
-    return keys if write(together) == together else list(map(write, keys))
+    return keys if _UNCHANGED.fullmatch("".join(keys)) else list(map(write, keys))
 
 
 def prefix_rows(page: Page, write: Writer) -> list[str]:
