@@ -95,17 +95,12 @@ def read(headers: Mapping[str, str], own: Container[str] = frozenset()) -> Promi
     framing = framing_of(content_sha256)
     trailers = _trailers(headers) if framing.has_trailers else frozenset()
     md5 = headers.get("content-md5")
-    others = (
-        {name: text for name, text in headers.items() if name not in own}
-        if any(map(own.__contains__, headers))
-        else headers
-    )
     return Promises(
         framing=framing,
         length=_length(headers, framing),
         sha256=bytes.fromhex(content_sha256) if framing is Framing.PLAIN else None,
         md5=None if md5 is None else checksums.decode_md5(md5),
-        checksum=checksums.expected(others, trailers),
+        checksum=checksums.expected({name: text for name, text in headers.items() if name not in own}, trailers),
         trailers=trailers,
         is_streamed="transfer-encoding" in headers and not framing.is_chunked,
     )

@@ -44,7 +44,7 @@ def decode_text(raw: bytes) -> str:
     if len(raw) > limits.path_bytes_max:
         raise S3Error("KeyTooLongError", Size=str(len(raw)), MaxSizeAllowed=str(limits.key_bytes_max))
     try:
-        return (decode(raw) if b"%" in raw else raw).decode()
+        return decode(raw).decode()
     except UnicodeDecodeError as error:
         raise S3Error("InvalidURI", "The URI is not percent-encoded UTF-8.") from error
 

@@ -133,14 +133,13 @@ class Exchange:
             await self.write(message.get("body", b""), message.get("more_body", False))
 
     def begin(self, status: int, headers: list[tuple[bytes, bytes]], length: int | None) -> None:
-        """With `write`, the same as `send` without its messages. `length`: None: there is no Content-Length."""
+        """Start the response; `write` sends its body. `length` is the Content-Length, or None if it is unknown."""
         self._answer.start(status, headers, length)
 
     async def write(self, body: Bytes, has_more: bool) -> None:
         """Send one piece of the body. Raises trio.BrokenResourceError when the client left."""
         answer = self._answer
-        may_be_last = self._lobby.is_closing or not self._body.is_done
-        if may_be_last and not answer.has_begun and (self._lobby.is_closing or not self._has_body_at_hand()):
+        if not answer.has_begun and (self._lobby.is_closing or not self._has_body_at_hand()):
             answer.keeps_alive = False
         before, body = answer.frame(body, has_more)
         if before or len(body):
