@@ -14,7 +14,7 @@ from mys3d.model.names import AccessKey, Instant
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import NoteKeyUses
-from mys3d.registry.levels import behind
+from mys3d.registry.members import KEY_USES, below
 
 
 class KeyUses:
@@ -42,7 +42,7 @@ class KeyUses:
 
     def duty(self, ports: Ports) -> Duty:
         async def look() -> None:
-            if not behind(ports.registry.view()):  # older software would not know the command
+            if not below(ports.registry.view(), KEY_USES):  # older software would not know the command
                 while self._used:
                     await self._write_some(ports)
 

@@ -37,7 +37,8 @@ from mys3d.registry.commands import (
     UpdateMember,
 )
 from mys3d.registry.keys import encryption_key as row_key
-from mys3d.registry.levels import behind, obstacle
+from mys3d.registry.levels import obstacle
+from mys3d.registry.members import ROTATION, below
 from mys3d.registry.transaction import Reader
 
 log = structlog.get_logger("mys3d.engine")
@@ -98,7 +99,7 @@ async def rotate(ports: Ports, keys: Keychain, new_authority: Callable[[], Autho
 
 def check_software(view: Reader) -> None:
     """Raise Unavailable, with the names of the nodes to upgrade, while some member's software cannot rotate keys."""
-    if old := behind(view):
+    if old := below(view, ROTATION):
         leaving = [member.name for member in queries.members(view) if member.state is MemberState.LEAVING]
         first = [name for name in old if name not in leaving]
         remedy = f"upgrade {', '.join(first)} first" if first else f"wait until {', '.join(old)} is gone"

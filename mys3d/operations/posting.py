@@ -25,7 +25,7 @@ from mys3d.operations.refusals import refuse_unbuilt
 from mys3d.operations.tagging import Tagging, in_header, set_of
 from mys3d.policy.decide import ANONYMOUS
 from mys3d.policy.facts import Context, Principal, age_of
-from mys3d.registry import levels
+from mys3d.registry import members
 from mys3d.s3 import form, promises, schema, sigv4, uri, xml
 from mys3d.s3.form import FormParser, boundary_of, too_long
 from mys3d.s3.message import BodySource, Response
@@ -86,7 +86,7 @@ async def post_object(call: Call, request: PostObject) -> Response:
     payload = Payload(_File(parser, call.payload, *bounds), promises.read(headers))
     record = bind(TABLE["PutObject"], Wire(Target(request.bucket, fields["key"]), {}, headers))
     assert isinstance(record, storing.PutObject)
-    what = What.PUT if levels.behind(call.services.ports.registry.view()) else What.POST  # the first release lacks it
+    what = What.PUT if members.below(call.services.ports.registry.view(), members.FORM_EVENTS) else What.POST
     stored = await storing.store(replace(call, caller=caller, payload=payload, key=fields["key"]), record, what)
     return _answer(call, request.bucket, fields, stored)
 

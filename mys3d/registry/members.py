@@ -25,6 +25,9 @@ KEYS_OF_UPLOADS: Final = 2  # from this level on, an upload remembers what its k
 TIMES_OF_RENAMES: Final = 2  # from this level on, a version says when it was renamed
 LARGE_OBJECTS: Final = 2  # from this level on, objects have up to 48.8 TiB and not 5
 UNIQUE_NAMES: Final = 2  # from this level on, a node that joins has a name of its own
+ROTATION: Final = 2  # from this level on, the cluster's own keys can be rotated
+KEY_USES: Final = 2  # from this level on, the last use of an access key is recorded
+FORM_EVENTS: Final = 2  # from this level on, an upload by a form is an event of its own kind
 
 
 class VotersRow(msgspec.Struct, frozen=True, array_like=True):
@@ -85,6 +88,11 @@ def drop_token(tx: Transaction, secret_digest: bytes) -> None:
 def lowest_level(reader: Reader) -> int:
     """The level that every member knows."""
     return min((member.level for member in members(reader)), default=0)
+
+
+def below(reader: Reader, level: int) -> tuple[str, ...]:
+    """The names of the members whose software does not know a level."""
+    return tuple(sorted(member.name for member in members(reader) if member.level < level))
 
 
 def incarnations(reader: Reader) -> dict[NodeId, bytes]:

@@ -223,7 +223,7 @@ async def test_a_limit_that_a_node_would_ignore_is_refused(make_grid: MakeGrid) 
     await create_user(ports, calls.CreateUser("ann"))
     name = (await create_key(ports, VAULT, calls.CreateKey("ann")))["access_key"]
     member = next(each for each in queries.members(ports.registry.view()) if each.id != ports.node)
-    old = msgspec.structs.replace(member, level=member.level - 1)
+    old = msgspec.structs.replace(member, level=1)
     ports.registry.rows.commit([(keys.member(member.id), codec.encode(old))])
     disable = calls.ChangeKey(name, calls.KeyState.DISABLED)
     for asked in (

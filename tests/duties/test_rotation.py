@@ -173,7 +173,7 @@ async def test_a_member_that_names_no_certificate_holds_the_rotation_up(nodes: T
 async def test_nodes_to_upgrade_before_a_rotation_are_named(nodes: Trio) -> None:
     member = queries.member(nodes.registry.view(), nodes.ports[1].node)
     assert member is not None
-    old = msgspec.structs.replace(member, level=member.level - 1)
+    old = msgspec.structs.replace(member, level=1)
     nodes.registry.rows.commit([(member_key(member.id), codec.encode(old))])
     with pytest.raises(Unavailable, match="upgrade n2 first"):
         await rotate(nodes.ports[0], nodes.keys[0], lambda: NEXT)

@@ -9,7 +9,7 @@ from mys3d.registry import invariants, keys, queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import DeleteBucket, PutDocument
 from mys3d.registry.documents import Document
-from mys3d.registry.levels import LEVEL, level_of
+from mys3d.registry.levels import level_of
 
 
 class Lamp(msgspec.Struct, frozen=True, array_like=True):
@@ -118,7 +118,7 @@ def test_the_row_of_a_bucket_names_the_documents_that_requests_heed(machine):
 
 
 def test_members_with_older_software_are_upgraded_first():
-    assert level_of(LAMP.put(2, Lamp("red"))) == LEVEL
+    assert level_of(LAMP.put(2, Lamp("red"))) == 2
 
 
 def test_the_bytes_of_a_document_are_fixed(machine):
