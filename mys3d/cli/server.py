@@ -52,6 +52,8 @@ def server(paths: tuple[str, ...], new_cluster: bool, temporary: bool, until_std
     PATHS are directories: /data, or one for each disk, as /mnt/disk{1...4}. Without any: MINIO_VOLUMES, MYS3D_DATA,
     ./mys3d-data. All variables of MinIO that have a meaning here work, with every command. With MYS3D_TOKEN_FILE a new
     node joins the cluster of the token.
+
+    One node keeps one copy of each object, also on several disks, and the first disk holds the metadata.
     """
     reading = Reading(lambda path: path.expanduser().is_file())
     try:

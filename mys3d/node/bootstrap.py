@@ -69,7 +69,26 @@ async def become_ready(
     await compare_root_key(config, ports, keys.vault)
     for difference in settings_that_differ(ports, settings_of(config)):
         log.warning("a setting of the cluster differs from this node's configuration", setting=difference)
+    warn_of_one_copy(config, ports)
     return name
+
+
+def warn_of_one_copy(config: NodeConfig, ports: Ports) -> None:
+    """Warn when several disks look like redundancy and are none: this node is the only home of every blob.
+
+    MinIO spreads erasure codes over the disks of `server /d{1...4}`, so people who come from it expect to survive one.
+    """
+    layout = queries.layout(ports.registry.view())
+    if len(config.blobs) < 2 or layout is None:
+        return
+    if any(homes != (ports.node,) for homes in (*layout.base, *layout.target)):
+        return
+    log.warning(
+        f"each object has one copy, although this node has {len(config.blobs)} directories: losing a disk loses the "
+        "objects on it, and losing the disk with the metadata loses all objects",
+        metadata=str(config.data),
+        remedy="add two nodes (`mys3d token`, `mys3d join`), or use one directory on a RAID; and run `mys3d backup`",
+    )
 
 
 async def catch_up(ports: Ports) -> None:

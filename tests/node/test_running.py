@@ -21,7 +21,7 @@ from structlog.testing import capture_logs
 from mys3d import limits
 from mys3d.cli import admin_client
 from mys3d.cli.nodes import read_node
-from mys3d.config import NodeConfig
+from mys3d.config import BlobsFolder, NodeConfig
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.store_faults import StoreStuck
 from mys3d.errors import Unavailable
@@ -177,6 +177,35 @@ async def test_a_second_node_joins_by_token(config_of: Build, nursery: trio.Nurs
     joined = await started(nursery, second)
     body = await status_when(second, lambda body: body["copies"]["target"] == 2 and not body["layout"]["in_transition"])
     assert {node["name"] for node in body["nodes"]} == {"n1", "n2"}
+    await joined.stop()
+    await life.stop()
+
+
+async def test_a_node_with_several_disks_warns_at_each_start_while_it_keeps_the_only_copy(
+    config_of: Build, nursery: trio.Nursery, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def with_disks(name: str) -> NodeConfig:
+        folders = tuple(BlobsFolder(tmp_path / f"{name}-disk{number}", None) for number in range(4))
+        return config_of(name, blobs=folders, log_level="warning")
+
+    def warnings() -> list[str]:
+        return [line for line in capsys.readouterr().err.splitlines() if "one copy" in line]
+
+    await (await started(nursery, config_of("one-disk", log_level="warning"))).stop()
+    assert warnings() == []
+    first, second = with_disks("n1"), with_disks("n2")
+    for _ in range(2):
+        await (await started(nursery, first)).stop()
+        (warning,) = warnings()
+        assert "level='warning'" in warning and "4 directories" in warning and f"metadata='{first.data}'" in warning
+    life = await started(nursery, first)
+    await join_cluster(second, await token_of(first))
+    assert len(warnings()) == 1
+    joined = await started(nursery, second)
+    await status_when(first, lambda body: body["copies"]["target"] == 2 and not body["layout"]["in_transition"])
+    await life.stop()
+    life = await started(nursery, first)
+    assert warnings() == []
     await joined.stop()
     await life.stop()
 
