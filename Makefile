@@ -40,6 +40,11 @@ clients: export KEEP := $(KEEP)
 clients: setup
 	@$(BIN)/python -m pytest -q -s -m campaign tests/clients
 
+# The steps of docs/from-minio.md, from a real MinIO. Needs minio, mc and jq on the PATH.
+.PHONY: from-minio
+from-minio: setup
+	@$(BIN)/python -m pytest -q -m campaign tests/system/test_from_minio.py
+
 # The image, built by buildah and tried: starts, health checks, volumes of other owners. Needs root and a base image, see
 # tests/image/build.sh. BUILD has more options for `buildah build`.
 .PHONY: image-test
