@@ -21,10 +21,11 @@ import trio
 
 from mys3d.consensus.memory import MemoryCluster
 from mys3d.consensus.store import RocksStore
+from mys3d.engine.decisions import decide_at_once
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.members import Addresses
 from mys3d.model.names import AccessKey, BucketName, NodeId, UserId
-from mys3d.operations.call import POLICY, BucketPolicy, decide_now
+from mys3d.operations.call import POLICY, BucketPolicy
 from mys3d.policy.decide import ANONYMOUS, Resource, Verdict
 from mys3d.policy.facts import Context, Principal
 from mys3d.registry import queries
@@ -91,7 +92,7 @@ def cases(view: Reader) -> dict[str, Callable[[], Verdict]]:
     callers |= {"another user": guest, "unsigned": ANONYMOUS}
     found |= {f"ten statements: {name}": (caller, ruled) for name, caller in callers.items()}
     return {
-        name: partial(decide_now, ports, caller, "s3:GetObject", Resource(bucket, place), context)
+        name: partial(decide_at_once, ports, caller, "s3:GetObject", Resource(bucket, place), context)
         for name, (caller, bucket) in found.items()
     }
 

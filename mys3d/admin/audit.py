@@ -5,13 +5,14 @@ for operators; the client whose request was refused never sees them.
 """
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any, Final
 
 import msgspec
 import trio
 
 from mys3d.admin import calls
+from mys3d.engine.decisions import decide_now
 from mys3d.engine.identities import acting_as, principal_of
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.access import account_number, scoped
@@ -112,10 +113,7 @@ async def _ask_all(ports: Ports, question: Question) -> dict[str, Answer | str]:
     return dict(sorted(found.items()))
 
 
-Decides = Callable[[Ports, Principal, str, Resource, Context], Verdict]
-
-
-async def simulate(ports: Ports, decides: Decides, request: calls.Simulate) -> Reasons:
+async def simulate(ports: Ports, request: calls.Simulate) -> Reasons:
     """Decide as for a request to S3. Raises Rejected (NO_SUCH_USER, NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable."""
     await ports.registry.barrier()
     principal = await ports.registry.scan(lambda reader: _principal(reader, request.user))
@@ -129,7 +127,7 @@ async def simulate(ports: Ports, decides: Decides, request: calls.Simulate) -> R
         action, query["versionId"] = _BASES[action], "null"
     headers = {"referer": request.referer} if request.referer else {}
     context = Context(request.source_ip, request.tls, headers, query, ports.clock.now)
-    verdict = decides(ports, principal, action, _resource(view, request.resource, action), context)
+    verdict = await decide_now(ports, principal, action, _resource(view, request.resource, action), context)
     return explain(verdict, _names(view, verdict))
 
 

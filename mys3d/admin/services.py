@@ -20,8 +20,6 @@ from mys3d.duties.usage import Usage
 from mys3d.engine.keychain import Keychain
 from mys3d.engine.vault import Vault
 from mys3d.model.access import Authority
-from mys3d.policy.decide import Resource, Verdict
-from mys3d.policy.facts import Context, Principal
 from mys3d.ports import Ports, WireListener
 from mys3d.registry.codec import RowDamaged
 
@@ -41,7 +39,6 @@ class Services:
     new_authority: Callable[[], Authority]
     join_token: Callable[[bytes], str]  # a secret -> the line that `mys3d join` takes
     advice: Callable[[], Iterable[str]]  # what an operator should look at; may wait for the disk
-    decides: Callable[[Ports, Principal, str, Resource, Context], Verdict]  # as for a request to S3
     usage: Usage
     restart: Callable[[], None]  # of this node, once it has answered what is in flight
     links: Links

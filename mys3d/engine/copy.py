@@ -160,7 +160,7 @@ async def rename_object(
     ports: Ports,
     source: Place,
     target: Place,
-    accept: Callable[[Version, Version | None], None],
+    accept: Callable[[Version, Version | None], Awaitable[None]],
 ) -> Applied:
     """Rename an object within its bucket.
 
@@ -176,7 +176,7 @@ async def rename_object(
         replaced = queries.live(view, target.bucket, target.key)
         if found is None:
             raise Rejected(Reason.SOURCE_CHANGED, "there is no source")
-        accept(found, replaced)
+        await accept(found, replaced)
         command = RenameObject(
             target.bucket, target.key, source.key, found.id, None if replaced is None else replaced.id
         )

@@ -5,7 +5,7 @@ names, or carries the bytes itself. If the source raises, nothing becomes visibl
 and are never served.
 """
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from time import perf_counter
 from typing import Final
 
@@ -46,6 +46,7 @@ class StoredBody(msgspec.Struct, frozen=True):
 
 
 Finish = Callable[[StoredBody], PutObject | PutPart]
+Check = Callable[[], Awaitable[None]]  # raises S3Error or Unavailable to keep a stored body from being committed
 
 
 async def put_object(
@@ -55,6 +56,7 @@ async def put_object(
     wanted: frozenset[str],
     finish: Finish,
     key: DataKey | None = None,
+    check: Check | None = None,
 ) -> Applied:
     """Store the body of `source` and commit what `finish` makes of it. `key` encrypts it; None: it is not encrypted.
 
@@ -63,11 +65,15 @@ async def put_object(
     Raises S3Error, Rejected, Unavailable, OutcomeUnknown.
     """
     stored = await store_body(ports, budget, source, wanted, key)
-    return await commit_body(ports, stored, finish)
+    return await commit_body(ports, stored, finish, check)
 
 
 async def put_small(
-    ports: Ports, source: Source, wanted: frozenset[str], finish: Callable[[StoredBody], PutObject]
+    ports: Ports,
+    source: Source,
+    wanted: frozenset[str],
+    finish: Callable[[StoredBody], PutObject],
+    check: Check | None = None,
 ) -> Applied:
     """As `put_object`, for a source that is known to have 1 to `limits.carried_bytes_max` bytes, not to be encrypted.
 
@@ -78,6 +84,8 @@ async def put_small(
     data = b""
     while piece := await source.read():
         data += piece
+    if check is not None:
+        await check()
     hashes = BodyHashes(wanted)
     hashes.hash_plain(data)
     blob, size = BlobRef(digest_of(data), len(data)), len(data)
@@ -92,7 +100,7 @@ async def put_small(
             if refusal.reason not in _OLD_EPOCHS:
                 raise
     await replicate(ports, layout, blob.digest, [data], touch)
-    return await commit_body(ports, stored, finish)
+    return await commit_body(ports, stored, finish, check)
 
 
 async def store_body(
@@ -128,11 +136,13 @@ async def store_body(
     return StoredBody(body, intake.size, intake.md5(), intake.wanted(), *epochs, intake.stored_size)
 
 
-async def commit_body(ports: Ports, stored: StoredBody, finish: Finish) -> Applied:
+async def commit_body(ports: Ports, stored: StoredBody, finish: Finish, check: Check | None = None) -> Applied:
     """Propose the version. Epochs that became too old are renewed, a bounded number of times. A staged body that was
     certainly not committed is dropped.
     """
     try:
+        if check is not None:
+            await check()
         return await _commit(ports, stored, finish)
     except (S3Error, Rejected, Unavailable) as error:
         if isinstance(stored.body, StagedBody):

@@ -109,13 +109,15 @@ def place_of(call: Call, kind: Kind, name: str, path: str = "/") -> str:
     return arn(call, f"{kind.lower()}{path}{name}" if found is None else found.place)
 
 
-def check_new_place(call: Call, who: Entity, request: OfEntity, path: str | UnsetType, name: str | UnsetType) -> None:
+async def check_new_place(
+    call: Call, who: Entity, request: OfEntity, path: str | UnsetType, name: str | UnsetType
+) -> None:
     """Raise S3Error AccessDenied unless the caller may do the same with what has the new path and name.
 
     Source: IAM API Reference, UpdateUser, UpdateGroup: policies may give rights by names and paths.
     """
     new = f"{who.kind.lower()}{who.rights.path if path is UNSET else path}{who.name if name is UNSET else name}"
-    if new != who.place and not call.saying(_said_of(who.kind)(call, request)).may(Resource(arn=arn(call, new))):
+    if new != who.place and not await call.saying(_said_of(who.kind)(call, request)).may(Resource(arn=arn(call, new))):
         raise S3Error("AccessDenied", f"You are not authorized to perform {call.action} on {arn(call, new)}")
 
 

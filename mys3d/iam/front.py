@@ -165,7 +165,7 @@ async def _decided(call: Call, row: Row, request: wire.Parameters) -> Tree | Non
         place = row.on(call, request)
         said = {} if row.said is None else row.said(call, request)
         try:
-            replace(call, context=replace(call.context, said=said)).check(Resource(arn=place))
+            await replace(call, context=replace(call.context, said=said)).check(Resource(arn=place))
         except S3Error as error:
             raise S3Error(error.code, f"You are not authorized to perform {row.permission} on {place}") from error
     return await row.run(replace(call, allowed=None), request)

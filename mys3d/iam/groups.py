@@ -93,7 +93,7 @@ async def get_group(call: Call, who: Entity, request: PagedOfEntity) -> Tree:
 
 @for_each("Update{}", UpdateGroup, _GROUPS)
 async def update_group(call: Call, who: Entity, request: UpdateGroup) -> None:
-    check_new_place(call, who, request, request.new_path, request.new_group_name)
+    await check_new_place(call, who, request, request.new_path, request.new_group_name)
     if request.new_path is not UNSET and request.new_path != who.rights.path:
         await change(call, who, path=request.new_path)
     if request.new_group_name is not UNSET and request.new_group_name != who.name:

@@ -11,6 +11,7 @@ from msgspec import Meta
 
 from mys3d.admin.access import new_secret
 from mys3d.admin.passwords import put_password
+from mys3d.engine.decisions import decide_now
 from mys3d.engine.identities import acting_as, identified
 from mys3d.engine.passwords import is_right
 from mys3d.engine.sessions import mark_of, new_access_key
@@ -22,7 +23,7 @@ from mys3d.iam.wire import Parameters
 from mys3d.model.access import Password, User, bare
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.model.sessions import Session
-from mys3d.operations.call import Call, decide_now
+from mys3d.operations.call import Call
 from mys3d.operations.services import Services
 from mys3d.policy.decide import Resource
 from mys3d.policy.facts import Context, arn_of
@@ -178,12 +179,12 @@ def begin_by_password(services: Services, login: Login, seconds: int) -> tuple[A
     return new_access_key(ports.entropy), session
 
 
-def may_choose(services: Services, login: Login, context: Context) -> bool:
+async def may_choose(services: Services, login: Login, context: Context) -> bool:
     """True when a user may choose another password: always if it has to, else as policies say."""
     view = services.ports.registry.view()
     who = identified(view, acting_as(view, login.user.id))
     own = arn_of(who, bare(login.user.name)) if who.member else f"arn:aws:iam::{who.account}:root"
-    verdict = decide_now(services.ports, who, "iam:ChangePassword", Resource(arn=own or ""), context)
+    verdict = await decide_now(services.ports, who, "iam:ChangePassword", Resource(arn=own or ""), context)
     return login.password.must_change or verdict.is_allowed
 
 

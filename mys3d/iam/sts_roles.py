@@ -57,7 +57,7 @@ async def assume_role(call: Call, request: AssumeRole) -> Tree:
     marks = Marks(tagged((), request.tags), request.transitive_tag_keys, request.source_identity or "")
     marks = marks.after(call.caller.via)
     external = {"sts:externalid": (request.external_id,)} if request.external_id else {}
-    check_trusted(call, role, {**marks.said, **external, "sts:rolesessionname": (request.role_session_name,)})
+    await check_trusted(call, role, {**marks.said, **external, "sts:rolesessionname": (request.role_session_name,)})
     if call.caller.session and request.duration_seconds > _CHAINED_SECONDS_MAX:
         raise S3Error("ValidationError", f"DurationSeconds: a role may assume another for {_CHAINED_SECONDS_MAX} s.")
     return issue_for(call, role, request, request.role_session_name, marks.facts)[1]

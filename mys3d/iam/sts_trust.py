@@ -93,7 +93,7 @@ def _head_of(reader: Reader, number: str) -> UserId | None:
     )
 
 
-def check_trusted(call: Call, role: Role, said: Said) -> None:
+async def check_trusted(call: Call, role: Role, said: Said) -> None:
     """Raise S3Error AccessDenied unless the caller may assume a role. `said`: of the request, for conditions."""
     caller = identified(call.services.ports.registry.view(), call.caller)
     shown = owner_element(call.services.ports.registry.view(), caller.user)
@@ -105,7 +105,7 @@ def check_trusted(call: Call, role: Role, said: Said) -> None:
             raise refused(call, role.arn, f"its trust policy does not allow {action} to the caller")
         is_named = is_named and _is_allowed(call, role, action, own, said)
     context = replace(call.context, said={key: values[0] for key, values in said.items()})
-    verdict = replace(call, context=context).decide(Resource(arn=role.arn))
+    verdict = await replace(call, context=context).decide(Resource(arn=role.arn))
     is_near = caller.account == role.account and is_named
     if not verdict.is_allowed and (not is_near or any(each.effect is Effect.DENY for each in verdict.trace)):
         call.event.refusal = verdict

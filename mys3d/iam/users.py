@@ -124,7 +124,7 @@ class UpdateUser(OfEntity, frozen=True):
 
 @for_each("Update{}", UpdateUser, (Kind.USER,))
 async def update_user(call: Call, who: Entity, request: UpdateUser) -> None:
-    check_new_place(call, who, request, request.new_path, request.new_user_name)
+    await check_new_place(call, who, request, request.new_path, request.new_user_name)
     if request.new_path is not UNSET and request.new_path != who.rights.path:
         await change(call, who, path=request.new_path)
     if request.new_user_name is not UNSET and request.new_user_name != who.name:

@@ -13,11 +13,11 @@ from typing import Final
 
 import msgspec
 
+from mys3d.engine.decisions import decide_now
 from mys3d.errors import S3Error
 from mys3d.minio.calls import PLACE
 from mys3d.model.access import ROOT_ACCOUNT
 from mys3d.operations.authenticate import verify_caller
-from mys3d.operations.call import decide_now
 from mys3d.operations.services import Services
 from mys3d.policy.facts import Context, Principal
 
@@ -53,7 +53,7 @@ async def scraper(services: Services, token: str) -> Principal:
     if said.exp * 1000 <= services.ports.clock.now():
         raise _refused("the token has expired")
     await services.ports.registry.barrier()
-    is_allowed = decide_now(services.ports, caller, "admin:Prometheus", PLACE, Context()).is_allowed
+    is_allowed = (await decide_now(services.ports, caller, "admin:Prometheus", PLACE, Context())).is_allowed
     if caller.account != ROOT_ACCOUNT or not is_allowed:
         raise _refused("this user may not read metrics: it needs admin:Prometheus")
     return caller

@@ -53,16 +53,16 @@ class Desk:
     def ports(self) -> Ports:
         return self.parts.ports
 
-    def check(self, right: str) -> None:
+    async def check(self, right: str) -> None:
         """Raise S3Error AccessDenied unless some policy allows the caller this."""
-        self._check(right, needs_grant=True)
+        await self._check(right, needs_grant=True)
 
-    def check_own(self, right: str) -> None:
+    async def check_own(self, right: str) -> None:
         """The same for what everyone may do with what is its own: it is enough that nothing denies it."""
-        self._check(right, needs_grant=False)
+        await self._check(right, needs_grant=False)
 
-    def _check(self, right: str, *, needs_grant: bool) -> None:
-        verdict = self.call.acting(right).decide(PLACE)
+    async def _check(self, right: str, *, needs_grant: bool) -> None:
+        verdict = await self.call.acting(right).decide(PLACE)
         is_denied = any(finding.effect is Effect.DENY for finding in verdict.trace)
         if is_denied or (needs_grant and not verdict.is_allowed):
             self.call.event.refusal = verdict

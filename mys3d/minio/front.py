@@ -84,7 +84,7 @@ async def _answer(services: Services, parts: Parts, request: Request, body: Body
     desk = Desk(Call(services, event.caller, row.right, payload, origin, context=context, event=event), parts)
     await services.ports.registry.barrier()
     if row.right:
-        desk.check(row.right)
+        await desk.check(row.right)
     return await _run(desk, row, await _fields(services, request, payload, row, secret), secret)
 
 

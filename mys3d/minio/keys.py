@@ -83,7 +83,7 @@ async def add_key(desk: Desk, request: AddKey) -> object:
 
 @call("POST", "update-service-account", ChangeKey, body=Body.SEALED, status=204)
 async def change_key(desk: Desk, request: ChangeKey) -> None:
-    found, _ = _key(desk, request.access_key, "admin:UpdateServiceAccount")
+    found, _ = await _key(desk, request.access_key, "admin:UpdateServiceAccount")
     is_off = request.new_status in ("off", "disabled")
     wanted = calls.ChangeKey(
         found.access_key,
@@ -103,13 +103,13 @@ async def change_key(desk: Desk, request: ChangeKey) -> None:
 
 @call("DELETE", "delete-service-account", OfKey, status=204)
 async def delete_key(desk: Desk, request: OfKey) -> None:
-    found, _ = _key(desk, request.access_key, "admin:RemoveServiceAccount")
+    found, _ = await _key(desk, request.access_key, "admin:RemoveServiceAccount")
     await access.delete_key(desk.ports, calls.DeleteKey(found.access_key))
 
 
 @call("GET", "info-service-account", OfKey, is_sealed=True)
 async def key_info(desk: Desk, request: OfKey) -> object:
-    found, user = _key(desk, request.access_key, "admin:ListServiceAccounts")
+    found, user = await _key(desk, request.access_key, "admin:ListServiceAccounts")
     return {**_shown(desk, found, user), "policy": found.policy}
 
 
@@ -132,8 +132,8 @@ async def list_all_keys(desk: Desk, request: ListAllKeys) -> object:
         owners = [await _owner(desk, name, "admin:ListServiceAccounts", is_made=False) for name in names]
         view = desk.ports.registry.view()
         return {_called(desk, queries.user(view, owner)): shown(view, owner) for owner in owners}
-    desk.check("admin:ListUsers")
-    desk.check("admin:ListServiceAccounts")
+    await desk.check("admin:ListUsers")
+    await desk.check("admin:ListServiceAccounts")
     is_root = desk.call.caller.is_root
 
     def found(reader: Reader) -> dict[str, object]:
@@ -150,21 +150,21 @@ async def _owner(desk: Desk, name: str, right: str, *, is_made: bool = True) -> 
     """
     caller = desk.call.caller
     if caller.is_root and name in ("", caller.user):
-        desk.check_own(right)  # its secret may have been replaced meanwhile
+        await desk.check_own(right)  # its secret may have been replaced meanwhile
         return await _roots(desk, is_made=is_made)
     if caller.session:
         raise S3Error(errors.INVALID, "A role has no access keys: name a user.")
     if not name:
-        desk.check_own(right)
+        await desk.check_own(right)
         return UserId(caller.member[1:])
     known = queries.credential(desk.ports.registry.view(), AccessKey(name))
     if known is not None and known.is_root:
         raise S3Error("AccessDenied", "Only root may see and change the access keys of root.")
     own = queries.user_named(desk.ports.registry.view(), name)
     if own is not None and is_own(desk, own):
-        desk.check_own(right)
+        await desk.check_own(right)
     else:
-        desk.check(right)
+        await desk.check(right)
     return find(desk, name).id
 
 
@@ -178,15 +178,15 @@ async def _roots(desk: Desk, *, is_made: bool) -> UserId:
     return found or UserId("")
 
 
-def _key(desk: Desk, access_key: str, right: str) -> tuple[Credential, User]:
+async def _key(desk: Desk, access_key: str, right: str) -> tuple[Credential, User]:
     """A key and its user, once the caller may do this with it. Raises S3Error."""
     view = desk.ports.registry.view()
     found = queries.credential(view, AccessKey(access_key))
     user = None if found is None else queries.user(view, UserId(found.user))
     if user is not None and is_own(desk, user.id):
-        desk.check_own(right)
+        await desk.check_own(right)
     else:
-        desk.check(right)
+        await desk.check(right)
     if found is None or user is None or is_scoped(user.name):
         raise S3Error(errors.NO_SUCH_KEY, f"There is no access key {access_key} of a user.")
     check_roots(desk, user)

@@ -31,13 +31,13 @@ class AccountInfo(Fields, frozen=True):
 
 @call("GET", "accountinfo", AccountInfo)
 async def account_info(desk: Desk, _: AccountInfo) -> object:
-    desk.check_own("admin:GetUser")  # a disabled user may not even ask
+    await desk.check_own("admin:GetUser")  # a disabled user may not even ask
     caller, view = desk.call.caller, desk.ports.registry.view()
     shown: list[object] = []
     after = ""
     while found := queries.buckets(desk.ports.registry.view(), after, limits.buckets_counted_at_once):
         for each in found:
-            access = _access(desk, each)
+            access = await _access(desk, each)
             if any(access):
                 shown.append(_shown(desk, each, access, counters.held(desk.ports.registry.view(), each.id)))
         after = found[-1].name
@@ -51,11 +51,11 @@ async def account_info(desk: Desk, _: AccountInfo) -> object:
     }
 
 
-def _access(desk: Desk, bucket: Bucket) -> tuple[bool, bool]:
+async def _access(desk: Desk, bucket: Bucket) -> tuple[bool, bool]:
     """Whether the caller may read and write there."""
-    lists = desk.call.acting("s3:ListBucket").may(Resource(bucket))
-    reads = lists or desk.call.acting("s3:GetObject").may(Resource(bucket, _ANY))
-    return reads, desk.call.acting("s3:PutObject").may(Resource(bucket, _ANY))
+    lists = await desk.call.acting("s3:ListBucket").may(Resource(bucket))
+    reads = lists or await desk.call.acting("s3:GetObject").may(Resource(bucket, _ANY))
+    return reads, await desk.call.acting("s3:PutObject").may(Resource(bucket, _ANY))
 
 
 def _shown(desk: Desk, bucket: Bucket, access: tuple[bool, bool], held: Held | None) -> dict[str, object]:

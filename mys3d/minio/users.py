@@ -50,7 +50,7 @@ async def add_user(desk: Desk, request: AddUser) -> None:
     """Make a user, or give one that is there another secret. To give it policies takes the right to attach them."""
     name, view = request.access_key, desk.ports.registry.view()
     if request.policy:
-        desk.check("admin:AttachUserOrGroupPolicy")
+        await desk.check("admin:AttachUserOrGroupPolicy")
     known = queries.credential(view, AccessKey(name))
     if known is not None and known.is_root:
         raise S3Error(errors.INVALID, f"{name} is root. To change its secret use: mys3d key root --rotate")
@@ -63,7 +63,7 @@ async def add_user(desk: Desk, request: AddUser) -> None:
     if known is not None and (found is None or known.user != found.id):
         raise S3Error(errors.KEY_EXISTS, f"{name} is an access key of another user.")
     if found is not None and not is_own(desk, found.id):
-        desk.check("admin:CreateServiceAccount")  # with a secret that the caller knows, it could act as that user
+        await desk.check("admin:CreateServiceAccount")  # with a secret that the caller knows, it could act as that user
     if found is None:
         await access.add_user(desk.ports, name, account=desk.call.caller.user)
     user = find(desk, name)
@@ -91,9 +91,9 @@ async def set_user_status(desk: Desk, request: SetStatus) -> None:
 async def user_info(desk: Desk, request: OfUser) -> object:
     own = queries.user_named(desk.ports.registry.view(), request.access_key)
     if own is not None and is_own(desk, own):
-        desk.check_own("admin:GetUser")
+        await desk.check_own("admin:GetUser")
     else:
-        desk.check("admin:GetUser")
+        await desk.check("admin:GetUser")
     return _shown(desk.ports.registry.view(), find(desk, request.access_key))
 
 

@@ -76,7 +76,6 @@ from mys3d.node.inbound import Inbound
 from mys3d.node.services import services_of, settings_of
 from mys3d.node.verdicts import Verdicts
 from mys3d.node.world import MachineClock, MachineEntropy
-from mys3d.operations.call import decide_now
 from mys3d.operations.services import Services
 from mys3d.operations.sites import serve as serve_site
 from mys3d.peers import pki
@@ -352,7 +351,6 @@ class Node:
             self._new_authority,
             join_token,
             partial(advice, self.config),
-            decide_now,
             self.usage,
             self.restart,
             Links(founding.console_address(self.config)),

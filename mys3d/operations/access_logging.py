@@ -148,7 +148,7 @@ async def get_bucket_logging(call: Call, request: GetBucketLogging) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
     view = registry.view()
-    found = LOGGING.of(view, bucket_now(call, request.bucket).id)
+    found = LOGGING.of(view, (await bucket_now(call, request.bucket)).id)
     if found is None:
         return Response(200, [XML_TYPE], xml.write("BucketLoggingStatus", {}))
     keys: xml.Node = {"PartitionedPrefix": {"PartitionDateSource": found.dates}} if found.dates else _SIMPLE

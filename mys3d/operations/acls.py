@@ -92,9 +92,9 @@ async def object_acl(call: Call, bucket: Bucket, request: AclHeaders) -> Acl | N
     if any(grant.grantee not in (owner, bucket.owner) for grant in acl.grants):
         granted = Resource(bucket, call.key, acl)
         if caller == ANONYMOUS:  # the object will be the bucket owner's, who lets everyone write
-            call.check_not_denied("s3:PutObjectAcl", granted)
+            await call.check_not_denied("s3:PutObjectAcl", granted)
         else:
-            call.acting("s3:PutObjectAcl").check(granted)  # S3 API, PutObject, "Permissions"
+            await call.acting("s3:PutObjectAcl").check(granted)  # S3 API, PutObject, "Permissions"
     return kept(bucket, acl)
 
 
@@ -217,7 +217,7 @@ class GetBucketAcl(msgspec.Struct, frozen=True):
 async def get_bucket_acl(call: Call, request: GetBucketAcl) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
-    return Response(200, [XML_TYPE], _document_of(registry.view(), bucket_now(call, request.bucket).acl))
+    return Response(200, [XML_TYPE], _document_of(registry.view(), (await bucket_now(call, request.bucket)).acl))
 
 
 class PutBucketAcl(AclHeaders, frozen=True):
@@ -248,7 +248,7 @@ async def get_object_acl(call: Call, request: GetObjectAcl) -> Response:
     named = version_ids.parse(request.version_id)
     registry = call.services.ports.registry
     await registry.barrier()
-    bucket, version = object_now(call, request.bucket, key, named)
+    bucket, version = await object_now(call, request.bucket, key, named)
     return Response(200, [XML_TYPE], _document_of(registry.view(), bucket.acl_of(version.acl)))
 
 
@@ -381,7 +381,7 @@ class GetBucketOwnershipControls(msgspec.Struct, frozen=True):
 @operation("GET", "/{Bucket}?ownershipControls", GetBucketOwnershipControls)
 async def get_bucket_ownership_controls(call: Call, request: GetBucketOwnershipControls) -> Response:
     await call.services.ports.registry.barrier()
-    found = bucket_now(call, request.bucket).ownership
+    found = (await bucket_now(call, request.bucket)).ownership
     if found is Ownership.UNSET:
         raise S3Error("OwnershipControlsNotFoundError", BucketName=request.bucket)
     return Response(200, [XML_TYPE], xml.write("OwnershipControls", {"Rule": {"ObjectOwnership": found.value}}))
@@ -438,7 +438,7 @@ class GetPublicAccessBlock(msgspec.Struct, frozen=True):
 @operation("GET", "/{Bucket}?publicAccessBlock", GetPublicAccessBlock, action="s3:GetBucketPublicAccessBlock")
 async def get_public_access_block(call: Call, request: GetPublicAccessBlock) -> Response:
     await call.services.ports.registry.barrier()
-    found = bucket_now(call, request.bucket).public_access
+    found = (await bucket_now(call, request.bucket)).public_access
     if found is None:
         raise S3Error("NoSuchPublicAccessBlockConfiguration", BucketName=request.bucket)
     fields: dict[str, xml.Node] = {

@@ -69,7 +69,7 @@ async def create_bucket(call: Call, request: CreateBucket) -> Response:
     name = bucket_name(request.bucket)
     configuration = _configuration(request.configuration, call.services.region)
     region = request.configuration.location_constraint
-    call.saying({"s3:locationconstraint": region} if region else {}).check(Resource(name=name))
+    await call.saying({"s3:locationconstraint": region} if region else {}).check(Resource(name=name))
     caller = call.caller
     ownership = ownership_of(request.object_ownership)
     grants = await _grants(call, request, ownership)
@@ -135,7 +135,7 @@ async def _grants(call: Call, request: CreateBucket, ownership: Ownership) -> Gr
         return None
     if ownership is Ownership.BUCKET_OWNER_ENFORCED:
         raise S3Error("InvalidBucketAclWithObjectOwnership")
-    call.acting("s3:PutBucketAcl").check(Resource(name=request.bucket))  # S3 API, CreateBucket, "Permissions"
+    await call.acting("s3:PutBucketAcl").check(Resource(name=request.bucket))  # S3 API, CreateBucket, "Permissions"
     return grants
 
 
@@ -178,7 +178,7 @@ async def head_bucket(call: Call, request: HeadBucket) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
     try:
-        bucket = bucket_now(call, request.bucket)
+        bucket = await bucket_now(call, request.bucket)
     except S3Error as error:
         existing = queries.bucket(registry.view(), BucketName(request.bucket))
         if existing is None:
@@ -215,7 +215,7 @@ class GetBucketLocation(msgspec.Struct, frozen=True):
 @operation("GET", "/{Bucket}?location", GetBucketLocation)
 async def get_bucket_location(call: Call, request: GetBucketLocation) -> Response:
     await call.services.ports.registry.barrier()
-    bucket = bucket_now(call, request.bucket)
+    bucket = await bucket_now(call, request.bucket)
     constraint = location.constraint_of(bucket.configuration.location_constraint, call.services.region)
     document = xml.write("LocationConstraint", {"#text": constraint} if constraint else {})
     return Response(200, [XML_TYPE, *_headers_of(call.services, bucket)], document)
@@ -336,7 +336,7 @@ class GetBucketVersioning(msgspec.Struct, frozen=True):
 async def get_bucket_versioning(call: Call, request: GetBucketVersioning) -> Response:
     """Where versions were never kept, the answer has no status (S3 API, GetBucketVersioning)."""
     await call.services.ports.registry.barrier()
-    status = bucket_now(call, request.bucket).versioning
+    status = (await bucket_now(call, request.bucket)).versioning
     fields: dict[str, xml.Node] = {} if status is Versioning.NEVER else {"Status": status.value}
     return Response(200, [XML_TYPE], xml.write("VersioningConfiguration", fields))
 

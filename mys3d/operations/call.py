@@ -9,15 +9,15 @@ a delete marker is never treated as an object. A caller who may not list a bucke
 Source: S3 API, GetObject, "x-amz-delete-marker"; S3 User Guide, "Working with delete markers".
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from functools import lru_cache
 from typing import Final
 
 import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.engine.decisions import decide_now, policy_of
 from mys3d.engine.identities import identified
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.buckets import Bucket, Versioning
@@ -26,13 +26,11 @@ from mys3d.model.objects import Version
 from mys3d.operations.answers import owner_element
 from mys3d.operations.payload import Payload
 from mys3d.operations.services import Services
-from mys3d.policy.decide import ANONYMOUS, Attached, Resource, Verdict, decide, is_abroad
-from mys3d.policy.facts import Context, Principal, names_of
-from mys3d.policy.language import EVERYONE, Policy, parse_policy
-from mys3d.ports import Event, Ports
+from mys3d.policy.decide import ANONYMOUS, Resource, Verdict
+from mys3d.policy.facts import Context, Principal
+from mys3d.ports import Event
 from mys3d.registry import queries
 from mys3d.registry.commands import Command
-from mys3d.registry.documents import POLICY, BucketPolicy
 from mys3d.registry.outcomes import Applied
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import dates, version_ids
@@ -68,63 +66,30 @@ class Call(msgspec.Struct, frozen=True):
         """The same request, for checks of the source of a copy."""
         return replace(self.acting("s3:GetObject"), expected_owner=self.expected_source_owner, key=key)
 
-    def may(self, resource: Resource) -> bool:
+    async def may(self, resource: Resource) -> bool:
         """True when the caller may do with `resource` what the request asks for."""
-        return self.decide(resource).is_allowed
+        return (await self.decide(resource)).is_allowed
 
-    def decide(self, resource: Resource) -> Verdict:
+    async def decide(self, resource: Resource) -> Verdict:
         """The decision, with its reasons."""
-        return decide_now(self.services.ports, self.caller, self.action, resource, self.context)
+        return await decide_now(self.services.ports, self.caller, self.action, resource, self.context)
 
-    def check(self, resource: Resource) -> None:
+    async def check(self, resource: Resource) -> None:
         """Raise S3Error AccessDenied unless the caller may do with `resource` what the request asks for."""
-        verdict = decide_now(self.services.ports, self.caller, self.action, resource, self.context)
+        verdict = await decide_now(self.services.ports, self.caller, self.action, resource, self.context)
         if not verdict.is_allowed:
             self.event.refusal = verdict
             raise S3Error("AccessDenied")
 
-    def check_not_denied(self, action: str, resource: Resource) -> None:
+    async def check_not_denied(self, action: str, resource: Resource) -> None:
         """Raise S3Error AccessDenied when a policy denies `action`, which the request does beside its own.
 
         S3 wants it to be allowed; ceph/s3-tests wants the right to upload to be enough.
         """
-        verdict = decide_now(self.services.ports, self.caller, action, resource, self.context)
+        verdict = await decide_now(self.services.ports, self.caller, action, resource, self.context)
         if verdict.is_denied:
             self.event.refusal = verdict
             raise S3Error("AccessDenied")
-
-
-@lru_cache(maxsize=limits.policies_kept)
-def _parsed(document: BucketPolicy) -> Policy:
-    return parse_policy(document.text, has_principals=True)
-
-
-def policy_of(reader: Reader, bucket: Bucket) -> Policy | None:
-    """The policy of a bucket, parsed once for all requests. None: it has none."""
-    found = POLICY.of(reader, bucket.id)
-    return None if found is None else _parsed(found)
-
-
-def decide_now(ports: Ports, caller: Principal, action: str, resource: Resource, context: Context) -> Verdict:
-    """Decide by the rights that are applied here now."""
-    view, bucket = ports.registry.view(), resource.bucket
-    caller = identified(view, caller)
-    policy = None if bucket is None else policy_of(view, bucket)
-    if bucket is not None and policy is not None:
-        resource = replace(resource, attached=_attached(view, caller, bucket, policy))
-    return decide(caller, action, resource, context)
-
-
-def _attached(view: Reader, caller: Principal, bucket: Bucket, policy: Policy) -> Attached:
-    """The policy of a bucket, and what it may call the caller."""
-    if caller == ANONYMOUS:
-        return Attached(policy, frozenset((EVERYONE,)), "")
-    shown = owner_element(view, caller.user)
-    own, account = names_of(caller, shown["ID"], shown["DisplayName"])
-    if not caller.member or is_abroad(caller, bucket):
-        own, account = own | account, frozenset()
-    name = shown["DisplayName"] if caller.identity is None else caller.identity.name
-    return Attached(policy, own | {EVERYONE}, name, account)
 
 
 def bucket_name(text: str) -> BucketName:
@@ -135,7 +100,7 @@ def bucket_name(text: str) -> BucketName:
         raise S3Error("InvalidBucketName", f"The specified bucket is not valid: {error}", BucketName=text) from error
 
 
-def bucket_now(call: Call, name: str) -> Bucket:
+async def bucket_now(call: Call, name: str) -> Bucket:
     """Return the bucket as applied here now. Raises S3Error: NoSuchBucket, AccessDenied (the caller has no right here).
 
     The row that is used is the one that was decided on: a bucket created again by someone else is another row.
@@ -146,7 +111,7 @@ def bucket_now(call: Call, name: str) -> Bucket:
         if call.action in _REMOVALS and asks(call, found, TAGS_KEPT):
             named = version_ids.parse(call.context.query.get("versionId"))
             tags = tags_kept(call, found, ObjectKey(call.key), named)
-        call.check(Resource(found, call.key, tags=tags))
+        await call.check(Resource(found, call.key, tags=tags))
     return found
 
 
@@ -239,7 +204,11 @@ async def bucket_of_source(call: Call, name: str) -> Bucket:
 
     The object decides if it may be copied. Raises S3Error, Unavailable.
     """
-    return await _for_write(call, name, bucket_known)
+
+    async def find(call: Call, name: str) -> Bucket:
+        return bucket_known(call, name)
+
+    return await _for_write(call, name, find)
 
 
 async def bucket_for_write(call: Call, name: str) -> Bucket:
@@ -254,13 +223,13 @@ async def bucket_for_write(call: Call, name: str) -> Bucket:
     return await _for_write(call, name, bucket_now)
 
 
-async def _for_write(call: Call, name: str, find: Callable[[Call, str], Bucket]) -> Bucket:
+async def _for_write(call: Call, name: str, find: Callable[[Call, str], Awaitable[Bucket]]) -> Bucket:
     with suppress(S3Error):
-        found = find(call, name)
+        found = await find(call, name)
         if call.caller.is_root:
             return found
     await call.services.ports.registry.barrier()
-    return find(call, name)
+    return await find(call, name)
 
 
 @contextmanager
@@ -289,7 +258,7 @@ async def propose_for(call: Call, bucket: Bucket, command: Command) -> Applied:
 Finder = Callable[[Reader, Bucket, ObjectKey, VersionId | None], Version]
 
 
-def object_now(
+async def object_now(
     call: Call, name: str, key: ObjectKey, named: VersionId | None, find: Finder | None = None
 ) -> tuple[Bucket, Version]:
     """Return an object as applied here now, and its bucket, once the caller may do with it what it asks for.
@@ -300,8 +269,8 @@ def object_now(
     try:
         version = (find or version_meant)(call.services.ports.registry.view(), bucket, key, named)
     except S3Error as error:
-        raise unseen(call, bucket, error) from error
-    check_allowed(call, bucket, version)
+        raise await unseen(call, bucket, error) from error
+    await check_allowed(call, bucket, version)
     return bucket, version
 
 
@@ -312,19 +281,19 @@ async def object_for_write(call: Call, name: str, key: ObjectKey, named: Version
         if version is not None:
             return bucket, version
     await call.services.ports.registry.barrier()
-    return object_now(call, name, key, named, bearer_meant)
+    return await object_now(call, name, key, named, bearer_meant)
 
 
-def check_allowed(call: Call, bucket: Bucket, version: Version) -> None:
+async def check_allowed(call: Call, bucket: Bucket, version: Version) -> None:
     """Raise S3Error AccessDenied unless the caller may do with this object what it asks for."""
-    call.check(Resource(bucket, call.key, version.acl, version.content.tags))
+    await call.check(Resource(bucket, call.key, version.acl, version.content.tags))
 
 
-def unseen(call: Call, bucket: Bucket, error: S3Error) -> S3Error:
+async def unseen(call: Call, bucket: Bucket, error: S3Error) -> S3Error:
     """The error that the caller gets for an object that was not found. Source: S3 API, GetObject, "Permissions"."""
     listing = replace(call.acting("s3:ListBucket"), context=replace(call.context, query={"prefix": call.key}))
     try:
-        listing.check(Resource(bucket))
+        await listing.check(Resource(bucket))
     except S3Error as refusal:
         call.event.message = f"it would have been {error.code} for a caller who may list the bucket"
         return refusal
@@ -400,16 +369,16 @@ def version_headers(bucket: Bucket, version: Version) -> list[tuple[bytes, bytes
     return [(b"x-amz-version-id", version_ids.of(version).encode())]
 
 
-def lock_headers(call: Call, bucket: Bucket, version: Version) -> list[tuple[bytes, bytes]]:
+async def lock_headers(call: Call, bucket: Bucket, version: Version) -> list[tuple[bytes, bytes]]:
     """What an answer about a version says of its lock, to those who may know it."""
     lock, place = version.lock, Resource(bucket, call.key, version.acl, version.content.tags)
     if lock is None:
         return []
     found = []
-    if lock.mode is not None and call.acting("s3:GetObjectRetention").may(place):
+    if lock.mode is not None and await call.acting("s3:GetObjectRetention").may(place):
         found.append((b"x-amz-object-lock-mode", lock.mode.value.encode()))
         found.append((b"x-amz-object-lock-retain-until-date", dates.iso_date(lock.until).encode()))
-    if call.acting("s3:GetObjectLegalHold").may(place):
+    if await call.acting("s3:GetObjectLegalHold").may(place):
         found.append((b"x-amz-object-lock-legal-hold", b"ON" if lock.is_held else b"OFF"))
     return found
 

@@ -67,7 +67,7 @@ async def get(call: Call, request: OfOne, kind: Document[Any], root: str) -> Res
     """Raises S3Error NoSuchConfiguration."""
     registry = call.services.ports.registry
     await registry.barrier()
-    bucket = bucket_now(call, request.bucket)
+    bucket = await bucket_now(call, request.bucket)
     found = kind.of(registry.view(), bucket.id, request.id) if _ID.fullmatch(request.id) is not None else None
     if found is None:
         raise S3Error("NoSuchConfiguration")
@@ -79,7 +79,7 @@ async def list_all(call: Call, request: OfAll, kind: Document[Any], root: str, n
     registry = call.services.ports.registry
     after = tokens.read(request.continuation_token)
     await registry.barrier()
-    found = kind.named(registry.view(), bucket_now(call, request.bucket).id, after)
+    found = kind.named(registry.view(), (await bucket_now(call, request.bucket)).id, after)
     tree: dict[str, xml.Node] = {"IsTruncated": "false"}
     if request.continuation_token is not None:
         tree["ContinuationToken"] = request.continuation_token

@@ -93,8 +93,8 @@ async def copy_object(call: Call, request: CopyObject) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
     acl = await object_acl(call, bucket, request)
     if wish.sets_tags:
-        call.check_not_denied("s3:PutObjectTagging", Resource(bucket, call.key))
-    lock = lock_of(call, bucket, request)
+        await call.check_not_denied("s3:PutObjectTagging", Resource(bucket, call.key))
+    lock = await lock_of(call, bucket, request)
     encrypted = await encryption_of(call, bucket, request)
     of_source = _at_source(call, named.key, named.version_id)
     source = await bucket_of_source(of_source, named.bucket)
@@ -103,7 +103,7 @@ async def copy_object(call: Call, request: CopyObject) -> Response:
 
     async def describe(version: Version) -> Description:
         nonlocal kept
-        wish.check_allowed(of_source, source, version)
+        await wish.check_allowed(of_source, source, version)
         wish.check(version, call.services.ports.clock.now())
         before = await opened(call, source_key(request), version.sealing)
         if has_same_key(before, encrypted):
@@ -124,7 +124,7 @@ async def copy_object(call: Call, request: CopyObject) -> Response:
             )
     except Rejected as refusal:
         if refusal.reason is Reason.SOURCE_CHANGED:
-            raise _no_source(of_source, source, places[0].key, version_id) from refusal
+            raise await _no_source(of_source, source, places[0].key, version_id) from refusal
         raise
     assert isinstance(applied.detail, VersionPut)
     headers = [XML_TYPE, *named_headers(bucket, applied), *source_headers(version), *shown(encrypted)]
@@ -144,13 +144,13 @@ def _at_source(call: Call, key: str, version: str | None = None) -> Call:
     return replace(call.of_source(key), context=replace(call.context, query=query, said={}))
 
 
-def _no_source(call: Call, bucket: Bucket, key: ObjectKey, version_id: VersionId | None) -> S3Error:
+async def _no_source(call: Call, bucket: Bucket, key: ObjectKey, version_id: VersionId | None) -> S3Error:
     """Why a source cannot be copied."""
     try:
         source_meant(call.services.ports.registry.view(), bucket, key, version_id)
     except S3Error as error:
-        return unseen(call, bucket, error)
-    return unseen(call, bucket, S3Error("NoSuchKey", Key=key))  # it was away a moment ago
+        return await unseen(call, bucket, error)
+    return await unseen(call, bucket, S3Error("NoSuchKey", Key=key))  # it was away a moment ago
 
 
 class _Wish:
@@ -170,14 +170,14 @@ class _Wish:
         if (named.bucket, named.key) == (request.bucket, request.key) and not named.version_id and not is_changed:
             raise S3Error("InvalidRequest", _TO_ITSELF)
 
-    def check_allowed(self, call: Call, source: Bucket, version: Version) -> None:
+    async def check_allowed(self, call: Call, source: Bucket, version: Version) -> None:
         """Raise S3Error AccessDenied unless the caller may read this version, and its tags where they are copied.
 
         Source: S3 API, CopyObject, "Permissions".
         """
-        check_allowed(call, source, version)
+        await check_allowed(call, source, version)
         if version.content.tags and not self._replaces_tags:
-            check_allowed(call.acting("s3:GetObjectTagging"), source, version)
+            await check_allowed(call.acting("s3:GetObjectTagging"), source, version)
 
     def check(self, version: Version, now: Instant) -> None:
         """Raise S3Error PreconditionFailed, InvalidRequest when this version is not to be copied."""
@@ -268,9 +268,9 @@ async def rename_object(call: Call, request: RenameObject) -> Response:
     places, of_source = (Place(bucket.id, source_key), Place(bucket.id, key)), _at_source(call, source_key)
     now = call.services.ports.clock.now()
 
-    def check(source: Version, replaced: Version | None) -> None:
-        check_allowed(of_source, bucket, source)  # a rename reads the object and removes its key
-        check_allowed(of_source.acting("s3:DeleteObject"), bucket, source)
+    async def check(source: Version, replaced: Version | None) -> None:
+        await check_allowed(of_source, bucket, source)  # a rename reads the object and removes its key
+        await check_allowed(of_source.acting("s3:DeleteObject"), bucket, source)
         _check_rename(request, now, source, replaced)
 
     try:
@@ -278,7 +278,7 @@ async def rename_object(call: Call, request: RenameObject) -> Response:
             await copy.rename_object(call.services.ports, *places, check)
     except Rejected as refusal:
         if refusal.reason is Reason.SOURCE_CHANGED:
-            raise unseen(of_source, bucket, S3Error("NoSuchKey", Key=source_key)) from refusal
+            raise await unseen(of_source, bucket, S3Error("NoSuchKey", Key=source_key)) from refusal
         raise
     return Response(200)
 
@@ -399,8 +399,8 @@ async def _part_source(call: Call, named: CopySource) -> Version:
     try:
         version = source_meant(registry.view(), bucket, key, version_id)
     except S3Error as error:
-        raise unseen(of_source, bucket, error) from error
-    check_allowed(of_source, bucket, version)
+        raise await unseen(of_source, bucket, error) from error
+    await check_allowed(of_source, bucket, version)
     return version
 
 

@@ -78,7 +78,7 @@ class GetBucketCors(msgspec.Struct, frozen=True):
 async def get_bucket_cors(call: Call, request: GetBucketCors) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
-    rules = queries.cors(registry.view(), bucket_now(call, request.bucket).id)
+    rules = queries.cors(registry.view(), (await bucket_now(call, request.bucket)).id)
     if not rules:
         raise S3Error("NoSuchCORSConfiguration", BucketName=request.bucket)
     return Response(200, [XML_TYPE], xml.write("CORSConfiguration", {"CORSRule": [_shown(rule) for rule in rules]}))

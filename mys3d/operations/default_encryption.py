@@ -95,7 +95,7 @@ class GetBucketEncryption(msgspec.Struct, frozen=True):
 async def get_bucket_encryption(call: Call, request: GetBucketEncryption) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
-    found = ENCRYPTION.of(registry.view(), bucket_now(call, request.bucket).id)
+    found = ENCRYPTION.of(registry.view(), (await bucket_now(call, request.bucket)).id)
     if found is None:
         raise S3Error("ServerSideEncryptionConfigurationNotFoundError", BucketName=request.bucket)
     apply = None if found.method is None else ApplyByDefault(found.method.value, found.key_id)

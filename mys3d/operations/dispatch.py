@@ -237,7 +237,7 @@ async def _authorise_without_bucket(call: Call, name: str) -> None:
     if not call.caller.is_root and call.caller != ANONYMOUS:
         await call.services.ports.registry.barrier()  # a right may have been taken back through another node
     if not is_decided_by_document(call):
-        call.check(Resource(name=name))
+        await call.check(Resource(name=name))
 
 
 async def _authorise(call: Call, row: Row, wire: Wire) -> Allowed | None:

@@ -61,7 +61,7 @@ class GetBucketLifecycleConfiguration(msgspec.Struct, frozen=True):
 @operation("GET", "/{Bucket}?lifecycle", GetBucketLifecycleConfiguration, action="s3:GetLifecycleConfiguration")
 async def get_bucket_lifecycle_configuration(call: Call, request: GetBucketLifecycleConfiguration) -> Response:
     await call.services.ports.registry.barrier()
-    found = _rules_of(call, bucket_now(call, request.bucket))
+    found = _rules_of(call, await bucket_now(call, request.bucket))
     if found is None:
         raise S3Error("NoSuchLifecycleConfiguration", BucketName=request.bucket)
     return Response(200, [XML_TYPE, *_minimum_headers(found)], await in_turn(partial(lifecycle.write, found.rules)))

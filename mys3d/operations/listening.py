@@ -60,7 +60,7 @@ class ListenBucketNotification(ListenNotification, frozen=True):
 @operation("GET", "/{Bucket}?events", ListenBucketNotification)
 async def listen_bucket_notification(call: Call, request: ListenBucketNotification) -> Response:
     await call.services.ports.registry.barrier()
-    return _response(call, request, bucket_now(call, request.bucket))
+    return _response(call, request, await bucket_now(call, request.bucket))
 
 
 def _response(call: Call, request: ListenNotification, bucket: Bucket | None) -> Response:
@@ -87,9 +87,9 @@ async def _stream(call: Call, listener: Listener, bucket: Bucket | None, ping_se
                 if bucket is not None:
                     present = queries.bucket_by_id(registry.view(), bucket.id)
                     bucket, listener.is_ended = present or bucket, listener.is_ended or present is None
-                if _has_expired(call) or not call.may(Resource(bucket)):
+                if _has_expired(call) or not await call.may(Resource(bucket)):
                     return
-                lines = _lines(call, bucket, [waiting.popleft() for _ in range(min(len(waiting), _LINES_MAX))])
+                lines = await _lines(call, bucket, [waiting.popleft() for _ in range(min(len(waiting), _LINES_MAX))])
             except Unavailable as error:
                 log.info("listener.ended", why=str(error))
                 return
@@ -108,11 +108,11 @@ def _has_expired(call: Call) -> bool:
     return key is None or key.is_disabled or (key.expires_at is not None and key.expires_at <= ports.clock.now())
 
 
-def _lines(call: Call, bucket: Bucket | None, changes: list[Happened]) -> bytes:
+async def _lines(call: Call, bucket: Bucket | None, changes: list[Happened]) -> bytes:
     """The changes in buckets that the caller may listen to."""
     view, listening = call.services.ports.registry.view(), call.acting("s3:ListenBucketNotification")
     found = (bucket or queries.bucket_by_id(view, each) for each in {change.bucket for change in changes})
-    allowed = {each.id: each for each in found if each is not None and listening.may(Resource(each))}
+    allowed = {each.id: each for each in found if each is not None and await listening.may(Resource(each))}
     noted = (_noted(allowed[each.bucket], each) for each in changes if each.bucket in allowed)
     owners = {each.id: owner_element(view, each.owner)["ID"] for each in allowed.values()}
     return b"".join(line_of(each, call.services.region, owners[each.bucket]) for each in noted)

@@ -138,7 +138,7 @@ async def _object_page(call: Call, request: List, after: str, *, shows_owner: bo
     check_encoding(request.encoding_type)
     registry = call.services.ports.registry
     await registry.barrier()
-    bucket = bucket_now(call, request.bucket)
+    bucket = await bucket_now(call, request.bucket)
     render = partial(_render_objects, request=request, bucket=bucket, after=after, shows_owner=shows_owner)
     return bucket, await registry.scan(render)
 
@@ -270,7 +270,7 @@ async def list_object_versions(call: Call, request: ListObjectVersions) -> Respo
     start = _start_of_versions(request)
     registry = call.services.ports.registry
     await registry.barrier()
-    bucket = bucket_now(call, request.bucket)
+    bucket = await bucket_now(call, request.bucket)
     page = await registry.scan(partial(_render_versions, request=request, bucket=bucket, start=start))
     tree = named(request, bucket)
     tree |= {"KeyMarker": shown(request, request.key_marker), "VersionIdMarker": request.version_id_marker}
@@ -345,7 +345,7 @@ class ListParts(msgspec.Struct, frozen=True):
 async def list_parts(call: Call, request: ListParts) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
-    bucket = bucket_now(call, request.bucket)
+    bucket = await bucket_now(call, request.bucket)
     upload = await open_upload(call, bucket, object_key(request.key), request.upload_id)
     parts_max = min(request.max_parts, limits.list_parts_max)
     sealing = upload.record.sealing
@@ -419,7 +419,7 @@ async def list_multipart_uploads(call: Call, request: ListMultipartUploads) -> R
     after = _after_upload(request)
     registry = call.services.ports.registry
     await registry.barrier()
-    bucket = bucket_now(call, request.bucket)
+    bucket = await bucket_now(call, request.bucket)
     page, rows = await registry.scan(partial(_render_uploads, request=request, bucket=bucket, after=after))
     key, upload = _next_upload(page)
     tree: dict[str, xml.Node] = {

@@ -128,7 +128,7 @@ class GetObjectLockConfiguration(msgspec.Struct, frozen=True):
 @operation("GET", "/{Bucket}?object-lock", GetObjectLockConfiguration, action="s3:GetBucketObjectLockConfiguration")
 async def get_object_lock_configuration(call: Call, request: GetObjectLockConfiguration) -> Response:
     await call.services.ports.registry.barrier()
-    rules = bucket_now(call, request.bucket).lock
+    rules = (await bucket_now(call, request.bucket)).lock
     if rules is None:
         raise S3Error("ObjectLockConfigurationNotFoundError", BucketName=request.bucket)
     tree: dict[str, xml.Node] = {"ObjectLockEnabled": "Enabled"}
@@ -167,7 +167,7 @@ async def put_object_retention(call: Call, request: PutObjectRetention) -> Respo
     )
     call = await _allowed(call, request.bucket, said)
     bucket, found = await _version(call, request)
-    check_bypass(call, bucket, bypasses=request.bypasses)
+    await check_bypass(call, bucket, bypasses=request.bypasses)
     command = LockVersion(bucket.id, object_key(request.key), found.id, retention, bypasses=request.bypasses)
     await propose_for(call, bucket, command)
     return Response(200)
@@ -265,10 +265,10 @@ async def _version(call: Call, request: _OfVersion) -> tuple[Bucket, Version]:
     return bucket, found
 
 
-def check_bypass(call: Call, bucket: Bucket, *, bypasses: bool) -> None:
+async def check_bypass(call: Call, bucket: Bucket, *, bypasses: bool) -> None:
     """Raise S3Error AccessDenied for someone who wants to bypass a governance retention and may not."""
     if bypasses:
-        call.acting("s3:BypassGovernanceRetention").check(Resource(bucket, call.key))
+        await call.acting("s3:BypassGovernanceRetention").check(Resource(bucket, call.key))
 
 
 class Locking(Protocol):
@@ -284,7 +284,7 @@ class Locking(Protocol):
     def legal_hold(self) -> str | None: ...
 
 
-def lock_of(call: Call, bucket: Bucket, request: Locking) -> Lock | None:
+async def lock_of(call: Call, bucket: Bucket, request: Locking) -> Lock | None:
     """The lock that a new object is to have. None: that of its bucket. Raises S3Error InvalidArgument, InvalidRequest,
     AccessDenied."""
     mode, until, hold = request.lock_mode, request.lock_until, request.legal_hold
@@ -301,10 +301,10 @@ def lock_of(call: Call, bucket: Bucket, request: Locking) -> Lock | None:
     if mode is not None and until is not None:
         if mode not in list(Mode):
             raise _invalid("x-amz-object-lock-mode", mode, "Unknown wormMode directive.")
-        call.check_not_denied("s3:PutObjectRetention", Resource(bucket, call.key))
+        await call.check_not_denied("s3:PutObjectRetention", Resource(bucket, call.key))
         found = Lock(Mode(mode), _moment(call, until), found.is_held)
     if hold is not None:
-        call.check_not_denied("s3:PutObjectLegalHold", Resource(bucket, call.key))
+        await call.check_not_denied("s3:PutObjectLegalHold", Resource(bucket, call.key))
     return found
 
 

@@ -51,5 +51,5 @@ class GetBucketNotificationConfiguration(msgspec.Struct, frozen=True):
 async def get_bucket_notification_configuration(call: Call, request: GetBucketNotificationConfiguration) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
-    found = NOTIFICATION.of(registry.view(), bucket_now(call, request.bucket).id)
+    found = NOTIFICATION.of(registry.view(), (await bucket_now(call, request.bucket)).id)
     return Response(200, [XML_TYPE], xml.write(_ROOT, notification.tree_of(() if found is None else found.rules)))

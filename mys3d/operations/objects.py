@@ -184,10 +184,10 @@ async def _meant(call: Call, request: Read) -> tuple[Version, Headers]:
         raise S3Error("InvalidRequest", "Request specific response headers cannot be used for anonymous GET requests.")
     version_id = version_ids.parse(request.version_id)
     await call.services.ports.registry.barrier()
-    bucket, version = object_now(call, request.bucket, key, version_id)
+    bucket, version = await object_now(call, request.bucket, key, version_id)
     headers = [_NO_SNIFFING, *version_headers(bucket, version)]
     if version.lock is not None:
-        headers += lock_headers(call, bucket, version)
+        headers += await lock_headers(call, bucket, version)
     if bucket.heeded:
         headers += expiry_headers(call, bucket, key, version.id)
     if bucket.heeded or version.history is not None:
@@ -332,8 +332,9 @@ async def get_object_attributes(call: Call, request: GetObjectAttributes) -> Res
     wanted = _attributes_of(request.wanted)
     registry = call.services.ports.registry
     await registry.barrier()
-    bucket, version = object_now(call, request.bucket, key, named)
-    check_allowed(call.acting("s3:GetObject"), bucket, version)  # S3 API, GetObjectAttributes, "Permissions": both
+    bucket, version = await object_now(call, request.bucket, key, named)
+    # S3 API, GetObjectAttributes, "Permissions": it needs both.
+    await check_allowed(call.acting("s3:GetObject"), bucket, version)
     encrypted = await opened(call, request, version.sealing)
     version = msgspec.structs.replace(version, checksums=plain_checksums(encrypted, version.checksums))
     headers = [XML_TYPE, header("last-modified", dates.http_date(version.modified_at))]
@@ -411,5 +412,5 @@ class GetObjectTorrent(msgspec.Struct, frozen=True):
 async def get_object_torrent(call: Call, request: GetObjectTorrent) -> Response:
     key = object_key(request.key)
     await call.services.ports.registry.barrier()
-    bucket_now(call, request.bucket)
+    await bucket_now(call, request.bucket)
     raise S3Error("NoSuchKey", "There is no torrent of this object.", Key=key)

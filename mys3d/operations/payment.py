@@ -60,7 +60,7 @@ class GetBucketRequestPayment(msgspec.Struct, frozen=True):
 @operation("GET", "/{Bucket}?requestPayment", GetBucketRequestPayment)
 async def get_bucket_request_payment(call: Call, request: GetBucketRequestPayment) -> Response:
     await call.services.ports.registry.barrier()
-    payer = _REQUESTER if bucket_now(call, request.bucket).charges_requesters else _OWNER
+    payer = _REQUESTER if (await bucket_now(call, request.bucket)).charges_requesters else _OWNER
     return Response(200, [XML_TYPE], xml.write("RequestPaymentConfiguration", {"Payer": payer}))
 
 
@@ -98,6 +98,6 @@ async def get_bucket_accelerate_configuration(call: Call, request: GetBucketAcce
     """Where it was never set, the answer has no status (S3 API, GetBucketAccelerateConfiguration)."""
     registry = call.services.ports.registry
     await registry.barrier()
-    found = _ACCELERATION.of(registry.view(), bucket_now(call, request.bucket).id)
+    found = _ACCELERATION.of(registry.view(), (await bucket_now(call, request.bucket)).id)
     tree = {} if found is None else schema.tree_of(found)
     return Response(200, [XML_TYPE], xml.write("AccelerateConfiguration", tree))

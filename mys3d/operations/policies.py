@@ -10,11 +10,12 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
+from mys3d.engine.decisions import policy_of
 from mys3d.errors import S3Error
 from mys3d.model.acl import is_public
 from mys3d.model.buckets import Bucket
 from mys3d.operations.answers import XML_TYPE
-from mys3d.operations.call import Call, bucket_for_write, bucket_now, policy_of, propose_for
+from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
 from mys3d.operations.principals import unknown_among
 from mys3d.policy.language import EVERYONE, Policy, PolicyFault, parse_policy
 from mys3d.policy.of_buckets import check_of_bucket
@@ -66,7 +67,7 @@ class GetBucketPolicy(msgspec.Struct, frozen=True):
 async def get_bucket_policy(call: Call, request: GetBucketPolicy) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
-    found = POLICY.of(registry.view(), bucket_now(call, request.bucket).id)
+    found = POLICY.of(registry.view(), (await bucket_now(call, request.bucket)).id)
     if found is None:
         raise S3Error("NoSuchBucketPolicy", BucketName=request.bucket)
     return Response(200, [_JSON], found.text.encode())
@@ -90,7 +91,7 @@ class GetBucketPolicyStatus(msgspec.Struct, frozen=True):
 @operation("GET", "/{Bucket}?policyStatus", GetBucketPolicyStatus)
 async def get_bucket_policy_status(call: Call, request: GetBucketPolicyStatus) -> Response:
     await call.services.ports.registry.barrier()
-    told = _is_public(call, bucket_now(call, request.bucket))
+    told = _is_public(call, await bucket_now(call, request.bucket))
     return Response(200, [XML_TYPE], xml.write("PolicyStatus", {"IsPublic": "true" if told else "false"}))
 
 

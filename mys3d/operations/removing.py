@@ -66,7 +66,7 @@ async def delete_object(call: Call, request: DeleteObject) -> Response:
         if_size=_size_given(request.if_match_size),
     )
     bucket = await bucket_for_write(call if version is None else call.acting(_OF_VERSIONS), request.bucket)
-    check_bypass(call, bucket, bypasses=request.bypasses)
+    await check_bypass(call, bucket, bypasses=request.bypasses)
     command = commands.DeleteObject(bucket.id, key, version, precondition, request.bypasses)
     applied = await propose_for(call, bucket, command)
     assert isinstance(applied.detail, VersionRemoved)
@@ -137,8 +137,8 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
     by_version = call.acting(_OF_VERSIONS)
     is_by_key = is_decided_by_key(call, bucket)  # else one decision holds for all: a thousand of them take 2 ms
-    check_bypass(call, bucket, bypasses=request.bypasses and not is_by_key)
-    may_remove_versions = is_by_key or by_version.may(Resource(bucket))
+    await check_bypass(call, bucket, bypasses=request.bypasses and not is_by_key)
+    may_remove_versions = is_by_key or await by_version.may(Resource(bucket))
     asks_for_tags = is_by_key and asks(call, bucket, TAGS_KEPT)
     refused: list[str] = []
     wanted: list[Removal] = []
@@ -148,12 +148,12 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
         try:
             removal = _removal(each, bypasses=request.bypasses)
             if named(removal) is not None and not may_remove_versions:
-                by_version.check(Resource(bucket))
+                await by_version.check(Resource(bucket))
             if is_by_key:
                 tags = tags_kept(call, bucket, removal.key, removal.wanted.version) if asks_for_tags else ()
-                (call if named(removal) is None else by_version).check(Resource(bucket, removal.key, tags=tags))
+                await (call if named(removal) is None else by_version).check(Resource(bucket, removal.key, tags=tags))
                 if removal.wanted.bypasses:
-                    check_bypass(msgspec.structs.replace(call, key=removal.key), bucket, bypasses=True)
+                    await check_bypass(msgspec.structs.replace(call, key=removal.key), bucket, bypasses=True)
             wanted.append(removal)
         except S3Error as error:
             refused.append(_error_row(each.key, each.version_id, error))

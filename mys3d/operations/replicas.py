@@ -36,7 +36,7 @@ def status_headers(call: Call, bucket: Bucket, key: ObjectKey, version: Version)
 
 async def envelope_of(call: Call, bucket: Bucket, text: str) -> Envelope:
     """Read the header of a replica. Raises S3Error, Unavailable; Rejected, as `refuse_known`."""
-    call.acting("s3:ReplicateObject").check(Resource(bucket, call.key))
+    await call.acting("s3:ReplicateObject").check(Resource(bucket, call.key))
     found = read(text, Envelope)
     check_fields(found.replica)
     if found.sealed is not None:

@@ -70,7 +70,7 @@ class GetBucketReplication(msgspec.Struct, frozen=True):
 async def get_bucket_replication(call: Call, request: GetBucketReplication) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
-    found = REPLICATION.of(registry.view(), bucket_now(call, request.bucket).id)
+    found = REPLICATION.of(registry.view(), (await bucket_now(call, request.bucket)).id)
     if found is None:
         raise S3Error("ReplicationConfigurationNotFoundError", BucketName=request.bucket)
     return Response(200, [XML_TYPE], found.xml)
@@ -106,13 +106,13 @@ async def change_replica(call: Call, request: ChangeReplica) -> Response:
     await registry.barrier()
     found = await registry.scan(lambda rows: find(rows, bucket, key, change.replica.origin, hint))
     if found is not None:
-        await propose_for(call, bucket, _allowed_command(call, bucket, key, change, found))
+        await propose_for(call, bucket, await _allowed_command(call, bucket, key, change, found))
     return Response(200)
 
 
 async def _mark(call: Call, bucket: Bucket, key: ObjectKey, change: ReplicaChange) -> Response:
-    call.acting("s3:ReplicateDelete").check(Resource(bucket, key))
-    call.check_not_denied("s3:DeleteObject", Resource(bucket, key, tags=tags_kept(call, bucket, key, None)))
+    await call.acting("s3:ReplicateDelete").check(Resource(bucket, key))
+    await call.check_not_denied("s3:DeleteObject", Resource(bucket, key, tags=tags_kept(call, bucket, key, None)))
     await refuse_known(call, bucket, key, change.replica)
     made = (await propose_for(call, bucket, MarkReplica(bucket.id, key, change.replica))).detail
     assert isinstance(made, VersionRemoved)
@@ -120,25 +120,25 @@ async def _mark(call: Call, bucket: Bucket, key: ObjectKey, change: ReplicaChang
     return Response(200, [header("x-amz-version-id", version_ids.text_of(made.marker))])
 
 
-def _allowed_command(
+async def _allowed_command(
     call: Call, bucket: Bucket, key: ObjectKey, change: ReplicaChange, found: Version
 ) -> DeleteObject | EditReplica:
     """Raises S3Error AccessDenied, InvalidTag, InvalidRequest."""
     place, edits = Resource(bucket, key, tags=found.content.tags), change.replica.edits
-    bypasses = call.acting("s3:BypassGovernanceRetention").may(place)
+    bypasses = await call.acting("s3:BypassGovernanceRetention").may(place)
     if change.what == "delete":
-        call.acting("s3:ReplicateDelete").check(place)
-        call.acting("s3:DeleteObjectVersion").check(place)
+        await call.acting("s3:ReplicateDelete").check(place)
+        await call.acting("s3:DeleteObjectVersion").check(place)
         return DeleteObject(bucket.id, key, NULL_VERSION if found.is_null else found.id, bypasses=bypasses)
     if not 0 <= change.lock.until < TIME_STOP:
         raise S3Error("InvalidRequest", "The end of the retention is not a date.")
     kept = tags.checked(change.tags, limits.object_tags_max)
     command = EditReplica(bucket.id, key, found.id, edits, kept, change.lock, bypasses)
-    _check_edit(call, place, command, found)
+    await _check_edit(call, place, command, found)
     return command
 
 
-def _check_edit(call: Call, place: Resource, edit: EditReplica, found: Version) -> None:
+async def _check_edit(call: Call, place: Resource, edit: EditReplica, found: Version) -> None:
     """Policies see the tags and the lock as they see those of a client. Raises S3Error AccessDenied.
 
     A retention that the version has already is not judged again, because its remaining days shrink.
@@ -146,11 +146,13 @@ def _check_edit(call: Call, place: Resource, edit: EditReplica, found: Version) 
     new, old = edit.lock, found.lock or Lock()
     if edit.edits.tags:
         tagging = with_tags(call, edit.tags)
-        tagging.acting("s3:ReplicateTags").check(place)
-        tagging.check_not_denied("s3:PutObjectTagging", place)
+        await tagging.acting("s3:ReplicateTags").check(place)
+        await tagging.check_not_denied("s3:PutObjectTagging", place)
     is_known = (edit.edits.retention, new.mode, new.until) == (found.edits.retention, old.mode, old.until)
     if edit.edits.retention and not is_known:
         said = {} if new.mode is None else {"mode": new.mode.value, "retain-until-date": dates.iso_date(new.until)}
-        with_lock(call, said).acting("s3:PutObjectRetention").check(place)
+        await with_lock(call, said).acting("s3:PutObjectRetention").check(place)
     if edit.edits.hold:
-        with_lock(call, {"legal-hold": "ON" if new.is_held else "OFF"}).acting("s3:PutObjectLegalHold").check(place)
+        await (
+            with_lock(call, {"legal-hold": "ON" if new.is_held else "OFF"}).acting("s3:PutObjectLegalHold").check(place)
+        )

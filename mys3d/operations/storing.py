@@ -156,20 +156,22 @@ async def store(call: Call, request: PutObject, what: What = What.PUT) -> Respon
     bucket = await bucket_for_write(call, request.bucket)
     acl = await object_acl(call, bucket, request)
     if content.tags:
-        call.check_not_denied("s3:PutObjectTagging", Resource(bucket, call.key))
+        await call.check_not_denied("s3:PutObjectTagging", Resource(bucket, call.key))
     if precondition != Precondition():
         await refuse_early(call, bucket.id, key, precondition)
     if quotas.is_large(call.payload.promised.length):
         await quotas.check_object(call.services.ports, bucket.id, key, call.payload.promised.length)
-    lock = lock_of(call, bucket, request)
+    lock = await lock_of(call, bucket, request)
     envelope = None if request.replica is None else await replicas.envelope_of(call, bucket, request.replica)
     encrypted = None if envelope and envelope.sealed else await encryption_of(call, bucket, request)
     finish = _Finish(bucket.id, key, content, precondition, call.payload, acl, lock, encrypted)
     services, began = call.services, call.services.ports.clock.monotonic()
 
-    def finish_allowed(stored: StoredBody) -> commands.PutObject:
+    async def check_again() -> None:
         if services.ports.clock.monotonic() - began > limits.decision_seconds:
-            bucket_now(call, request.bucket)
+            await bucket_now(call, request.bucket)
+
+    def command_of(stored: StoredBody) -> commands.PutObject:
         command = finish(stored, what)
         return command if envelope is None else replicas.as_replica(command, envelope)
 
@@ -178,10 +180,12 @@ async def store(call: Call, request: PutObject, what: What = What.PUT) -> Respon
         length = call.payload.promised.length or 0
         is_small = encrypted is None and 0 < length <= limits.carried_bytes_max
         if is_small and length <= services.ports.carrier.bytes_max():
-            applied = await put.put_small(services.ports, call.payload, wanted, finish_allowed)
+            applied = await put.put_small(services.ports, call.payload, wanted, command_of, check_again)
         else:
             by = None if encrypted is None else encrypted.key
-            applied = await put.put_object(services.ports, services.budget, call.payload, wanted, finish_allowed, by)
+            applied = await put.put_object(
+                services.ports, services.budget, call.payload, wanted, command_of, by, check_again
+            )
     headers = [header("etag", quoted(finish.etag)), *made_headers(applied)]
     headers += shown(encrypted)
     if bucket.heeded:

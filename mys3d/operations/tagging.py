@@ -82,7 +82,7 @@ class GetBucketTagging(msgspec.Struct, frozen=True):
 @operation("GET", "/{Bucket}?tagging", GetBucketTagging)
 async def get_bucket_tagging(call: Call, request: GetBucketTagging) -> Response:
     await call.services.ports.registry.barrier()
-    found = bucket_now(call, request.bucket).configuration.tags
+    found = (await bucket_now(call, request.bucket)).configuration.tags
     if not found:
         raise S3Error("NoSuchTagSet", BucketName=request.bucket)
     return Response(200, [XML_TYPE], _document_of(found))
@@ -115,7 +115,7 @@ async def put_object_tagging(call: Call, request: PutObjectTagging) -> Response:
     wanted = set_of(request.tagging.tag_set, limits.object_tags_max)
     call = with_tags(call, wanted)
     if call.allowed is not None and call.allowed[1] is not None:
-        check_allowed(call, call.allowed[0], call.allowed[1])  # before, its tags were not known
+        await check_allowed(call, call.allowed[0], call.allowed[1])  # before, its tags were not known
     return Response(200, await _tag_object(call, request, wanted))
 
 

@@ -25,7 +25,7 @@ class GetBucketAbac(msgspec.Struct, frozen=True):
 @operation("GET", "/{Bucket}?abac", GetBucketAbac, action="s3:GetBucketABAC")
 async def get_bucket_abac(call: Call, request: GetBucketAbac) -> Response:
     await call.services.ports.registry.barrier()
-    bucket_now(call, request.bucket)
+    await bucket_now(call, request.bucket)
     return Response(200, [XML_TYPE], xml.write("AbacStatus", {"Status": "Disabled"}))
 
 
@@ -41,5 +41,5 @@ class GetBucketMetadataConfiguration(msgspec.Struct, frozen=True):
 )
 async def get_bucket_metadata_configuration(call: Call, request: GetBucketMetadataConfiguration) -> Response:
     await call.services.ports.registry.barrier()
-    bucket_now(call, request.bucket)
+    await bucket_now(call, request.bucket)
     raise S3Error("MetadataConfigurationNotFound", BucketName=request.bucket)

@@ -10,10 +10,9 @@ Source: S3 API, CreateMultipartUpload, UploadPart, CompleteMultipartUpload, Abor
 import base64
 import hashlib
 import hmac
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import partial
 from itertools import pairwise
 from typing import Annotated, Final
 
@@ -83,8 +82,8 @@ async def create_multipart_upload(call: Call, request: CreateMultipartUpload) ->
         raise S3Error("AccessDenied", "Anonymous users cannot initiate multipart uploads. Please authenticate.")
     acl = await object_acl(call, bucket, request)
     if content.tags:
-        call.check_not_denied("s3:PutObjectTagging", Resource(bucket, call.key))
-    lock = lock_of(call, bucket, request)
+        await call.check_not_denied("s3:PutObjectTagging", Resource(bucket, call.key))
+    lock = await lock_of(call, bucket, request)
     if condition:
         await refuse_early(call, bucket.id, key, precondition)
     token = call.services.ports.entropy.token(limits.upload_token_bytes)
@@ -144,7 +143,7 @@ async def open_upload(call: Call, bucket: Bucket, key: ObjectKey, text: str) -> 
         found = queries.upload(registry.view(), bucket.id, key, upload)
     if found is None or not hmac.compare_digest(found.token, token):
         raise S3Error("NoSuchUpload", UploadId=text)
-    call.check(Resource(bucket, key, initiator=found.owner))
+    await call.check(Resource(bucket, key, initiator=found.owner))
     return OpenUpload(bucket.id, key, upload, found)
 
 
@@ -325,11 +324,13 @@ async def complete_multipart_upload(call: Call, request: CompleteMultipartUpload
     _check_list(request.upload.parts)
     bucket = await bucket_for_write(call, request.bucket)
     place = Place(bucket.id, key)
-    check = partial(_check_upload, call, bucket)
     envelope = None if request.replica is None else await replicas.envelope_of(call, bucket, request.replica)
-    encrypted = None if envelope and envelope.sealed else await _key_of_upload(call, bucket, request)
+    record = await _upload_to_complete(call, bucket, request)
+    encrypted = (
+        None if record is None or (envelope and envelope.sealed) else await opened(call, request, record.sealing)
+    )
     numbers = [part.part_number for part in request.upload.parts]
-    decision = _Decision(request, place, upload, token, precondition, check, encrypted, envelope)
+    decision = _Decision(request, place, upload, token, precondition, encrypted, envelope)
     with writing_to(call, bucket), _telling_of_sizes():
         made = await multipart.complete(call.services.ports, place, upload, numbers, decision)
     tree: dict[str, xml.Node] = {
@@ -344,15 +345,21 @@ async def complete_multipart_upload(call: Call, request: CompleteMultipartUpload
     return Response(200, headers, xml.write("CompleteMultipartUploadResult", tree))
 
 
-async def _key_of_upload(call: Call, bucket: Bucket, request: CompleteMultipartUpload) -> Encrypted | None:
-    """None: the upload is not encrypted, or not open. Raises S3Error, Unavailable."""
+async def _upload_to_complete(call: Call, bucket: Bucket, request: CompleteMultipartUpload) -> Upload | None:
+    """Return an upload once the caller may complete it. None: it is not open. Raises S3Error, Unavailable.
+
+    What its bucket forbids by the time of the commit is decided again inside apply.
+    """
     try:
         upload = await open_upload(call, bucket, object_key(request.key), request.upload_id)
     except S3Error as error:
         if error.code != "NoSuchUpload":
             raise
         return None  # it may have been completed already
-    return await opened(call, request, upload.record.sealing)
+    if bucket.blocks(bucket.acl_of(upload.record.acl).grants):
+        message = "The bucket blocks public access control lists, and this upload was begun with one. Begin it without."
+        raise S3Error("AccessDenied", message)
+    return upload.record
 
 
 @contextmanager
@@ -368,17 +375,6 @@ def _telling_of_sizes() -> Iterator[None]:
             raise
         message = "The object has too many large parts that differ in size. Upload parts of one size."
         raise S3Error("EntityTooLarge", message, MaxSizeAllowed=str(limits.object_bytes_max)) from refusal
-
-
-def _check_upload(call: Call, bucket: Bucket, upload: Upload) -> None:
-    """Raise S3Error AccessDenied when the caller may not complete an upload, or no one may.
-
-    What its bucket forbids by the time of the commit is decided again inside apply.
-    """
-    call.check(Resource(bucket, call.key, initiator=upload.owner))
-    if bucket.blocks(bucket.acl_of(upload.acl).grants):
-        message = "The bucket blocks public access control lists, and this upload was begun with one. Begin it without."
-        raise S3Error("AccessDenied", message)
 
 
 def _check_list(parts: Sequence[CompletedPart]) -> None:
@@ -401,7 +397,6 @@ class _Decision:
         upload: UploadId,
         token: bytes,
         precondition: Precondition,
-        check_upload: Callable[[Upload], None],
         encrypted: Encrypted | None,
         envelope: Envelope | None,
     ) -> None:
@@ -414,13 +409,11 @@ class _Decision:
         self._upload: Final = upload
         self._token: Final = token
         self._precondition: Final = precondition
-        self._check_upload: Final = check_upload
 
     def __call__(self, seen: Seen) -> CompleteUpload | Completed:
         """Raises S3Error."""
         if seen.upload is None or not hmac.compare_digest(seen.upload.token, self._token):
             return self._earlier(seen.completed)
-        self._check_upload(seen.upload)
         parts = _named(self._request.upload.parts, seen.parts, self._encrypted)
         length = sum(part.length for part in parts)
         _check_sizes(parts, length, self._request)

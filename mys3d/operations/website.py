@@ -42,7 +42,7 @@ class GetBucketWebsite(msgspec.Struct, frozen=True):
 async def get_bucket_website(call: Call, request: GetBucketWebsite) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
-    found = WEBSITE.of(registry.view(), bucket_now(call, request.bucket).id)
+    found = WEBSITE.of(registry.view(), (await bucket_now(call, request.bucket)).id)
     if found is None:
         raise S3Error("NoSuchWebsiteConfiguration", BucketName=request.bucket)
     return Response(200, [XML_TYPE], xml.write("WebsiteConfiguration", schema.tree_of(found)))

@@ -14,7 +14,6 @@ from mys3d.duties.service import Service
 from mys3d.errors import Rejected
 from mys3d.model.access import account_number, scoped
 from mys3d.model.names import AccessKey, UserId
-from mys3d.operations.call import decide_now
 from mys3d.policy.decide import Context, Resource, decide
 from mys3d.policy.facts import Principal
 from mys3d.policy.ready_made import text_of
@@ -77,7 +76,7 @@ async def test_a_decision_is_tried(grid: Any) -> None:
     ports = grid[0].ports
 
     async def tried(user: str, action: str, **more: Any) -> audit.Reasons:
-        return await audit.simulate(ports, decide_now, calls.Simulate(user, action, "s3://photos/k", **more))
+        return await audit.simulate(ports, calls.Simulate(user, action, "s3://photos/k", **more))
 
     assert (await tried("bob", "getobject")).permission == "s3:GetObject"
     assert (await tried("anonymous", "ListAllMyBuckets")).is_allowed
@@ -105,7 +104,7 @@ async def test_a_decision_is_tried_for_a_key_with_limits_and_for_a_role(grid: An
     role = f"arn:aws:iam::{account_number(BOB.user)}:role/reader"
 
     async def tried(user: str, action: str) -> audit.Reasons:
-        return await audit.simulate(ports, decide_now, calls.Simulate(user, action, "s3://photos/k"))
+        return await audit.simulate(ports, calls.Simulate(user, action, "s3://photos/k"))
 
     assert (await tried("bob", "s3:PutObject")).is_allowed
     assert (await tried("LIMITED", "s3:GetObject")).is_allowed

@@ -10,7 +10,6 @@ from mys3d.admin.calls import CALLS
 from mys3d.admin.services import FUNCTIONS, REQUEST, Services
 from mys3d.duties.usage import Usage
 from mys3d.errors import Unavailable
-from mys3d.operations.call import decide_now
 from mys3d.registry.codec import RowDamaged
 
 
@@ -30,7 +29,7 @@ async def node(make_grid: Any, make_keychain: Any) -> Services:
     keys = make_keychain(first.ports)
     parts = first.ports, first.missing, first.scrub, keys
     unused = None, None, None, None
-    return Services(*parts, None, "us-east-1", None, bytes.hex, tuple, decide_now, Usage(first.ports), *unused)  # type: ignore[arg-type] # as are two more
+    return Services(*parts, None, "us-east-1", None, bytes.hex, tuple, Usage(first.ports), *unused)  # type: ignore[arg-type] # as are two more
 
 
 async def test_a_call_is_answered_by_its_function(node: Services) -> None:

@@ -161,7 +161,7 @@ async def test_a_source_that_never_rests_is_given_up(grid: Any) -> None:
         )
 
 
-def anything(_source: Version, _replaced: Version | None) -> None:
+async def anything(_source: Version, _replaced: Version | None) -> None:
     return None
 
 
@@ -182,12 +182,11 @@ async def test_both_keys_of_a_rename_are_looked_at_again_when_they_change(grid: 
         await grid[0].ports.registry.propose(command(grid, "b", blob))
 
     seen: list[tuple[int, int]] = []
-    await rename_object(
-        meddled(grid, 1, put),
-        place(grid, "a"),
-        place(grid, "b"),
-        lambda source, replaced: seen.append((source.size, -1 if replaced is None else replaced.size)),
-    )
+
+    async def accept(source: Version, replaced: Version | None) -> None:
+        seen.append((source.size, -1 if replaced is None else replaced.size))
+
+    await rename_object(meddled(grid, 1, put), place(grid, "a"), place(grid, "b"), accept)
     assert seen == [(4, -1), (4, 5)]
     assert live(grid, "a") is None
 

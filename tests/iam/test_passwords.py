@@ -139,12 +139,12 @@ async def test_a_password_may_be_good_for_choosing_another_one_alone(client: Cli
     assert made["LoginProfile"]["PasswordResetRequired"] is True
     login = await check_login(client.services, "carol", PASSWORD)
     assert login is not None
-    assert may_choose(client.services, login, Context())
+    assert await may_choose(client.services, login, Context())
     with pytest.raises(Rejected, match="another password than"):
         await choose_password(client.services, login, PASSWORD)
     login = await choose_password(client.services, login, "another one")
     assert not login.password.must_change
-    assert not may_choose(client.services, login, Context())
+    assert not await may_choose(client.services, login, Context())
     await iam.update_login_profile(UserName="carol", PasswordResetRequired=True)
     assert (await iam.get_login_profile(UserName="carol"))["LoginProfile"]["PasswordResetRequired"] is True
     await iam.update_login_profile(UserName="carol", Password=PASSWORD)

@@ -20,7 +20,6 @@ from mys3d.iam.front import serve as serve_iam
 from mys3d.minio.calls import TABLE, Body
 from mys3d.minio.frames import PBKDF2, seal, unseal
 from mys3d.minio.front import serve
-from mys3d.operations.call import decide_now
 from mys3d.operations.services import Services
 from mys3d.registry.commands import PutCredential
 from mys3d.s3.message import Request
@@ -103,7 +102,6 @@ async def root(
         None,
         None,
         None,
-        decide_now,
         usage,
         None,
         None,

@@ -53,7 +53,7 @@ async def late(cluster: MemoryCluster, client: Any, ask: Callable[[Call], Awaita
     caller = Principal(AccessKey("AK"), UserId("AK"), is_root=True)
     call = Call(services, caller, "s3:ListBucket", Payload(client, promises.NOTHING), "")
     with pytest.raises(S3Error):
-        bucket_now(call, "photos")
+        await bucket_now(call, "photos")
 
     async def heal_soon() -> None:
         await trio.testing.wait_all_tasks_blocked()

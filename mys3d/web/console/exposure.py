@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from mys3d.engine.decisions import decide_at_once, policy_of
 from mys3d.model.acl import ALL_USERS, PUBLIC, Ownership, Permission
 from mys3d.model.buckets import Bucket
-from mys3d.operations.call import decide_now, policy_of
 from mys3d.policy.decide import ANONYMOUS, Resource
 from mys3d.policy.facts import Context
 from mys3d.policy.language import Policy
@@ -54,7 +54,7 @@ def exposure_of(ports: Ports, bucket: Bucket) -> Exposure:
     """Ask for a bucket as it is applied here now."""
 
     def may(action: str, key: str = "") -> bool:
-        return decide_now(ports, ANONYMOUS, action, Resource(bucket, key), Context(now=ports.clock.now)).is_allowed
+        return decide_at_once(ports, ANONYMOUS, action, Resource(bucket, key), Context(now=ports.clock.now)).is_allowed
 
     openings = _statements(ports, bucket) + _grants(bucket)
     level = Level.PARTLY if openings else Level.PRIVATE

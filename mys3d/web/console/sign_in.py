@@ -69,7 +69,7 @@ async def choose(visit: Visit) -> Response:
         return _ask_for_another(visit, name, visit.t("The present password is wrong."), 403)
     services.attempts.succeeded(name, visit.remote)
     context = Context(visit.remote, visit.is_secure, now=services.ports.clock.now)
-    if not may_choose(services, login, context):
+    if not await may_choose(services, login, context):
         _note(visit, 403, name, operation=_ANOTHER)
         missing = visit.t("You need the permission {name}.", name="iam:ChangePassword")
         return _ask_for_another(visit, name, missing, 403)

@@ -18,6 +18,7 @@ from mys3d.admin.calls import Forecast, History, RecentRequests, Right, Status, 
 from mys3d.admin.calls import Request as Record
 from mys3d.admin.fields import refusal
 from mys3d.engine import sessions
+from mys3d.engine.decisions import decide_at_once
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.access import bare
 from mys3d.model.names import AccessKey, BucketName, UserId
@@ -189,7 +190,7 @@ class Visitor:
 
     def _decided(self, action: str, resource: Resource) -> Verdict:
         context = Context(self.remote, self.scheme == "https", {"user-agent": _AGENT}, now=self.ports.clock.now)
-        return self.parts.calls.decides(self.ports, self.principal, action, resource, context)
+        return decide_at_once(self.ports, self.principal, action, resource, context)
 
 
 def _checked(kind: type[Record], said: object) -> Record:

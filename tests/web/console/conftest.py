@@ -24,7 +24,6 @@ from mys3d.duties.usage import Usage
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.issuers import Issuers
 from mys3d.iam.front import serve
-from mys3d.operations.call import decide_now
 from mys3d.operations.services import Services
 from mys3d.registry.commands import PutCredential
 from mys3d.web.console import entry
@@ -116,7 +115,6 @@ async def stranger(
         "region": "us-east-1",
         "join_token": lambda _: "a token",
         "advice": list,
-        "decides": decide_now,
         "usage": usage,
         "links": Links(ORIGIN),
         "steps": History(ports),
