@@ -25,11 +25,11 @@ from mys3d.engine.decisions import decide_at_once
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.members import Addresses
 from mys3d.model.names import AccessKey, BucketName, NodeId, UserId
-from mys3d.operations.call import POLICY, BucketPolicy
 from mys3d.policy.decide import ANONYMOUS, Resource, Verdict
 from mys3d.policy.facts import Context, Principal
 from mys3d.registry import queries
 from mys3d.registry.commands import Command, CreateBucket, CreateKey, CreateUser, InitialiseCluster
+from mys3d.registry.documents import POLICY, BucketPolicy
 from mys3d.registry.levels import LEVEL
 from mys3d.registry.rights import changed, of_user
 from mys3d.registry.transaction import Reader

@@ -15,6 +15,8 @@ import structlog
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.api.authenticate import verify_claim
+from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
 from mys3d.iam import (
@@ -36,11 +38,9 @@ from mys3d.iam import (
     wire,
 )
 from mys3d.iam.actions import IAM, TABLE, Row
-from mys3d.operations.authenticate import verify_claim
 from mys3d.operations.call import Call
 from mys3d.operations.dispatch import ERRORS, answered, dispatch
 from mys3d.operations.payload import Payload, read_whole
-from mys3d.operations.services import Services
 from mys3d.policy.decide import ANONYMOUS, Resource
 from mys3d.policy.facts import Context, Principal
 from mys3d.ports import Event

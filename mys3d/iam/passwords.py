@@ -11,6 +11,7 @@ from msgspec import Meta
 
 from mys3d.admin.access import new_secret
 from mys3d.admin.passwords import put_password
+from mys3d.api.services import Services
 from mys3d.engine.decisions import decide_now
 from mys3d.engine.identities import acting_as, identified
 from mys3d.engine.passwords import is_right
@@ -24,7 +25,6 @@ from mys3d.model.access import Password, User, bare
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.model.sessions import Session
 from mys3d.operations.call import Call
-from mys3d.operations.services import Services
 from mys3d.policy.decide import Resource
 from mys3d.policy.facts import Context, arn_of
 from mys3d.registry import queries

@@ -13,12 +13,12 @@ from typing import Final
 
 import msgspec
 
+from mys3d.api.authenticate import verify_caller
+from mys3d.api.services import Services
 from mys3d.engine.decisions import decide_now
 from mys3d.errors import S3Error
 from mys3d.minio.calls import PLACE
 from mys3d.model.access import ROOT_ACCOUNT
-from mys3d.operations.authenticate import verify_caller
-from mys3d.operations.services import Services
 from mys3d.policy.facts import Context, Principal
 
 _ALGORITHM: Final = "HS512"

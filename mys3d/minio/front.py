@@ -17,6 +17,8 @@ import structlog
 
 from mys3d import limits
 from mys3d.admin.services import Services as Parts
+from mys3d.api.authenticate import verify_claim
+from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
 from mys3d.engine.hashing import derivations, in_turn
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
@@ -24,11 +26,9 @@ from mys3d.minio import errors, groups, info, instead, keys, own, policies, quot
 from mys3d.minio.calls import TABLE, Body, Desk, Fields, Row
 from mys3d.minio.frames import NONCE_BYTES, SALT_BYTES, BrokenSeal, seal, unseal
 from mys3d.model.access import ROOT_ACCOUNT
-from mys3d.operations.authenticate import verify_claim
 from mys3d.operations.call import Call
 from mys3d.operations.dispatch import ERRORS, answered
 from mys3d.operations.payload import Payload, read_whole
-from mys3d.operations.services import Services
 from mys3d.policy.facts import Context, Principal
 from mys3d.ports import Event
 from mys3d.registry import queries

@@ -18,6 +18,7 @@ from mys3d import limits
 from mys3d.admin.console import Links
 from mys3d.admin.live import own_part
 from mys3d.admin.services import Services as AdminServices
+from mys3d.api.services import Services
 from mys3d.audit.log import AUDIT_NAME, AuditLog
 from mys3d.blobs.store import BlobStore
 from mys3d.brokers.publisher import BrokerPublisher
@@ -76,7 +77,6 @@ from mys3d.node.inbound import Inbound
 from mys3d.node.services import services_of, settings_of
 from mys3d.node.verdicts import Verdicts
 from mys3d.node.world import MachineClock, MachineEntropy
-from mys3d.operations.services import Services
 from mys3d.operations.sites import serve as serve_site
 from mys3d.peers import pki
 from mys3d.peers.bulk import Bulk

@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.api.services import Services
 from mys3d.duties.access_logs import BY_EVENT, LOGGING, LogTarget
 from mys3d.duties.delivery import target_now
 from mys3d.engine.identities import identified
@@ -24,7 +25,6 @@ from mys3d.model.names import BucketName
 from mys3d.operations.acls import AccessControlList, grant_element, resolved, wanted_of
 from mys3d.operations.answers import XML_TYPE, owner_element, region_of
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
-from mys3d.operations.services import Services
 from mys3d.policy.decide import ANONYMOUS
 from mys3d.policy.delivery import Origin, Service
 from mys3d.policy.facts import Principal, arn_of

@@ -5,17 +5,16 @@ Law: no value from outside can start another header or another element.
 
 from typing import Final
 
+from mys3d.api.services import Services
 from mys3d.errors import S3Error
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketName
-from mys3d.operations.services import Services
 from mys3d.registry import owners
 from mys3d.s3 import location
 from mys3d.s3.message import CONTROL, in_ascii
 
 owner_element: Final = owners.owner_element
 XML_TYPE: Final = (b"content-type", b"application/xml")
-REGION_HEADER: Final = "x-amz-bucket-region"
 
 
 def header(name: str, value: str) -> tuple[bytes, bytes]:

@@ -11,6 +11,7 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
+from mys3d.api.services import Services
 from mys3d.engine.identities import identified
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.access import ROOT_ACCOUNT
@@ -19,9 +20,8 @@ from mys3d.model.buckets import Bucket, BucketConfiguration, Versioning
 from mys3d.model.names import BucketName
 from mys3d.model.replication import site_of
 from mys3d.operations.acls import AclHeaders, requested_grants
-from mys3d.operations.answers import REGION_HEADER, XML_TYPE, arn_of, header, owner_element, region_of
+from mys3d.operations.answers import XML_TYPE, arn_of, header, owner_element, region_of
 from mys3d.operations.call import Call, bucket_for_write, bucket_name, bucket_now, propose_for
-from mys3d.operations.services import Services
 from mys3d.operations.tagging import Tags, set_of
 from mys3d.policy import canned
 from mys3d.policy.decide import ANONYMOUS, Effect, Resource, user_policies
@@ -29,6 +29,7 @@ from mys3d.registry import commands, queries
 from mys3d.registry.commands import SetVersioning
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import dates, location, tokens, xml
+from mys3d.s3.location import REGION_HEADER
 from mys3d.s3.message import Response
 from mys3d.s3.replicas import REPLICA_HEADER
 from mys3d.s3.schema import Element

@@ -17,6 +17,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.api.services import Services
 from mys3d.engine.decisions import decide_now, policy_of
 from mys3d.engine.identities import identified
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
@@ -25,7 +26,6 @@ from mys3d.model.names import BucketName, ObjectKey, VersionId, parse_bucket_nam
 from mys3d.model.objects import Version
 from mys3d.operations.answers import owner_element
 from mys3d.operations.payload import Payload
-from mys3d.operations.services import Services
 from mys3d.policy.decide import ANONYMOUS, Resource, Verdict
 from mys3d.policy.facts import Context, Principal
 from mys3d.ports import Event

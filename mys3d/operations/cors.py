@@ -10,13 +10,13 @@ from typing import Annotated
 import msgspec
 
 from mys3d import limits
+from mys3d.api.services import Services
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.buckets import Bucket
 from mys3d.model.cors import CorsRule
 from mys3d.model.names import BucketName
 from mys3d.operations.answers import XML_TYPE
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
-from mys3d.operations.services import Services
 from mys3d.registry import commands, queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.s3 import cors, uri, xml

@@ -14,6 +14,8 @@ import structlog
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.api.authenticate import Signer, authenticate
+from mys3d.api.services import Services
 from mys3d.engine.budget import BufferBudget, Reservation
 from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
 from mys3d.meters import Counter
@@ -43,12 +45,10 @@ from mys3d.operations import (
     uploads,
     website,
 )
-from mys3d.operations.authenticate import Signer, authenticate
 from mys3d.operations.call import Allowed, Call, bucket_for_write, is_decided_by_document, object_for_write
 from mys3d.operations.objects import object_key
 from mys3d.operations.payload import Payload, read_document, read_text
 from mys3d.operations.refusals import UNBUILT, refuse_unbuilt
-from mys3d.operations.services import Services
 from mys3d.policy.decide import ANONYMOUS, OF_VERSIONS, Resource
 from mys3d.policy.facts import Context
 from mys3d.ports import SPENT, Event

@@ -21,7 +21,7 @@ from mys3d.model.buckets import Bucket
 from mys3d.model.encryption import Method
 from mys3d.model.objects import Checksum, Version
 from mys3d.model.uploads import Part, Upload
-from mys3d.operations.answers import REGION_HEADER, XML_TYPE, header, owner_element, quoted, region_of
+from mys3d.operations.answers import XML_TYPE, header, owner_element, quoted, region_of
 from mys3d.operations.call import Call, bucket_now
 from mys3d.operations.encryption import opened, plain_checksums
 from mys3d.operations.lifecycle import abort_headers
@@ -42,6 +42,7 @@ from mys3d.registry.listing import (
 )
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import checksums, dates, tokens, upload_ids, uri, version_ids, xml
+from mys3d.s3.location import REGION_HEADER
 from mys3d.s3.message import Response
 from mys3d.s3.table import Header, Query, Uri, operation
 

@@ -14,11 +14,11 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.api.authenticate import check_region, check_v2_accepted, verify_caller
 from mys3d.errors import S3Error
 from mys3d.model.changes import What
 from mys3d.operations import storing
 from mys3d.operations.answers import XML_TYPE, header
-from mys3d.operations.authenticate import check_region, check_v2_accepted, verify_caller
 from mys3d.operations.call import Call, bucket_for_write
 from mys3d.operations.payload import Payload
 from mys3d.operations.refusals import refuse_unbuilt

@@ -13,13 +13,13 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.api.services import Services
 from mys3d.errors import S3Error
 from mys3d.operations import objects
 from mys3d.operations.answers import header
 from mys3d.operations.call import Call, bucket_known
 from mys3d.operations.dispatch import ERRORS, answered, translate
 from mys3d.operations.payload import Payload
-from mys3d.operations.services import Services
 from mys3d.operations.storing import REDIRECT
 from mys3d.operations.website import WEBSITE
 from mys3d.policy.decide import ANONYMOUS

@@ -9,6 +9,7 @@ from typing import Final
 
 from mys3d.errors import S3Error
 
+REGION_HEADER: Final = "x-amz-bucket-region"
 DEFAULT_REGION: Final = "us-east-1"
 
 _AMAZON: Final = """

@@ -11,6 +11,7 @@ import pytest
 import trio
 
 from mys3d.admin.services import Services as Parts
+from mys3d.api.services import Services
 from mys3d.duties.duty import run_duties
 from mys3d.duties.rotation import write_down
 from mys3d.duties.usage import Usage
@@ -20,7 +21,6 @@ from mys3d.iam.front import serve as serve_iam
 from mys3d.minio.calls import TABLE, Body
 from mys3d.minio.frames import PBKDF2, seal, unseal
 from mys3d.minio.front import serve
-from mys3d.operations.services import Services
 from mys3d.registry.commands import PutCredential
 from mys3d.s3.message import Request
 from tests.grid import finisher, make_grid, make_keychain, paper, papers_of, pieces

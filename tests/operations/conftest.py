@@ -15,6 +15,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 from mys3d import limits
+from mys3d.api.services import Services
 from mys3d.blobs.memory import MemoryBlobs
 from mys3d.consensus.memory import MemoryCluster
 from mys3d.engine import sessions
@@ -26,7 +27,6 @@ from mys3d.model.members import Addresses
 from mys3d.model.names import AccessKey, Instant, NodeId, UserId
 from mys3d.model.sessions import Session
 from mys3d.operations.dispatch import dispatch
-from mys3d.operations.services import Services
 from mys3d.peers.memory import MemoryNetwork, MemoryPeers
 from mys3d.ports import Ports
 from mys3d.registry.commands import CreateKey, CreateUser, InitialiseCluster, PutCredential

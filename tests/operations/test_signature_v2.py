@@ -10,9 +10,9 @@ from botocore.auth import HmacV1Auth, HmacV1QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
+from mys3d.api.authenticate import authenticate
 from mys3d.errors import S3Error
 from mys3d.operations import dispatch as front
-from mys3d.operations.authenticate import authenticate
 from mys3d.policy.decide import ANONYMOUS
 from mys3d.s3.message import Request
 from mys3d.s3.router import MARKS, ROUTES, Route, route

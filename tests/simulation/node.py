@@ -12,6 +12,7 @@ from random import Random
 import trio
 
 from mys3d import limits
+from mys3d.api.services import Services
 from mys3d.blobs import record, volume
 from mys3d.blobs.depot import Depot
 from mys3d.config.load import load_config
@@ -21,7 +22,6 @@ from mys3d.model.digest import Digest
 from mys3d.model.members import Member
 from mys3d.model.names import LogIndex, NodeId
 from mys3d.node import life, running
-from mys3d.operations.services import Services
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Membership
 from mys3d.ports import NoAudit, Ports

@@ -14,6 +14,7 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.api.services import Services
 from mys3d.errors import Damaged, OutcomeUnknown, Rejected, S3Error, Unavailable
 from mys3d.model.names import AccessKey
 from mys3d.operations.call import Call
@@ -21,7 +22,6 @@ from mys3d.operations.listings import ListObjectsV2, list_objects_v2
 from mys3d.operations.objects import GetObject, HeadObject, get_object, head_object
 from mys3d.operations.payload import Payload
 from mys3d.operations.removing import DeleteObject, delete_object
-from mys3d.operations.services import Services
 from mys3d.operations.storing import PutObject, put_object
 from mys3d.policy.facts import Principal
 from mys3d.s3.promises import NOTHING

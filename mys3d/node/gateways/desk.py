@@ -10,6 +10,7 @@ from socket import socket
 from typing import Final
 
 from mys3d import meters
+from mys3d.api.services import Services
 from mys3d.audit.log import AuditLog
 from mys3d.blobs.outside import Location
 from mys3d.duties.access_logs import LogTarget
@@ -22,7 +23,6 @@ from mys3d.model.names import GcEpoch, Instant, LogIndex, NodeId
 from mys3d.node.gateways.calls import Client, GatewaySide, Load, Lookups, NodeSide, Page, Report
 from mys3d.node.gateways.feed import Feed
 from mys3d.node.gateways.line import Bulk, Line
-from mys3d.operations.services import Services
 from mys3d.policy.delivery import Origin
 from mys3d.ports import DiskUsage, NodeStatus, WrappingKey
 from mys3d.registry.codec import RowDamaged

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 from mys3d.admin.services import Services as Calls
+from mys3d.api.services import Services
 from mys3d.config import OpenId
-from mys3d.operations.services import Services
 from mys3d.s3.message import BodySource, Request, Response
 
 

@@ -1,4 +1,4 @@
-"""Who sent this request?        Floor: operations. Called by: dispatch, iam, minio.
+"""Who sent this request?        Floor: api. Called by: dispatch, iam, minio.
 
 Law: the signature of a request is verified before anything in it is used. An unknown access key costs the same work as
 a wrong signature, so that timing does not reveal which keys exist.
@@ -10,14 +10,13 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from mys3d.api import public_host
+from mys3d.api.services import Services
 from mys3d.engine import sessions
 from mys3d.engine.identities import principal_of
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.access import Credential
 from mys3d.model.names import AccessKey, BucketName, Instant
-from mys3d.operations import public_host
-from mys3d.operations.answers import REGION_HEADER, region_of
-from mys3d.operations.services import Services
 from mys3d.policy.decide import ANONYMOUS
 from mys3d.policy.facts import Principal
 from mys3d.registry import queries
@@ -111,9 +110,9 @@ def check_region(services: Services, claim: sigv4.Claim, bucket: str) -> None:
     elif not found.configuration.location_constraint and claim.region == location.DEFAULT_REGION:
         return  # for S3 a bucket without a constraint is there
     else:
-        region = region_of(services, found)
+        region = location.region_of(found.configuration.location_constraint, services.region)
     if claim.region != region:
-        headers = ((REGION_HEADER, region),) if bucket else ()
+        headers = ((location.REGION_HEADER, region),) if bucket else ()
         raise sigv4.wrong_region(claim, region).with_headers(*headers)
 
 

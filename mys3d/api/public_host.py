@@ -1,4 +1,4 @@
-"""The host name that clients use, when a proxy changed the Host header.        Floor: operations. Called by:
+"""The host name that clients use, when a proxy changed the Host header.        Floor: api. Called by:
 authenticate, dispatch, and the fronts of other services on the S3 port.
 
 Law: a signature is good for the host that arrived, and for the host of `s3.endpoint`: both are this store. What else a

@@ -1,4 +1,4 @@
-"""What every operation may use.        Floor: operations. Made by: node.
+"""What every operation may use.        Floor: api. Made by: node.
 
 Law: an operation reaches the world only through this record; it holds no state of a request.
 """
@@ -6,6 +6,7 @@ Law: an operation reaches the world only through this record; it holds no state 
 from dataclasses import dataclass, field
 
 from mys3d import limits
+from mys3d.api.public_host import Mismatches
 from mys3d.duties.access_logs import AccessLogs
 from mys3d.duties.key_uses import KeyUses
 from mys3d.engine.attempts import Attempts
@@ -14,7 +15,6 @@ from mys3d.engine.issuers import Issuers
 from mys3d.engine.listeners import Listeners
 from mys3d.engine.vault import Vault
 from mys3d.model.cors import ConsolePlace, CorsRule
-from mys3d.operations.public_host import Mismatches
 from mys3d.ports import Ports
 from mys3d.s3.sigv4 import SigningKeys
 

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from structlog.testing import capture_logs
 
-from mys3d.operations.public_host import Mismatches, host_of
+from mys3d.api.public_host import Mismatches, host_of
 from mys3d.s3.message import Request
 
 INSIDE = b"10.0.0.7:9000"
