@@ -3,9 +3,13 @@
 Law: an operator's mistake never shows a traceback; only commands that run a server import it.
 """
 
+import sys
+
 
 def main() -> None:
     """Run the command line."""
+    from mys3d.cli.output import echo_traceback
     from mys3d.cli.root import root
 
+    sys.excepthook = echo_traceback
     root(prog_name="mys3d")

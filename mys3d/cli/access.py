@@ -5,7 +5,6 @@ earlier release, which cannot return the key.
 """
 
 import json
-import shlex
 import sys
 import time
 from dataclasses import asdict, replace
@@ -21,6 +20,7 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import Command, config_of, data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
+from mys3d.cli.output import ask, echo, echo_export
 from mys3d.cli.rights import add_rights, json_option, limit
 from mys3d.cli.units import parse_span
 from mys3d.config import Credentials, read_credentials, write_credentials
@@ -45,7 +45,7 @@ def user() -> None:
 def user_create(data: str | None, as_json: bool, email: str, name: str) -> None:
     """Create a user. Give it a key with: mys3d key create NAME"""
     made = call_node(data_directory(data), calls.CreateUser(name, email))
-    click.echo(json.dumps(made) if as_json else _line(made))
+    echo(json.dumps(made) if as_json else _line(made))
 
 
 @user.command("list")
@@ -54,7 +54,7 @@ def user_create(data: str | None, as_json: bool, email: str, name: str) -> None:
 def user_list(data: str | None, as_json: bool) -> None:
     """List all users, one a line: id, name, e-mail, and whose account it is a member of, if not its own."""
     found = call_node(data_directory(data), calls.ListUsers())
-    click.echo(json.dumps(found) if as_json else "\n".join(map(_line, found)), nl=as_json or bool(found))
+    echo(*[json.dumps(found)] if as_json else map(_line, found))
 
 
 @user.command("delete")
@@ -62,7 +62,7 @@ def user_list(data: str | None, as_json: bool) -> None:
 @click.argument("name", metavar="USER")
 def user_delete(data: str | None, name: str) -> None:
     """Delete a user and all its keys. Refused while it owns buckets."""
-    click.echo(f"deleted {_line(call_node(data_directory(data), calls.DeleteUser(name)))}")
+    echo(f"deleted {_line(call_node(data_directory(data), calls.DeleteUser(name)))}")
 
 
 @user.command("password")
@@ -78,14 +78,14 @@ def user_password(data: str | None, remove: bool, must_change: bool, name: str) 
     password = "" if remove else _new_password(name)
     found = call_node(data_directory(data), calls.ChangePassword(name, password, remove, must_change))
     if remove:
-        click.echo(f"{found['user']} has no password" + (" any more" if found["had_password"] else ""))
+        echo(f"{found['user']} has no password" + (" any more" if found["had_password"] else ""))
     else:
-        click.echo(f"{found['user']} can sign in to the console with this password")
+        echo(f"{found['user']} can sign in to the console with this password")
 
 
 def _new_password(name: str) -> str:
     if sys.stdin.isatty():
-        return str(click.prompt(f"new password of {name}", hide_input=True, confirmation_prompt=True, err=True))
+        return ask(f"new password of {name}", is_secret=True, twice=True)
     password = sys.stdin.readline().rstrip("\r\n")
     if not password:
         raise Failure("there is no password on standard input", "mys3d help user password", Exit.USAGE)
@@ -129,9 +129,9 @@ def key_create(data: str | None, as_json: bool, name: str, **given: Any) -> None
     """Give a user one key more, and print it with its secret: it is not shown again."""
     wanted = _key_wanted(name, **given)
     made = call_node(data_directory(data), wanted)
-    click.echo(json.dumps(made) if as_json else _pair(made))
+    echo(*[json.dumps(made)] if as_json else _pair(made))
     if wanted != calls.CreateKey(name):
-        click.echo(made["allows"], err=True)
+        echo(made["allows"], err=True)
 
 
 def _key_wanted(
@@ -204,7 +204,7 @@ def _switch(data: str | None, as_json: bool, access_keys: tuple[str, ...], state
 
 
 def _print_changed(found: dict[str, Any], as_json: bool) -> None:
-    click.echo(json.dumps(found) if as_json else f"{found['access_key']}  {found['user']}  {found['allows']}")
+    echo(json.dumps(found) if as_json else f"{found['access_key']}  {found['user']}  {found['allows']}")
 
 
 @key.command("list")
@@ -216,7 +216,7 @@ def key_list(data: str | None, as_json: bool, name: str) -> None:
     users = call_node(data_directory(data), calls.ListUsers(name))
     found = [each | {"user": user["name"]} for user in users for each in _keys_of(user)]
     lines = ["  ".join([each["access_key"], each["user"], *_notes(each)]) for each in found]
-    click.echo(json.dumps(found) if as_json else "\n".join(lines), nl=as_json or bool(found))
+    echo(*[json.dumps(found)] if as_json else lines)
 
 
 def _keys_of(user: dict[str, Any]) -> list[dict[str, Any]]:
@@ -251,7 +251,7 @@ def key_rotate(data: str | None, as_json: bool, every: bool, access_keys: tuple[
     while True:
         answer = call_node(directory, calls.RotateSecrets(access_keys, answer["after"]))
         for each in answer["keys"]:
-            click.echo(json.dumps(each) if as_json else f"{each['access_key']}  {each['secret_key']}  {each['user']}")
+            echo(json.dumps(each) if as_json else f"{each['access_key']}  {each['secret_key']}  {each['user']}")
             is_kept = keep_secret(directory, each["access_key"], each["secret_key"])
             if each["user"] == "root" and not is_kept:
                 say_where_it_is_configured(each["access_key"])
@@ -284,8 +284,8 @@ def key_root(data: str | None, as_json: bool, reset: bool, rotate: bool, keep: s
         if not keep_secret(directory, found.access_key, found.secret_key):
             say_where_it_is_configured(found.access_key)
         until = f"is accepted for another {keep}" if rotate else "is refused from now on"
-        click.echo(f"the previous secret {until}", err=True)
-    click.echo(json.dumps(asdict(found)) if as_json else _pair(asdict(found)))
+        echo(f"the previous secret {until}", err=True)
+    echo(*[json.dumps(asdict(found))] if as_json else _pair(asdict(found)))
 
 
 @key.command("delete")
@@ -293,7 +293,7 @@ def key_root(data: str | None, as_json: bool, reset: bool, rotate: bool, keep: s
 @click.argument("access_key", metavar="ACCESS_KEY")
 def key_delete(data: str | None, access_key: str) -> None:
     """Delete an access key. Every node refuses it at once."""
-    click.echo(f"deleted {call_node(data_directory(data), calls.DeleteKey(access_key))['access_key']}")
+    echo(f"deleted {call_node(data_directory(data), calls.DeleteKey(access_key))['access_key']}")
 
 
 def _line(user: dict[str, Any]) -> str:
@@ -301,8 +301,8 @@ def _line(user: dict[str, Any]) -> str:
     return f"{user['id']}  {user['name']}  {user['email']}".rstrip() + account
 
 
-def _pair(made: dict[str, str]) -> str:
-    return f"access key  {made['access_key']}\nsecret key  {made['secret_key']}"
+def _pair(made: dict[str, str]) -> list[str]:
+    return [f"access key  {made['access_key']}", f"secret key  {made['secret_key']}"]
 
 
 class Evaluated(click.Command):
@@ -313,7 +313,7 @@ class Evaluated(click.Command):
         try:
             return super().make_context(*given, **more)
         except click.UsageError:
-            click.echo("false")
+            echo("false")
             raise
 
     def invoke(self, ctx: click.Context) -> Any:
@@ -324,7 +324,7 @@ class Evaluated(click.Command):
             return answer
         finally:
             if not is_done:
-                click.echo("false")
+                echo("false")
 
 
 @click.command(cls=Evaluated)
@@ -344,7 +344,7 @@ def env(data: str | None) -> None:
         "AWS_DEFAULT_REGION": credentials.region,
     }
     for name, value in values.items():
-        click.echo(f"export {name}={shlex.quote(value)}")
+        echo_export(name, value)
 
 
 def endpoint_of(data: Path) -> str:
@@ -380,7 +380,7 @@ def keep_secret(data: Path, access_key: str, secret: str) -> bool:
 
 
 def say_where_it_is_configured(access_key: str) -> None:
-    click.echo(f"where you have configured {access_key}, change its secret yourself", err=True)
+    echo(f"where you have configured {access_key}, change its secret yourself", err=True)
 
 
 def _configured(data: Path) -> Credentials:

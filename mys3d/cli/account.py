@@ -11,9 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-import click
-
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo
 from mys3d.config import NodeConfig
 from mys3d.node import belongings
 
@@ -35,7 +34,7 @@ def settle(config: NodeConfig) -> None:
             _hand_over(config, user, group)
             _become(user, group)
         except PermissionError:
-            click.echo("mys3d: this container may not act for other users, so the node runs as root", err=True)
+            echo("mys3d: this container may not act for other users, so the node runs as root", err=True)
     _refuse_closed(config)
 
 

@@ -18,6 +18,7 @@ from mys3d.cli import admin_client
 from mys3d.cli.calling import data_option, wire_of
 from mys3d.cli.configuration import checked_declaration, data_directory, declaration_failure
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo
 from mys3d.durable import write_aside
 
 _SECONDS: Final = 600.0  # the longest file has some 700 buckets, and a slow disk needs a tenth of a second for each
@@ -48,10 +49,10 @@ def apply(data: str | None, dry_run: bool, as_json: bool, file: Path) -> None:
         raise declaration_failure(file, [declared.problem_of(fault) for fault in faults])
     _save_secrets(declared, file.parent, answer)
     if as_json:
-        click.echo(json.dumps(answer))
+        echo(json.dumps(answer))
         return
     for line in _lines(answer, dry_run=dry_run):
-        click.echo(line)
+        echo(line)
 
 
 def _save_secrets(declared: DeclaredFile, folder: Path, answer: dict[str, Any]) -> None:

@@ -16,7 +16,8 @@ from mys3d.cli import admin_client
 from mys3d.cli.calling import call_node, data_option, wire_of
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.units import parse_span, plain
+from mys3d.cli.output import echo
+from mys3d.cli.units import parse_span
 
 _json = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 
@@ -41,7 +42,7 @@ def why(data: str | None, as_json: bool, request_id: str | None) -> None:
         hint = "repeat the request and ask for its new id, or look at: mys3d audit --refused"
         raise Failure(f"no reason is kept for the request {request_id}", hint, Exit.NOT_FOUND)
     (line,) = found["lines"]
-    click.echo(json.dumps(line) if as_json else "\n".join(map(plain, _told(line))))
+    echo(*[json.dumps(line)] if as_json else _told(line))
 
 
 def _told(line: dict[str, Any]) -> Iterator[str]:
@@ -123,7 +124,7 @@ def _summary(line: dict[str, Any]) -> str:
 
 def _name_away(away: list[str]) -> None:
     if away:
-        click.echo(f"did not answer, and may know more: {', '.join(away)}", err=True)
+        echo(f"did not answer, and may know more: {', '.join(away)}", err=True)
 
 
 @click.command()
@@ -158,24 +159,24 @@ def audit(
     found = call_node(data_directory(data), calls.SearchAudit(bucket, key, user, refused, seconds, limit))
     _name_away(found["away"])
     for line in found["lines"]:
-        click.echo(json.dumps(line) if as_json else plain(_summary(line)))
+        echo(json.dumps(line) if as_json else _summary(line))
     if found["is_cut"]:
-        click.echo("there are more: --limit shows up to 1000, --last, --key and --user choose", err=True)
+        echo("there are more: --limit shows up to 1000, --last, --key and --user choose", err=True)
 
 
 def _verify(data: str | None, as_json: bool) -> Exit:
     seconds = limits.audit_check_seconds + limits.audit_call_seconds
     nodes = admin_client.ask_any(data_directory(data), *wire_of(calls.VerifyAudit()), seconds)
     if as_json:
-        click.echo(json.dumps(nodes))
+        echo(json.dumps(nodes))
     for node in [] if as_json else nodes:
         if node["error"]:
-            click.echo(f"{node['name']}: did not answer: {node['error']}")
+            echo(f"{node['name']}: did not answer: {node['error']}")
             continue
         for fault in node["faults"]:
-            click.echo(f"{node['name']}: {fault}")
+            echo(f"{node['name']}: {fault}")
         state = "is not whole" if node["faults"] else "is whole"
-        click.echo(f"{node['name']}: {state}, {node['lines_count']} lines, the newest are {node['newest']}")
+        echo(f"{node['name']}: {state}, {node['lines_count']} lines, the newest are {node['newest']}")
     return Exit.FAILED if any(node["faults"] or node["error"] for node in nodes) else Exit.OK
 
 
@@ -197,5 +198,5 @@ def simulate(context: click.Context, /, data: str | None, as_json: bool, **given
     policies, such as s3:GetObject; RESOURCE is s3://BUCKET/KEY or s3://BUCKET.
     """
     found = call_node(data_directory(data), calls.Simulate(**given))
-    click.echo(json.dumps(found) if as_json else "\n".join(map(plain, _reasons(found))))
+    echo(*[json.dumps(found)] if as_json else _reasons(found))
     context.exit(Exit.OK if found["is_allowed"] else Exit.DENIED)

@@ -30,6 +30,7 @@ from mys3d.cli.calling import confirm, data_option, wire_of
 from mys3d.cli.configuration import config_of, data_directory, node_options
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, running_nodes
+from mys3d.cli.output import ask, echo
 from mys3d.cli.units import size, span
 from mys3d.engine.keychain import openers_of
 from mys3d.errors import Unavailable
@@ -72,22 +73,22 @@ def backup(
         say_plan(plan.objects_count, plan.blobs_bytes, plan.new_bytes, f"to copy to {target}")
         if dry_run:
             gone = said_removal(pruning.foresee(place, rows, keep, has_blobs=not metadata), "to remove") if keep else {}
-            click.echo(json.dumps(asdict(plan) | gone) if as_json else "nothing was written")
+            echo(json.dumps(asdict(plan) | gone) if as_json else "nothing was written")
             return
         openers = openers_of(queries.keyring(rows), admin_client.cluster_key(source.node.data))
         secrets = sealing.seal(openers, root.access_key, root.secret_key)
         lost = [] if metadata else taking.copy_blobs(source, blobs.left(), place, going, Telling(plan.new_bytes))
         made = taking.write_down(rows, place, going, plan, secrets, lost, has_blobs=not metadata)
-    click.echo(f"backup {made.name} is complete", err=as_json)
+    echo(f"backup {made.name} is complete", err=as_json)
     gone = {}
     if keep and not lost:
         with failing_plainly():
             gone = said_removal(pruning.keep_newest(place, made, keep), "removed")
     if as_json:
-        click.echo(json.dumps({"name": made.name, "lost_blobs": len(lost), **asdict(plan), **gone}))
+        echo(json.dumps({"name": made.name, "lost_blobs": len(lost), **asdict(plan), **gone}))
     if lost:
         stay = "; old backups stay, for they may hold earlier versions" if keep else ""
-        click.echo(f"{len(lost)} blobs have no good copy: mys3d doctor names what is damaged{stay}", err=True)
+        echo(f"{len(lost)} blobs have no good copy: mys3d doctor names what is damaged{stay}", err=True)
     context.exit(Exit.DEGRADED if lost else Exit.OK)
 
 
@@ -142,31 +143,31 @@ def restore(
         absent = sum(1 for _ in found.left())
         facts = {"name": manifest.name, "taken_at": manifest.taken_at, "objects_count": manifest.objects_count}
         facts |= {"blobs_count": len(found), "blobs_bytes": found.bytes, "missing_blobs": absent}
-        click.echo(f"backup {manifest.name}, {span(time.time() - manifest.taken_at / 1000)} old", err=True)
+        echo(f"backup {manifest.name}, {span(time.time() - manifest.taken_at / 1000)} old", err=True)
         say_plan(manifest.objects_count, found.bytes, found.bytes, f"to write to {config.data}")
         if absent:
-            click.echo(f"{absent} blobs are missing in it: objects with them cannot be read", err=True)
+            echo(f"{absent} blobs are missing in it: objects with them cannot be read", err=True)
         if dry_run:
-            click.echo(json.dumps(facts) if as_json else "nothing was written")
+            echo(json.dumps(facts) if as_json else "nothing was written")
             return
         if absent and not incomplete:
             raise Failure("the backup is not complete", "restore it all the same: --incomplete", Exit.REFUSED)
         _refuse_used(config.data)
         openers, secret = ([], "") if new_secrets else _opened(manifest.secrets, config.secret_key)
         if new_secrets:
-            click.echo("without the secret key, objects that were encrypted with the key ring cannot be read", err=True)
+            echo("without the secret key, objects that were encrypted with the key ring cannot be read", err=True)
         confirm(f"make a new cluster in {config.data}?", yes)
         modes.keep_private()
         work = restoring.Restore(config, place, manifest, MachineClock(), MachineEntropy())
         trio.run(work.blobs, found, Telling(found.bytes))
         root = work.rows(openers, secret)
-    click.echo(
+    echo(
         json.dumps(facts | {"access_key": root.access_key})
         if as_json
         else f"start it: mys3d start --data {config.data}"
     )
     if manifest.region != config.region:
-        click.echo(f"clients of that cluster sign for {manifest.region}: set s3.region, or MYS3D_REGION", err=True)
+        echo(f"clients of that cluster sign for {manifest.region}: set s3.region, or MYS3D_REGION", err=True)
 
 
 def _chosen(place: Place, source: str, name: str | None) -> Manifest:
@@ -192,7 +193,7 @@ def _opened(secrets: Secrets, configured: str | None) -> tuple[list[bytes], str]
         if not sys.stdin.isatty():
             hint = "set MYS3D_ACCESS_KEY and MYS3D_SECRET_KEY, or --new-secrets if it is lost"
             raise Failure(f"the secret key of {secrets.access_key} is needed", hint, Exit.DENIED)
-        secret = str(click.prompt(f"secret key of {secrets.access_key}", hide_input=True, err=True))
+        secret = ask(f"secret key of {secrets.access_key}", is_secret=True)
     openers = sealing.unseal(secrets, secret)
     if openers is None:
         message = f"this is not the secret key that {secrets.access_key} had when the backup was made"
@@ -234,21 +235,21 @@ def failing_plainly() -> Iterator[None]:
 
 def say_plan(objects: int, total: int, moved: int, where: str) -> None:
     about = span(moved / _BYTES_PER_SECOND)
-    click.echo(f"{objects:,} objects, {size(total)}; {size(moved)} {where}, about {about}", err=True)
+    echo(f"{objects:,} objects, {size(total)}; {size(moved)} {where}, about {about}", err=True)
 
 
 def say_waiting(other: str) -> None:
     most = span(limits.backup_lock_seconds)
-    click.echo(f"{other} removes old backups there: waiting for it, {most} at most if it has died", err=True)
+    echo(f"{other} removes old backups there: waiting for it, {most} at most if it has died", err=True)
 
 
 def said_removal(found: Removal, what: str) -> dict[str, object]:
     """Print it, and return it for JSON."""
     names = ", ".join(found.removed) or "no backup"
     if found.waits_for:
-        click.echo(f"{what}: {names}; room comes back with the next run: {found.waits_for} is at work there", err=True)
+        echo(f"{what}: {names}; room comes back with the next run: {found.waits_for} is at work there", err=True)
     else:
-        click.echo(f"{what}: {names}, and {size(found.removed_bytes)} that no other backup needs", err=True)
+        echo(f"{what}: {names}, and {size(found.removed_bytes)} that no other backup needs", err=True)
     return {"removed": found.removed, "removed_bytes": found.removed_bytes}
 
 
@@ -265,4 +266,4 @@ class Telling:
             return
         self._last = now
         left = (self._total - done) * (now - self._began) / done
-        click.echo(f"{100 * done / self._total:.0f} %, {count:,} blobs, {size(done)}; {span(left)} left", err=True)
+        echo(f"{100 * done / self._total:.0f} %, {count:,} blobs, {size(done)}; {span(left)} left", err=True)

@@ -13,6 +13,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
 from mys3d.cli.units import size
 
@@ -33,13 +34,13 @@ def bucket_list(data: str | None, as_json: bool) -> None:
         page = call_node(directory, calls.ListBuckets(found[-1]["name"]))
         found += page
     if as_json:
-        click.echo(json.dumps(found))
+        echo(json.dumps(found))
         return
     for each in found:
         count = each["objects_count"]
         held = "not counted yet" if count is None else f"{count} objects, {size(each['bytes_count'])}"
         versions = "  keeps versions" if each["versioning"] == "Enabled" else ""
-        click.echo(f"{each['name']}  {each['owner']}  {held}{versions}")
+        echo(f"{each['name']}  {each['owner']}  {held}{versions}")
 
 
 @bucket.command("create")
@@ -50,7 +51,7 @@ def bucket_list(data: str | None, as_json: bool) -> None:
 def bucket_create(owner: str, data: str | None, as_json: bool, name: str) -> None:
     """Create a bucket."""
     made = call_node(data_directory(data), calls.CreateBucket(name, owner))
-    click.echo(json.dumps(made) if as_json else f"created {made['name']} for {made['owner']}")
+    echo(json.dumps(made) if as_json else f"created {made['name']} for {made['owner']}")
 
 
 @bucket.command("count")
@@ -61,7 +62,7 @@ def bucket_count(data: str | None, as_json: bool, place: str) -> None:
     """Count objects, versions, delete markers, unfinished uploads and bytes."""
     found = _counted(data_directory(data), *place_of(place))
     shown = {name: value for name, value in found.items() if name not in ("after", "confirm", "trash_days")}
-    click.echo(json.dumps(shown) if as_json else _sentence(found))
+    echo(json.dumps(shown) if as_json else _sentence(found))
 
 
 @bucket.command("empty")
@@ -98,7 +99,7 @@ def place_of(text: str) -> tuple[str, str]:
 def _counted(directory: Path, name: str, prefix: str) -> dict[str, Any]:
     found: dict[str, Any] = call_node(directory, calls.CountContents(name, prefix))
     while found["after"]:
-        click.echo(f"{found['versions_count']} versions so far", err=True)
+        echo(f"{found['versions_count']} versions so far", err=True)
         found = call_node(directory, calls.CountContents(name, prefix, found["after"]))
     return found
 
@@ -119,7 +120,7 @@ def _empty(
     directory: Path, name: str, prefix: str = "", *, dry_run: bool, yes: bool, as_json: bool, with_bucket: bool = False
 ) -> None:
     found = _counted(directory, name, prefix)
-    click.echo(_sentence(found), err=not dry_run)
+    echo(_sentence(found), err=not dry_run)
     if dry_run:
         return
     what = "the bucket with all this" if with_bucket else "all this"
@@ -131,11 +132,11 @@ def _empty(
         done = call_node(directory, calls.EmptyBucket(name, done["confirm"], prefix, with_bucket=with_bucket))
         removed_count += done["removed_count"]
         if done["confirm"]:
-            click.echo(f"{removed_count} deleted, {done['left_count']} left", err=True)
+            echo(f"{removed_count} deleted, {done['left_count']} left", err=True)
     if as_json:
-        click.echo(json.dumps(done | {"removed_count": removed_count}))
+        echo(json.dumps(done | {"removed_count": removed_count}))
     else:
-        click.echo(f"{removed_count} deleted{', and the bucket' if done['is_bucket_deleted'] else ''}")
+        echo(f"{removed_count} deleted{', and the bucket' if done['is_bucket_deleted'] else ''}")
     if done["kept_because"]:
         raise Failure(
             f"not everything was deleted: {done['kept_because']}", "look again, and repeat this", Exit.REFUSED

@@ -20,6 +20,7 @@ from mys3d.admin.fields import fields_of, help_of, kind_of, refusal
 from mys3d.cli import admin_client
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import ask_yes, echo
 
 data_option = click.option("--data", metavar="DIR", help="The node's directory [MYS3D_DATA, ./mys3d-data].")
 _PLANS: Final = "dry_run"  # the field of calls that can return a plan
@@ -42,7 +43,7 @@ def confirm(question: str, yes: bool) -> None:
         return
     if not sys.stdin.isatty():
         raise Failure("there is no terminal to confirm this", "--yes confirms it", Exit.REFUSED)
-    click.confirm(question, abort=True, err=True)
+    ask_yes(question, abort=True)
 
 
 class Calls(click.Group):
@@ -116,7 +117,7 @@ def _run(
         request = msgspec.structs.replace(request, **{_PLANS: False})
     elif dry_run:
         shown = {name: "..." if is_secret(name) else each for name, each in msgspec.to_builtins(request).items()}
-        click.echo(f"{call.method} {call.name} {msgspec.json.encode(shown).decode()}")
+        echo(f"{call.method} {call.name} {msgspec.json.encode(shown).decode()}")
     if dry_run:
         return
     confirm(f"{call.name}: go on?", yes or not call.changes(request))
@@ -126,7 +127,7 @@ def _run(
 def _show(answer: Any, as_json: bool, *, is_aside: bool = False) -> None:
     """Print an answer; `is_aside`: on standard error."""
     for line in [json.dumps(answer)] if as_json else lines_of(answer):
-        click.echo(line, err=is_aside)
+        echo(line, err=is_aside)
 
 
 def lines_of(answer: Any, indent: str = "") -> Iterator[str]:

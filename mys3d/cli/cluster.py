@@ -12,6 +12,7 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
+from mys3d.cli.output import echo, rich_console
 
 
 @click.command()
@@ -20,9 +21,9 @@ from mys3d.cli.nodes import running_nodes
 def token(data: str | None, as_json: bool) -> None:
     """Print a join token: one line, used once, valid for one hour."""
     answer = call_node(data_directory(data), calls.NewToken())
-    click.echo(json.dumps(answer) if as_json else answer["token"])
+    echo(json.dumps(answer) if as_json else answer["token"])
     if not as_json and sys.stdout.isatty():
-        click.echo("on the new machine: mys3d join - --data DIR, then paste this line", err=True)
+        echo("on the new machine: mys3d join - --data DIR, then paste this line", err=True)
 
 
 @click.command()
@@ -33,7 +34,7 @@ def status(context: click.Context, data: str | None, as_json: bool) -> None:
     """Show the nodes, the copies, and what can be lost now. Exit code 8: not healthy."""
     answer = call_node(data_directory(data), calls.Status())
     if as_json:
-        click.echo(json.dumps(answer))
+        echo(json.dumps(answer))
     else:
         _print_status(answer)
     context.exit(Exit.OK if answer["health"] == "healthy" else Exit.DEGRADED)
@@ -43,16 +44,13 @@ def status(context: click.Context, data: str | None, as_json: bool) -> None:
 @data_option
 def console(data: str | None) -> None:
     """Print a link that signs in to the console, as root. It works once, within a day."""
-    click.echo(call_node(data_directory(data), calls.NewConsoleLink())["link"])
+    echo(call_node(data_directory(data), calls.NewConsoleLink())["link"])
 
 
 def _print_status(answer: dict[str, Any]) -> None:
-    from rich.console import Console
-
     from mys3d.cli.status_table import status_view
 
-    console = Console(width=None if sys.stdout.isatty() else 200, highlight=False)
-    console.print(status_view(answer))
+    rich_console().print(status_view(answer))
 
 
 @click.command()
@@ -66,7 +64,7 @@ def health(data: str | None, kind: str) -> None:
     for node in running_nodes(data_directory(data)):
         if not admin_client.health(node, kind):
             raise Failure(f"{node.name} at {node.admin} is not {kind}", code=Exit.DEGRADED)
-        click.echo(f"{node.name} {kind}")
+        echo(f"{node.name} {kind}")
 
 
 @click.command()
@@ -81,7 +79,7 @@ def settings(data: str | None, changes: tuple[str, ...]) -> None:
             raise Failure(f"a change is NAME=VALUE, found {change}", "mys3d help settings", Exit.USAGE)
         changed[name] = int(value) if value.isdecimal() else value
     for name, value in admin_client.ask_any(data_directory(data), "POST", "/settings", changed).items():
-        click.echo(f"{name}={value}")
+        echo(f"{name}={value}")
 
 
 @click.command()
@@ -93,6 +91,6 @@ def rotate(data: str | None) -> None:
     against a copy of its directory. Earlier join tokens are refused. Access keys stay as they are: mys3d key rotate.
     """
     found = call_node(data_directory(data), calls.RotateKeys())
-    click.echo(f"the cluster has key number {found['generation']}")
+    echo(f"the cluster has key number {found['generation']}")
     if found["away"]:
-        click.echo(f"{', '.join(found['away'])}: not here now, and given the key on return", err=True)
+        echo(f"{', '.join(found['away'])}: not here now, and given the key on return", err=True)

@@ -9,6 +9,7 @@ import click
 
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, other_node
+from mys3d.cli.output import echo
 from mys3d.config import (
     ConfigurationInvalid,
     NodeConfig,
@@ -60,7 +61,7 @@ def config_of(flags: dict[str, Any]) -> NodeConfig:
         return load_config(settings, sources, parse_bucket_name, has_open_admin, read_remembered)
     except ConfigurationInvalid as error:
         raise Failure(
-            f"the configuration has problems\n{error}", "every name: docs/operations.md", Exit.CONFIG
+            "the configuration has problems", "every name: docs/operations.md", Exit.CONFIG, str(error)
         ) from error
 
 
@@ -96,7 +97,7 @@ def checked_declaration(file: Path) -> "DeclaredFile":
 
 def declaration_failure(file: Path, problems: Iterable[Problem]) -> Failure:
     listed = "\n".join(map(str, problems))
-    return Failure(f"{file} has faults, nothing was changed\n{listed}", "what it may say: docs/apply.md", Exit.CONFIG)
+    return Failure(f"{file} has faults, nothing was changed", "what it may say: docs/apply.md", Exit.CONFIG, listed)
 
 
 @click.group()
@@ -131,8 +132,8 @@ def check(**flags: Any) -> None:
         "log format": found.log_format,
     }
     for name, value in shown.items():
-        click.echo(f"{name:<10} {value}")
+        echo(f"{name:<10} {value}")
     for note in found.notes:
-        click.echo(f"note: {note}", err=True)
+        echo(f"note: {note}", err=True)
     for warning in found.warnings:
-        click.echo(f"warning: {warning}", err=True)
+        echo(f"warning: {warning}", err=True)

@@ -18,6 +18,7 @@ from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.dev.plan import OURS
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, read_node
+from mys3d.cli.output import ask_yes, echo
 from mys3d.cli.units import size
 from mys3d.errors import Unavailable
 from mys3d.model.names import VersionId
@@ -46,14 +47,14 @@ def doctor(context: click.Context, data: str | None, files_only: bool, as_json: 
         sentences, warnings = _read(directory, limits.check_names_max if as_json else limits.lost_named_max)
         lost = []
     if as_json:
-        click.echo(json.dumps({"sentences": sentences, "warnings": warnings, "lost": lost}))
+        echo(json.dumps({"sentences": sentences, "warnings": warnings, "lost": lost}))
         context.exit(Exit.FAILED if sentences else Exit.OK)
     for warning in warnings:
-        click.echo(f"warning: {warning}", err=True)
+        echo(f"warning: {warning}", err=True)
     for sentence in [*sentences, *lines_of(lost, limits.lost_named_max)]:
-        click.echo(sentence)
+        echo(sentence)
     if not sentences:
-        click.echo("nothing is wrong")
+        echo("nothing is wrong")
     context.exit(Exit.FAILED if sentences else Exit.OK)
 
 
@@ -100,14 +101,14 @@ def lost(context: click.Context, give_up: bool, yes: bool, dry_run: bool, data: 
             advice = "bring back what is away, or remove it from the cluster first: mys3d remove NODE"
             raise Failure(f"{away} may still hold these bytes", advice, Exit.REFUSED)
         if not yes:
-            click.confirm(f"Remove these {len(report['objects'])} objects for good?", abort=True, err=True)
+            ask_yes(f"Remove these {len(report['objects'])} objects for good?", abort=True)
         report = call_node(directory, calls.Lost(report["fingerprint"]))
         if as_json:
             _print(report, as_json)
         else:
-            click.echo(f"{report['removed_count']} of {len(report['objects'])} objects were removed")
+            echo(f"{report['removed_count']} of {len(report['objects'])} objects were removed")
             if report["removed_count"] < len(report["objects"]):
-                click.echo("the others have a retention or a legal hold, or were replaced meanwhile")
+                echo("the others have a retention or a legal hold, or were replaced meanwhile")
         context.exit(Exit.OK)
     context.exit(Exit.DEGRADED if report["objects"] else Exit.OK)
 
@@ -115,18 +116,18 @@ def lost(context: click.Context, give_up: bool, yes: bool, dry_run: bool, data: 
 def _print(report: dict[str, Any], as_json: bool) -> None:
     named = report["objects"]
     if as_json:
-        click.echo(json.dumps(report | {"objects": [each | {"version_id": _version(each)} for each in named]}))
+        echo(json.dumps(report | {"objects": [each | {"version_id": _version(each)} for each in named]}))
         return
     for line in lines_of(named, limits.lost_listed_max):
-        click.echo(line)
+        echo(line)
     if not named:
-        click.echo("every object has a good copy")
+        echo("every object has a good copy")
     elif report["may_hold"]:
-        click.echo(f"{len(named)} objects without a good copy. May still hold them: {', '.join(report['may_hold'])}")
+        echo(f"{len(named)} objects without a good copy. May still hold them: {', '.join(report['may_hold'])}")
     else:
-        click.echo(f"{len(named)} objects are lost for good: every node was asked")
+        echo(f"{len(named)} objects are lost for good: every node was asked")
     if not report["is_complete"]:
-        click.echo("copies are still being checked: ask again later, there may be more", err=True)
+        echo("copies are still being checked: ask again later, there may be more", err=True)
 
 
 def lines_of(objects: list[dict[str, Any]], named_max: int) -> list[str]:

@@ -11,6 +11,7 @@ from typing import IO, Any
 
 import click
 
+from mys3d.cli.output import echo, echo_document
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 
 
@@ -28,21 +29,30 @@ class Exit(enum.IntEnum):
 
 
 class Failure(click.ClickException):
-    """A sentence for the operator, a hint for the next step (may be empty), and the exit code."""
+    """A sentence for the operator, a hint for the next step (may be empty), and the exit code.
 
-    def __init__(self, message: str, hint: str = "", code: Exit = Exit.FAILED) -> None:
+    `details`: lines between the two, such as an excerpt of a file or of a log.
+    """
+
+    def __init__(self, message: str, hint: str = "", code: Exit = Exit.FAILED, details: str = "") -> None:
         super().__init__(message)
         self.hint = hint
         self.code = code
+        self.details = details
+
+    def __str__(self) -> str:
+        return f"{self.message}\n{self.details}" if self.details else self.message
 
     @property
     def exit_code(self) -> int:  # type: ignore[override]  # click gives one code to a class, we give one to a failure
         return int(self.code)
 
     def show(self, file: IO[Any] | None = None) -> None:
-        click.echo(f"mys3d: {self.message}", file=file, err=file is None)
+        echo(f"mys3d: {self.message}", file=file, err=file is None)
+        if self.details:
+            echo_document(self.details, file=file, err=file is None)
         if self.hint:
-            click.echo(f"  -> {self.hint}", file=file, err=file is None)
+            echo(f"  -> {self.hint}", file=file, err=file is None)
 
 
 @contextmanager

@@ -10,6 +10,7 @@ from mys3d.cli.access import endpoint_of
 from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo, echo_document
 from mys3d.cli.rights import json_option
 from mys3d.cli.units import parse_span
 from mys3d.model.access import ReadyMade
@@ -48,10 +49,10 @@ def handover(
     access = Access(place, made["region"], made["bucket"], made["access_key"], made["secret_key"])
     snippets = {each.program: each.text for each in snippets_of(access)}
     if as_json:
-        click.echo(json.dumps(made | {"endpoint": place, "snippets": snippets}))
+        echo(json.dumps(made | {"endpoint": place, "snippets": snippets}))
     elif program is not None:
-        click.echo(snippets[program], nl=False)
+        echo_document(snippets[program])
     else:
         for name, value in access._asdict().items():
-            click.echo(f"{name.replace('_', ' '):<10}  {value}")
-    click.echo(made["allows"], err=True)
+            echo(f"{name.replace('_', ' '):<10}  {value}")
+    echo(made["allows"], err=True)

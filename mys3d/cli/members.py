@@ -15,6 +15,7 @@ from mys3d.admin.calls import Act
 from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import ask_yes, echo
 from mys3d.cli.units import size, span
 
 _WORDS: Final = {
@@ -100,8 +101,8 @@ def remove(data: str | None, force: int, node: str) -> None:
     NODE is its name or id. It loses its vote, its partitions and its certificate, and the cluster gets other keys.
     """
     found = call_node(data_directory(data), calls.Remove(node, force))
-    click.echo(f"{found['name']} ({found['node']}) leaves; it is gone when mys3d status does not show it any more")
-    click.echo(
+    echo(f"{found['name']} ({found['node']}) leaves; it is gone when mys3d status does not show it any more")
+    echo(
         f"keys of the cluster: {found.get('keys', 'not rotated')}. {found['name']} could read the secrets of all "
         "access keys: if others can get at its disk, change them: mys3d key rotate --all",
         err=True,
@@ -120,11 +121,11 @@ def safe_to_stop(context: click.Context, data: str | None, as_json: bool, node: 
     """
     found = call_node(data_directory(data), calls.MayStop(node))
     if as_json:
-        click.echo(json.dumps(found))
+        echo(json.dumps(found))
     else:
-        click.echo(f"{found['name']}: {'yes, it may be stopped' if found['is_safe'] else 'no'}")
+        echo(f"{found['name']}: {'yes, it may be stopped' if found['is_safe'] else 'no'}")
         for reason in found["reasons"]:
-            click.echo(f"  {reason}")
+            echo(f"  {reason}")
     context.exit(Exit.OK if found["is_safe"] else Exit.REFUSED)
 
 
@@ -132,20 +133,20 @@ def _depart(act: Act, node: str | None, *, data: str | None, yes: bool, dry_run:
     directory = data_directory(data)
     plan = call_node(directory, calls.Depart(act, node))
     if not as_json:
-        click.echo("\n".join(_plan_lines(plan)), err=True)
+        echo(*_plan_lines(plan), err=True)
     if not dry_run:
         if not yes and not _is_confirmed():
             raise Failure("nothing was begun", "to begin without a question: --yes", Exit.REFUSED)
         # The plan named one node: should names have changed since, it is still the one that was meant.
         plan = call_node(directory, calls.Depart(act, plan["node"], dry_run=False))
     if as_json:
-        click.echo(json.dumps(plan))
+        echo(json.dumps(plan))
     elif plan["is_begun"]:
-        click.echo(_NEXT[plan["act"]].format(name=plan["name"]))
+        echo(_NEXT[plan["act"]].format(name=plan["name"]))
 
 
 def _is_confirmed() -> bool:
-    return sys.stdin.isatty() and click.confirm("begin?", err=True)
+    return sys.stdin.isatty() and ask_yes("begin?")
 
 
 def _plan_lines(plan: dict[str, Any]) -> list[str]:

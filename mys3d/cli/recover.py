@@ -19,6 +19,7 @@ from mys3d import modes
 from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
+from mys3d.cli.output import ask, echo
 from mys3d.cli.units import size
 from mys3d.errors import Unavailable
 from mys3d.node import recovering, refounding
@@ -49,7 +50,7 @@ def recover(data: str | None, dry_run: bool, force: bool, yes: bool, as_json: bo
         if held is not None:
             _say(config.name, held)
         if dry_run:
-            click.echo(json.dumps(held and asdict(held)) if as_json else "nothing was changed")
+            echo(json.dumps(held and asdict(held)) if as_json else "nothing was changed")
             return
         if held is not None and not force:
             _refuse_company(held)
@@ -57,7 +58,7 @@ def recover(data: str | None, dry_run: bool, force: bool, yes: bool, as_json: bo
         node = recovering.recover(config, MachineClock(), MachineEntropy())
     facts = {"node": node, "name": config.name, **({} if held is None else asdict(held))}
     start = f"{config.name} is a cluster of its own; start it: mys3d start --data {directory}"
-    click.echo(json.dumps(facts) if as_json else start)
+    echo(json.dumps(facts) if as_json else start)
 
 
 def _refuse(directory: Path) -> None:
@@ -91,7 +92,7 @@ def _say(name: str, held: Holdings) -> None:
         f"it lacks {held.missing_count:,} blobs, {size(held.missing_bytes)}: objects with them cannot be read then",
         f"lost with {', '.join(held.others) or 'no other node'}: what was written later than that, if anything was",
     ]
-    click.echo("\n".join(lines), err=True)
+    echo(*lines, err=True)
 
 
 def _confirm(name: str, yes: bool) -> None:
@@ -99,7 +100,7 @@ def _confirm(name: str, yes: bool) -> None:
         return
     if not _is_terminal():
         raise Failure("there is no terminal to confirm this", "--yes confirms it", Exit.REFUSED)
-    if click.prompt(f"type {name} to make it a cluster of its own", err=True) != name:
+    if ask(f"type {name} to make it a cluster of its own") != name:
         raise Failure("that is another name: nothing was changed", code=Exit.REFUSED)
 
 

@@ -14,6 +14,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import ask, echo
 from mys3d.cli.rights import json_option
 from mys3d.cli.units import size, span
 
@@ -51,11 +52,11 @@ def replicate_add(
         raise Failure("expected an address without credentials", "--access-key KEY --secret-file FILE", Exit.USAGE)
     if secret_file is None and not sys.stdin.isatty():
         raise Failure("there is no terminal to type the secret", "--secret-file FILE", Exit.USAGE)
-    secret = secret_file.read().rstrip("\r\n") if secret_file else click.prompt("Secret", hide_input=True, err=True)
+    secret = secret_file.read().rstrip("\r\n") if secret_file else ask("Secret", is_secret=True)
     request = calls.AddReplication(secret=secret, authority=ca_file.read() if ca_file else "", **given)
     made = call_node(data_directory(data), request)
     done = f"{made['bucket']} is replicated to the target {made['target']}; to follow it: mys3d replicate status"
-    click.echo(json.dumps(made) if as_json else "\n".join([*made["notes"], done]))
+    echo(*[json.dumps(made)] if as_json else [*made["notes"], done])
 
 
 @replicate.command("status")
@@ -70,8 +71,8 @@ def replicate_status(context: click.Context, after: int, data: str | None, as_js
     Exit code 8: a target cannot be reached, or copies have failed.
     """
     found = call_node(data_directory(data), calls.ReplicationStatus(bucket, after))
-    text = "\n".join(line for each in found for line in lines_of(each)) or "nothing is replicated"
-    click.echo(json.dumps(found) if as_json else text)
+    lines = [line for each in found for line in lines_of(each)] or ["nothing is replicated"]
+    echo(*[json.dumps(found)] if as_json else lines)
     context.exit(Exit.DEGRADED if any(each["trouble"] or each["failed_count"] for each in found) else Exit.OK)
 
 
@@ -103,7 +104,7 @@ def replicate_resync(name: str, yes: bool, data: str | None, bucket: str) -> Non
     """Send everything again, after the target has lost its copies."""
     confirm(f"Send all of {bucket} again? A store that is not a mys3d keeps what it still has twice.", yes)
     call_node(data_directory(data), calls.ResyncReplication(bucket, name or bucket))
-    click.echo(f"sending {bucket} to {name or bucket} again")
+    echo(f"sending {bucket} to {name or bucket} again")
 
 
 @replicate.command("remove")
@@ -116,4 +117,4 @@ def replicate_remove(name: str, yes: bool, data: str | None, bucket: str) -> Non
     name = name or bucket
     confirm(f"Stop copying {bucket} to {name}, and discard the changes that wait?", yes)
     call_node(data_directory(data), calls.RemoveReplication(bucket, name))
-    click.echo(f"{bucket} is no longer replicated to {name}; to forget its secret: mys3d target remove {name}")
+    echo(f"{bucket} is no longer replicated to {name}; to forget its secret: mys3d target remove {name}")

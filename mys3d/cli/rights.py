@@ -14,6 +14,7 @@ from mys3d.cli.audit import simulate
 from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo, echo_document
 
 json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 _buckets = click.option("--bucket", "buckets", metavar="NAME", multiple=True, help="In this bucket alone.")
@@ -42,7 +43,7 @@ def group_create(data: str | None, as_json: bool, name: str) -> None:
 def group_list(data: str | None, as_json: bool) -> None:
     """List groups with their policies and members."""
     found = call_node(data_directory(data), calls.ListGroups())
-    click.echo(json.dumps(found) if as_json else "\n".join(map(_line, found)), nl=as_json or bool(found))
+    echo(*[json.dumps(found)] if as_json else map(_line, found))
 
 
 @group.command("delete")
@@ -50,7 +51,7 @@ def group_list(data: str | None, as_json: bool) -> None:
 @click.argument("name", metavar="GROUP")
 def group_delete(data: str | None, name: str) -> None:
     """Delete a group. Refused while it has members."""
-    click.echo(f"deleted {call_node(data_directory(data), calls.DeleteGroup(name))['name']}")
+    echo(f"deleted {call_node(data_directory(data), calls.DeleteGroup(name))['name']}")
 
 
 @group.command("add")
@@ -110,7 +111,7 @@ def add_rights(commands: click.Group, kind: str) -> None:
         found = call_node(data_directory(data), _of(kind, name))
         _print(found, as_json)
         if found.get("arn") and not as_json:
-            click.echo(f"in policies of buckets: {found['arn']}")
+            echo(f"in policies of buckets: {found['arn']}")
 
 
 def _of(kind: str, name: str) -> calls.ChangeRights:
@@ -147,7 +148,7 @@ policy.add_command(simulate)
 @click.argument("file", type=click.File())
 def policy_create(data: str | None, name: str, file: Any) -> None:
     """Create a policy from a file, as IAM has them (-: standard input), or replace its text."""
-    click.echo(call_node(data_directory(data), calls.PutPolicy(name, file.read()))["name"])
+    echo(call_node(data_directory(data), calls.PutPolicy(name, file.read()))["name"])
 
 
 @policy.command("list")
@@ -157,7 +158,7 @@ def policy_list(data: str | None, as_json: bool) -> None:
     """List the policies that can be attached, the ready-made ones first."""
     found = call_node(data_directory(data), calls.ListPolicies())
     lines = [f"{each['name']}  ready-made" if each["is_ready_made"] else each["name"] for each in found]
-    click.echo(json.dumps(found) if as_json else "\n".join(lines))
+    echo(*[json.dumps(found)] if as_json else lines)
 
 
 @policy.command("show")
@@ -169,7 +170,7 @@ def policy_show(data: str | None, name: str) -> None:
     text = next((each["text"] for each in found if each["name"] == name), None)
     if text is None:
         raise Failure(f"there is no policy {name}", "mys3d policy list", Exit.NOT_FOUND)
-    click.echo(text)
+    echo_document(text)
 
 
 @policy.command("delete")
@@ -177,11 +178,11 @@ def policy_show(data: str | None, name: str) -> None:
 @click.argument("name", metavar="POLICY")
 def policy_delete(data: str | None, name: str) -> None:
     """Delete a policy. Refused while a user or group has it."""
-    click.echo(f"deleted {call_node(data_directory(data), calls.DeletePolicy(name))['name']}")
+    echo(f"deleted {call_node(data_directory(data), calls.DeletePolicy(name))['name']}")
 
 
 def _print(found: dict[str, Any], as_json: bool) -> None:
-    click.echo(json.dumps(found) if as_json else _line(found))
+    echo(json.dumps(found) if as_json else _line(found))
 
 
 def _line(found: dict[str, Any]) -> str:

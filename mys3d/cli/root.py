@@ -5,6 +5,7 @@ Law: `mys3d --help` stays quick, so nothing here imports the server.
 
 import errno
 import importlib
+import io
 import sys
 from typing import Any, Final
 
@@ -12,6 +13,7 @@ import click
 
 from mys3d import __version__
 from mys3d.cli.failure import Exit, Failure, failure_of
+from mys3d.cli.output import echo, echo_document
 
 # name -> (module, attribute, line of help): help is repeated here so that listing commands imports none of them.
 COMMANDS: Final = {
@@ -85,6 +87,19 @@ class LazyGroup(click.Group):
         assert isinstance(command, click.Command)
         return command
 
+    def main(self, *given: Any, **more: Any) -> Any:
+        """Run the command line and exit. Click's own errors quote arguments, so they are printed as all other text."""
+        try:
+            sys.exit(super().main(*given, **more | {"standalone_mode": False}) or 0)
+        except click.ClickException as error:
+            shown = io.StringIO()
+            error.show(shown)
+            echo_document(shown.getvalue(), err=True)
+            sys.exit(error.exit_code)
+        except click.Abort:
+            echo("Aborted!", err=True)
+            sys.exit(Exit.FAILED.value)
+
     def invoke(self, ctx: click.Context) -> Any:
         """Run the command. An error of the operating system becomes one sentence, with the path."""
         try:
@@ -114,7 +129,7 @@ def root() -> None:
 @click.command()
 def version() -> None:
     """Print the version."""
-    click.echo(f"mys3d {__version__} (Python {'.'.join(map(str, sys.version_info[:3]))})")
+    echo(f"mys3d {__version__} (Python {'.'.join(map(str, sys.version_info[:3]))})")
 
 
 @click.command("help")
@@ -129,4 +144,4 @@ def help_command(context: click.Context, words: tuple[str, ...]) -> None:
         if found is None:
             raise Failure(f"there is no command {' '.join(words)}", "mys3d help", Exit.USAGE)
         parent, command = click.Context(found, info_name=word, parent=parent), found
-    click.echo(command.get_help(parent))
+    echo_document(command.get_help(parent))

@@ -14,6 +14,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit
+from mys3d.cli.output import echo
 from mys3d.cli.units import size, span
 from mys3d.model.scrub import ScrubAction
 
@@ -32,12 +33,12 @@ def scrub(context: click.Context, action: str, node: str | None, data: str | Non
     """
     answers = call_node(data_directory(data), calls.Scrub(ScrubAction(action), node))
     if as_json:
-        click.echo(json.dumps({"nodes": answers}))
+        echo(json.dumps({"nodes": answers}))
     else:
         for answer in answers:
             report = answer["report"]
             state = f"did not answer: {answer['error']}" if report is None else sentence(report, time.time())
-            click.echo(f"{answer['name']}  {state}")
+            echo(f"{answer['name']}  {state}")
     is_well = all(answer["report"] is not None and answer["report"]["open_count"] == 0 for answer in answers)
     context.exit(Exit.OK if is_well else Exit.DEGRADED)
 

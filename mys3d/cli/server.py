@@ -15,6 +15,7 @@ import click
 from mys3d import limits
 from mys3d.cli.configuration import config_of
 from mys3d.cli.nodes import IDENTITY_NAME
+from mys3d.cli.output import echo
 from mys3d.cli.start import join_here, run_here, run_temporary, source_of
 from mys3d.cli.temporary import temporary_option
 from mys3d.config import NodeConfig
@@ -62,7 +63,7 @@ def server(paths: tuple[str, ...], new_cluster: bool, temporary: bool, until_std
     except ValueError as error:
         raise click.UsageError(str(error)) from error
     for remark in reading.remarks:
-        click.echo(f"mys3d: {remark}", err=True)
+        echo(f"mys3d: {remark}", err=True)
     config = config_of(flags)
     config = replace(
         config,

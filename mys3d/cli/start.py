@@ -20,6 +20,7 @@ from mys3d.cli.busy_ports import refuse_busy_ports
 from mys3d.cli.configuration import config_of, node_options
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
+from mys3d.cli.output import echo
 from mys3d.cli.temporary import banner, keeping_nothing, temporary_option
 from mys3d.config import NodeConfig
 from mys3d.config.credentials import CREDENTIALS_NAME
@@ -182,18 +183,18 @@ def _serve(config: NodeConfig, token: str | None, until_stdin_closes: bool, word
     settle(config)
 
     def say_ready(node: RunningNode) -> None:
-        click.echo(f"mys3d: {node.name} serves S3 at {config.endpoint}")
+        echo(f"mys3d: {node.name} serves S3 at {config.endpoint}")
         if (config.data / CREDENTIALS_NAME).exists():
-            click.echo(f"mys3d: its root key is in {config.data / CREDENTIALS_NAME}; see `mys3d env`")
+            echo(f"mys3d: its root key is in {config.data / CREDENTIALS_NAME}; see `mys3d env`")
         for line in words:
-            click.echo(line, err=True)
+            echo(line, err=True)
 
     async def live() -> None:
         if token is None:
             await run_node(config, on_ready=say_ready)
             return
         joined = await _join(config, token)
-        click.echo(f"mys3d: {joined.name} has joined; it copies what it should hold while it serves")
+        echo(f"mys3d: {joined.name} has joined; it copies what it should hold while it serves")
         await run_node(joined, on_ready=say_ready)
 
     run_until_stopped(live, until_stdin_closes=until_stdin_closes)
@@ -275,7 +276,7 @@ def _typed() -> bytes:
         return b""
     stream = sys.stdin.buffer
     if stream.isatty():
-        click.echo("paste the line that `mys3d token` printed on a member:", err=True)
+        echo("paste the line that `mys3d token` printed on a member:", err=True)
     data = b""
     while len(data) <= BYTES_MAX and not _lines(data):
         line = stream.readline(BYTES_MAX + 1 - len(data))

@@ -11,6 +11,7 @@ from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
+from mys3d.cli.output import rich_text
 from mys3d.cli.scrub import summary
 from mys3d.cli.targets import backlog_line
 from mys3d.cli.units import size
@@ -22,7 +23,7 @@ def status_view(status: dict[str, Any]) -> RenderableType:
     """Return the headline, one row per node, and the lines about upgrades, troubles, garbage, copies and scrubs."""
     nodes = sorted(status["nodes"], key=lambda node: (len(node["name"]), node["name"]))
     first = map(
-        Text, [*_upgrades(status), *_twins(nodes), *_troubles(nodes), *map(backlog_line, status.get("events", ()))]
+        rich_text, [*_upgrades(status), *_twins(nodes), *_troubles(nodes), *map(backlog_line, status.get("events", ()))]
     )
     lines = (*first, _garbage(status["garbage"]), _copies(status), _scrubs(nodes))
     return Group(_headline(status), _table(nodes), *lines)
@@ -31,9 +32,9 @@ def status_view(status: dict[str, Any]) -> RenderableType:
 def _headline(status: dict[str, Any]) -> Text:
     mark, colour = _MARKS.get(status["health"], ("?", "red"))
     writable = "yes" if status["writable"] else "no"
-    text = Text(f"cluster {status['cluster']['id'][:8]}  ")
-    text.append(f"{mark} {status['health']}", colour)
-    return text.append(f"   writable: {writable}   {status['sentence']}")
+    text = rich_text(f"cluster {status['cluster']['id'][:8]}  ")
+    text.append(rich_text(f"{mark} {status['health']}", colour))
+    return text.append(rich_text(f"   writable: {writable}   {status['sentence']}"))
 
 
 def _table(nodes: list[dict[str, Any]]) -> Table:
@@ -45,7 +46,7 @@ def _table(nodes: list[dict[str, Any]]) -> Table:
     for title in ("VERSION", "S3"):
         table.add_column(title, no_wrap=True)
     for node in nodes:
-        table.add_row(*_row(node))
+        table.add_row(*map(rich_text, _row(node)))
     return table
 
 
@@ -125,7 +126,7 @@ def _copies(status: dict[str, Any]) -> Text:
     copies, layout = status["copies"], status["layout"]
     target = copies["target"]
     text = f"{target} {'copy' if target == 1 else 'copies'} of every blob wanted, {copies['missing_blobs']} missing"
-    return Text(f"{text}; layout {layout['epoch']}{_moving(layout)}")
+    return rich_text(f"{text}; layout {layout['epoch']}{_moving(layout)}")
 
 
 def _moving(layout: dict[str, Any]) -> str:
@@ -139,10 +140,10 @@ def _moving(layout: dict[str, Any]) -> str:
 
 def _scrubs(nodes: list[dict[str, Any]]) -> Text:
     reports = [node["scrub"] for node in nodes if node.get("scrub") is not None]
-    return Text(summary(reports, time.time()))
+    return rich_text(summary(reports, time.time()))
 
 
 def _garbage(garbage: dict[str, Any]) -> Text:
     ago = garbage["walked_ago_seconds"]
     when = "not looked at by all nodes yet" if ago is None else f"looked at within {ago} s"
-    return Text(f"garbage: {garbage['blobs_count']} blobs, {size(garbage['bytes_count'])}, {when}")
+    return rich_text(f"garbage: {garbage['blobs_count']} blobs, {size(garbage['bytes_count'])}, {when}")

@@ -12,6 +12,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
 from mys3d.cli.units import span
 from mys3d.model.targets import FORMS, Kind, mistake
@@ -53,7 +54,7 @@ def target_add(
     if wrong := mistake(request.name, request.kind, request.address, options):  # the audit log would keep a password
         raise Failure(wrong, "mys3d target add --help", Exit.USAGE)
     made = call_node(data_directory(data), request)
-    click.echo(json.dumps(made) if as_json else _line(made))
+    echo(*[json.dumps(made)] if as_json else _lines(made))
 
 
 @target.command("list")
@@ -62,8 +63,7 @@ def target_add(
 def target_list(data: str | None, as_json: bool) -> None:
     """List the targets and the events that wait for them."""
     found = call_node(data_directory(data), calls.ListTargets())
-    for line in [json.dumps(found)] if as_json else map(_line, found):
-        click.echo(line)
+    echo(*[json.dumps(found)] if as_json else (line for each in found for line in _lines(each)))
 
 
 @target.command("test")
@@ -73,7 +73,7 @@ def target_test(data: str | None, name: str) -> None:
     """Send an s3:TestEvent to a target."""
     if trouble := call_node(data_directory(data), calls.TryTarget(name))["trouble"]:
         raise Failure(f"{name} did not accept the event: {trouble}", "mys3d target list", Exit.UNREACHABLE)
-    click.echo(f"{name} accepted the event")
+    echo(f"{name} accepted the event")
 
 
 @target.command("skip")
@@ -85,7 +85,7 @@ def target_skip(count: int, yes: bool, data: str | None, name: str) -> None:
     """Discard the oldest events that wait for a target, and print them."""
     confirm(f"Discard the oldest {count} of the events that wait for {name}?", yes)
     for message in call_node(data_directory(data), calls.SkipEvents(name, count))["messages"]:
-        click.echo(message)
+        echo(message)
 
 
 @target.command("remove")
@@ -96,7 +96,7 @@ def target_remove(yes: bool, data: str | None, name: str) -> None:
     """Remove a target. Events that wait for it are discarded."""
     confirm(f"Remove target {name}, and discard the events that wait for it?", yes)
     call_node(data_directory(data), calls.RemoveTarget(name))
-    click.echo(f"removed {name}")
+    echo(f"removed {name}")
 
 
 def backlog_line(waiting: dict[str, Any]) -> str:
@@ -105,9 +105,9 @@ def backlog_line(waiting: dict[str, Any]) -> str:
     return f"{line}; {waiting['trouble']}" if waiting["trouble"] else line
 
 
-def _line(shown: dict[str, Any]) -> str:
+def _lines(shown: dict[str, Any]) -> list[str]:
     words = [shown["name"], shown["kind"], shown["address"], *map("=".join, shown["options"].items())]
     if shown["buckets"]:
         words.append(f"for {', '.join(shown['buckets'])}")
     backlog = "" if shown["waiting"] is None else backlog_line(shown["waiting"])
-    return "\n  ".join(filter(None, ("  ".join(words), " or ".join(shown["arns"]), backlog)))
+    return ["  ".join(words), *(f"  {line}" for line in (" or ".join(shown["arns"]), backlog) if line)]

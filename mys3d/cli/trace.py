@@ -1,6 +1,6 @@
 """`trace`: requests to S3 as they are served.        Floor: top. Called by: root.
 
-Law: what a client sent may not steer a terminal. Nodes note fast requests only while this command asks.
+Law: nodes note fast requests only while this command asks.
 """
 
 import json
@@ -15,7 +15,8 @@ from mys3d.admin.calls import Shown
 from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.units import parse_span, plain, size
+from mys3d.cli.output import echo
+from mys3d.cli.units import parse_span, size
 
 _PAUSE_SECONDS: Final = 1.0
 
@@ -42,14 +43,12 @@ def trace(data: str | None, as_json: bool, slow: bool, errors: bool, node: str |
         found = call_node(directory, request)
         for each in found["requests"]:
             if not errors or not 100 <= each.get("status", 0) < 400:
-                click.echo(json.dumps(each) if as_json else plain(_line(each)))
+                echo(json.dumps(each) if as_json else _line(each))
         if found["away"] != away:
             away = found["away"]
-            click.echo(
-                f"requests of these nodes are missing: {', '.join(away)}" if away else "all nodes answer", err=True
-            )
+            echo(f"requests of these nodes are missing: {', '.join(away)}" if away else "all nodes answer", err=True)
         if found["missed"] and place:
-            click.echo(f"{found['missed']} more are not shown: they came too fast", err=True)
+            echo(f"{found['missed']} more are not shown: they came too fast", err=True)
         place = found["next"]
         if time.monotonic() >= until:
             return

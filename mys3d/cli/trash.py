@@ -20,8 +20,9 @@ from mys3d.cli.bucket import place_of
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
-from mys3d.cli.units import parse_span, plain, size
+from mys3d.cli.units import parse_span, size
 from mys3d.cli.usage import print_table
 
 
@@ -37,7 +38,7 @@ def trash() -> None:
 def trash_on(days: int, data: str | None, bucket: str) -> None:
     """Keep what is deleted or overwritten in a bucket from now on, and the bucket if it is deleted."""
     call_node(data_directory(data), calls.SetTrash(bucket, days))
-    click.echo(f"{bucket} keeps what is deleted or overwritten for {_count(days, 'day')}")
+    echo(f"{bucket} keeps what is deleted or overwritten for {_count(days, 'day')}")
 
 
 @trash.command("off")
@@ -46,7 +47,7 @@ def trash_on(days: int, data: str | None, bucket: str) -> None:
 def trash_off(data: str | None, bucket: str) -> None:
     """Keep nothing more. What is in the trash stays until its last day."""
     used = call_node(data_directory(data), calls.SetTrash(bucket, 0))
-    click.echo(f"{bucket} keeps nothing more; still in its trash: {_count(used['trash_count'])}")
+    echo(f"{bucket} keeps nothing more; still in its trash: {_count(used['trash_count'])}")
 
 
 @trash.command("list")
@@ -65,13 +66,13 @@ def trash_list(data: str | None, as_json: bool, place: str) -> None:
         rows = [[each["cause"], str(each["id"]), size(each["size"]), each["key"]] for each in page["objects"]]
         _print(page["objects"], ["WHY", "ID", "SIZE", "KEY"], rows, as_json)
     if not page["trash_days"] and not page["is_deleted"]:
-        click.echo(f"the trash is off: mys3d trash on {page['bucket']}", err=True)
+        echo(f"the trash is off: mys3d trash on {page['bucket']}", err=True)
 
 
 def _print(found: list[Any], head: list[str], rows: list[list[str]], as_json: bool) -> None:
     if as_json:
         for each in found:
-            click.echo(json.dumps(each))
+            echo(json.dumps(each))
         return
     dated = [
         [_date(each["deleted_at"]), _date(each["expires_at"]), *row] for each, row in zip(found, rows, strict=True)
@@ -92,12 +93,12 @@ def trash_empty(dry_run: bool, yes: bool, data: str | None, place: str) -> None:
     if prefix:
         count = sum(len(page["objects"]) for page in _pages(directory, calls.ListTrash(first["bucket"], prefix)))
     more = f", and the deleted bucket {first['bucket']}" if first["is_deleted"] and not prefix else ""
-    click.echo(f"in the trash of {place}: {_count(count)}{more}", err=not dry_run)
+    echo(f"in the trash of {place}: {_count(count)}{more}", err=not dry_run)
     if dry_run:
         return
     confirm("Remove all this for good?", yes)
     pages = _pages(directory, calls.EmptyTrash(first["bucket"], first["listed_at"], prefix))
-    click.echo(f"removed {_count(sum(page['removed_count'] for page in pages))}{more}")
+    echo(f"removed {_count(sum(page['removed_count'] for page in pages))}{more}")
 
 
 @click.command()
@@ -140,11 +141,11 @@ def undo(
     for page in _pages(directory, request):
         count, refused_count = count + len(page["objects"]), refused_count + len(page["refused"])
         for each in page["objects"]:
-            words = f"{plain(each['key'])}  {size(each['size'])}, written {_date(each['modified_at'])}"
-            click.echo(json.dumps(each) if as_json else words)
+            words = f"{each['key']}  {size(each['size'])}, written {_date(each['modified_at'])}"
+            echo(json.dumps(each) if as_json else words)
         for sentence in page["refused"]:
-            click.echo(plain(sentence), err=True)
-    click.echo(f"{'would restore' if dry_run else 'restored'} {_count(count)}", err=as_json)
+            echo(sentence, err=True)
+    echo(f"{'would restore' if dry_run else 'restored'} {_count(count)}", err=as_json)
     if refused_count:
         raise Failure(f"{_count(refused_count)} could not be restored", f"mys3d trash list {name}", Exit.REFUSED)
 
@@ -163,7 +164,7 @@ def _restored_bucket(directory: Path, name: str, new_name: str, *, dry_run: bool
             )
         return name
     name = found["bucket"] if dry_run else call_node(directory, calls.UndoBucket(found["bucket"], new_name))["name"]
-    click.echo(f"{'would restore' if dry_run else 'restored'} the bucket {name}", err=True)
+    echo(f"{'would restore' if dry_run else 'restored'} the bucket {name}", err=True)
     return name
 
 

@@ -1,4 +1,4 @@
-"""Sizes, times and texts of others as people read and type them.        Floor: top (pure). Called by: the commands."""
+"""Sizes and times as people read and type them.        Floor: top (pure). Called by: the commands."""
 
 import re
 
@@ -13,11 +13,6 @@ def size(count: int) -> str:
     while value >= 999.5 and unit < len(_UNITS) - 1:
         value, unit = value / 1000, unit + 1
     return f"{value:.0f} {_UNITS[unit]}" if unit == 0 or value >= 99.5 else f"{value:.1f} {_UNITS[unit]}"
-
-
-def plain(text: str) -> str:
-    """What a client sent, without what could steer a terminal or turn the direction of a line."""
-    return "".join(each if each.isprintable() else "?" for each in text)
 
 
 def span(seconds: float) -> str:

@@ -11,8 +11,9 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo, escape
 from mys3d.cli.rights import json_option
-from mys3d.cli.units import plain, size
+from mys3d.cli.units import size
 from mys3d.config.values import read_size
 
 _NONE: Final = "none"
@@ -38,21 +39,22 @@ def usage(users: bool, user: str, data: str | None, as_json: bool, bucket: str) 
         page = call_node(directory, calls.BucketUsage(after=found[-1]["name"]))
         found += page
     if as_json:
-        click.echo(json.dumps(found))
+        echo(json.dumps(found))
         return
     head = ["USER" if of_users else "BUCKET", "OBJECTS", "OLD VERSIONS", "SIZE", "UPLOADS", "TRASH", "QUOTA"]
     print_table([head, *map(_cells, found)])
     if not all(each["is_counted"] for each in found):
-        click.echo("buckets of an earlier release are still being counted: some figures are too low", err=True)
+        echo("buckets of an earlier release are still being counted: some figures are too low", err=True)
     if not (bucket or of_users) and (deleted := call_node(directory, calls.ListDeletedBuckets())):
         held = size(sum(each["trash_bytes"] for each in deleted))
-        click.echo(f"deleted buckets hold {held} more: mys3d trash list")
+        echo(f"deleted buckets hold {held} more: mys3d trash list")
 
 
 def print_table(rows: Sequence[Sequence[str]]) -> None:
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        click.echo("  ".join(plain(cell).ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
+    cells = [[escape(cell) for cell in row] for row in rows]
+    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+    for row in cells:
+        echo("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
 
 
 def _cells(used: dict[str, Any]) -> list[str]:
@@ -87,12 +89,12 @@ def quota(size_text: str | None, objects: str | None, user: str, data: str | Non
     wanted = {} if size_text is None else {"bytes_max": _limit(size_text, is_size=True)}
     wanted |= {} if objects is None else {"objects_max": _limit(objects, is_size=False)}
     used = _changed(data_directory(data), bucket, user, wanted)
-    click.echo(json.dumps(used) if as_json else f"{used['name']}: {_limits(used) or 'no quota'}")
+    echo(json.dumps(used) if as_json else f"{used['name']}: {_limits(used) or 'no quota'}")
     if any(
         most and used[total] > most
         for total, most in (("total_bytes", used["bytes_max"]), ("total_count", used["objects_max"]))
     ):
-        click.echo("it holds more than its quota: writes that add to it are refused", err=True)
+        echo("it holds more than its quota: writes that add to it are refused", err=True)
 
 
 def _changed(directory: Path, bucket: str, user: str, wanted: dict[str, int | None]) -> Any:

@@ -12,6 +12,7 @@ from mys3d.cli.bucket import place_of
 from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
 from mys3d.cli.units import size
 from mys3d.model.copies import CopyState
@@ -34,15 +35,15 @@ def xray(context: click.Context, version: str, data: str | None, as_json: bool, 
     found = call_node(directory, calls.Xray(bucket, key, version))
     blobs = found["blobs"]
     while found["next_start"] is not None:
-        click.echo(f"{len(blobs)} of {found['blobs_count']} blobs read", err=True)
+        echo(f"{len(blobs)} of {found['blobs_count']} blobs read", err=True)
         found = call_node(directory, calls.Xray(bucket, key, found["version_id"], found["next_start"]))
         blobs += found["blobs"]
     if as_json:
-        click.echo(json.dumps(found | {"blobs": blobs}))
+        echo(json.dumps(found | {"blobs": blobs}))
     else:
-        click.echo(f"{bucket}/{key}  {size(found['size'])} in {found['blobs_count']} blobs")
+        echo(f"{bucket}/{key}  {size(found['size'])} in {found['blobs_count']} blobs")
         for line in lines_of(blobs):
-            click.echo(line)
+            echo(line)
     states = {copy["state"] for blob in blobs for copy in blob["copies"]}
     context.exit(Exit.DEGRADED if states - {CopyState.GOOD, CopyState.UNKNOWN} else Exit.OK)
 

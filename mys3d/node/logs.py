@@ -1,7 +1,7 @@
 """The log of a node: text for people, or JSON for collectors.        Floor: composition root. Called by: running.
 
 Law: one event is one line on standard error, with its time, level and fields, also when a value contains line breaks.
-No secret is ever a field.
+Both forms escape control characters, so no value steers a terminal. No secret is ever a field.
 """
 
 import logging
@@ -24,7 +24,7 @@ _JSON: Final = structlog.processors.JSONRenderer()
 def set_up_logging(level: str, form: str = "text") -> None:
     """Log from `level` (debug ... error) upwards, as `form`: text or json."""
     number = logging.getLevelNamesMapping()[level.upper()]
-    renderers = [_in_order, _JSON] if form == "json" else [_TEXT]
+    renderers: list[Processor] = [_in_order, _JSON] if form == "json" else [_TEXT]
     structlog.configure(
         processors=[structlog.contextvars.merge_contextvars, *_COMMON, *renderers],
         wrapper_class=structlog.make_filtering_bound_logger(number),
@@ -32,14 +32,13 @@ def set_up_logging(level: str, form: str = "text") -> None:
         cache_logger_on_first_use=False,
     )
     logging.basicConfig(level=max(number, logging.WARNING), stream=sys.stderr, force=True)
-    if form == "json":
-        _set_up_libraries()
+    _set_up_libraries(renderers)
 
 
-def _set_up_libraries() -> None:
+def _set_up_libraries(renderers: list[Processor]) -> None:
     """Libraries use the loggers of the standard library: let their lines look like ours."""
     form = structlog.stdlib.ProcessorFormatter(
-        processors=[structlog.stdlib.ProcessorFormatter.remove_processors_meta, _in_order, _JSON],
+        processors=[structlog.stdlib.ProcessorFormatter.remove_processors_meta, *renderers],
         foreign_pre_chain=[*_COMMON, structlog.stdlib.add_logger_name],
     )
     for handler in logging.getLogger().handlers:

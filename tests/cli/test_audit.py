@@ -58,7 +58,7 @@ def test_a_reason_is_printed_with_what_to_paste(ask: Any) -> None:
     result = ask(found(LINE | {"why": REASONS}), "why", "AB12")
     assert result.exit_code == 0
     first, *others = result.stdout.splitlines()
-    assert first.startswith("2026-12-21T09:04:32.450Z  bob (BOB) from 10.0.0.9  GetObject photos/k?[2J  403")
+    assert first.startswith("2026-12-21T09:04:32.450Z  bob (BOB) from 10.0.0.9  GetObject photos/k\\u001b[2J  403")
     assert others == [
         "missing: s3:GetObject on arn:aws:s3:::photos/k",
         "  does not allow: the bucket photos belongs to ann, not to bob",

@@ -29,9 +29,9 @@ def test_problems_end_the_command_with_their_own_code(tmp_path: Path) -> None:
     with pytest.raises(Failure) as caught:
         config_of({"port": "many", "bucket": "A"})
     assert caught.value.code == Exit.CONFIG
-    assert 'cluster.toml:2:1: unknown key "zoen" in [node] - did you mean "zone"?' in caught.value.message
-    assert '--port: port must be a whole number from 1 to 65533, found "many"' in caught.value.message
-    assert "a bucket name has 3 to 63 characters" in caught.value.message
+    assert 'cluster.toml:2:1: unknown key "zoen" in [node] - did you mean "zone"?' in caught.value.details
+    assert '--port: port must be a whole number from 1 to 65533, found "many"' in caught.value.details
+    assert "a bucket name has 3 to 63 characters" in caught.value.details
 
 
 def test_a_command_is_about_the_named_directory_first(tmp_path: Path, monkeypatch: Any) -> None:

@@ -26,7 +26,7 @@ DONE = {"objects": PAGE["objects"], "refused": [], "after": ""}
 )
 def test_the_place_says_what_is_restored(mys3d: Any, answering: Any, words: str, path: str, fields: Any) -> None:
     sent = answering(PAGE, DONE, DONE)
-    assert mys3d("undo", *words.split()).stdout.startswith("a?  3 B")
+    assert mys3d("undo", *words.split()).stdout.startswith("a\\u001b  3 B")
     assert sent[-1] == (path, {"bucket": "photos", **fields})
 
 
@@ -42,7 +42,7 @@ def test_a_deleted_bucket_comes_back_first_and_refusals_are_reported(mys3d: Any,
 
 def test_the_trash_is_emptied_only_after_a_confirmation(mys3d: Any, answering: Any) -> None:
     sent = answering(PAGE, PAGE, PAGE, {"removed_count": 1, "after": ""})
-    assert mys3d("trash", "list", "photos").stdout.endswith("deleted  5   3 B   a?\n")
+    assert mys3d("trash", "list", "photos").stdout.endswith("deleted  5   3 B   a\\u001b\n")
     assert "--yes" in mys3d("trash", "empty", "photos").stderr
     assert mys3d("trash", "empty", "photos", "--yes").stdout == "removed 1 object\n"
     assert sent[3] == ("/trash-empty", {"bucket": "photos", "until": 99})

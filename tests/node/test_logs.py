@@ -49,5 +49,10 @@ def test_a_traceback_is_one_line() -> None:
 def test_lines_of_libraries_are_json_too() -> None:
     (event,) = events("logging.getLogger('library').warning('%d left', 3); logging.getLogger('library').info('quiet')")
     assert (event["event"], event["level"], event["logger"]) == ("3 left", "warning", "library")
-    (line,) = logged("set_up_logging('info'); logging.getLogger('library').warning('%d left', 3)")
-    assert line == "WARNING:library:3 left"
+
+
+def test_no_value_steers_a_terminal_or_begins_a_line() -> None:
+    name = ascii("a\x1b]0;x\x07\x9b\u202e\nforged")
+    both = f"log.warning('ours', key={name}); logging.getLogger('library').warning('%s failed', {name})"
+    lines = logged(f"set_up_logging('info'); {both}; set_up_logging('info', 'json'); {both}")
+    assert [line.isprintable() and "forged" in line for line in lines] == [True] * 4

@@ -30,6 +30,7 @@ from mys3d.cli.bench.others import program_of, started
 from mys3d.cli.bench.targets import Sources, local_target, of_directory, refuse_duplicates, served, target_of, trust_of
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure, as_failures
+from mys3d.cli.output import echo, echo_document, escape, rich_console, rich_text
 from mys3d.errors import Unavailable
 
 _SLICES_COUNT = 8  # unless --interleave is given
@@ -157,12 +158,12 @@ def _all_targets(wanted: Wanted) -> Iterator[list[Target]]:
 
 
 def _report(facts: report.Document, wanted: Wanted) -> None:
-    click.echo(as_markdown(facts.rows))
+    echo_document(as_markdown(facts.rows))
     if wanted.out is not None:
         for path in report.write(facts, wanted.out):
-            click.echo(f"wrote {path}", err=True)
+            echo(f"wrote {path}", err=True)
         if not charts.has_matplotlib():
-            click.echo("no charts: they need matplotlib, pip install 'mys3d[bench]'", err=True)
+            echo("no charts: they need matplotlib, pip install 'mys3d[bench]'", err=True)
 
 
 def _refuse_errors(rows: Sequence[Measured], wanted: Wanted) -> None:
@@ -173,7 +174,7 @@ def _refuse_errors(rows: Sequence[Measured], wanted: Wanted) -> None:
     for row in [measured.row for measured in failed][:_ERRORS_TOLD_MAX]:
         what = ", ".join(f"{count} times {error}" for error, count in row.errors.items())
         lines.append(f"{row.operation} {size_text(row.size_bytes)} x {row.concurrency} on {row.target}: {what}")
-    raise Failure("requests failed\n" + "\n".join(lines), "--allow-errors lets them pass", Exit.FAILED)
+    raise Failure("requests failed", "--allow-errors lets them pass", Exit.FAILED, "\n".join(lines))
 
 
 def _earlier(path: Path) -> report.Document:
@@ -188,7 +189,7 @@ def _compared(before: report.Document, rows: Sequence[Measured], tolerance: floa
     if not found:
         raise Failure("the two runs have no load in common", "repeat it with the same options", Exit.FAILED)
     for line in figures.as_lines(found):
-        click.echo(line)
+        echo(line)
     return Exit.DEGRADED if any(change.is_worse for change in found) else Exit.OK
 
 
@@ -208,12 +209,11 @@ class Progress:
     def __enter__(self) -> "Progress":
         if sys.stderr.isatty() and not self._is_quiet:
             from rich import progress
-            from rich.console import Console
 
             columns = (progress.BarColumn(), progress.MofNCompleteColumn(), progress.TimeRemainingColumn())
-            words = progress.TextColumn("{task.description}")
+            words = progress.TextColumn("{task.description}", markup=False)
             # Drawn twice a second by a thread of its own: hardly anything beside what is measured.
-            self._bar = progress.Progress(*columns, words, console=Console(stderr=True), refresh_per_second=2)
+            self._bar = progress.Progress(*columns, words, console=rich_console(err=True), refresh_per_second=2)
             self._task = self._bar.add_task("starting", total=None)
             self._bar.start()
         return self
@@ -230,13 +230,13 @@ class Progress:
 
     def measures(self, what: str) -> None:
         if self._bar is not None:
-            self._bar.update(self._task, description=what, advance=1)
+            self._bar.update(self._task, description=escape(what), advance=1)
 
     def tells(self, sentence: str) -> None:
         if self._bar is not None:
-            self._bar.console.print(sentence, highlight=False, markup=False)
+            self._bar.console.print(rich_text(sentence))
         elif not self._is_quiet:
-            click.echo(sentence, err=True)
+            echo(sentence, err=True)
 
 
 for _name, _kind in KINDS.items():

@@ -23,6 +23,7 @@ from mys3d.cli.bench.targets import fresh_cluster, of_directory
 from mys3d.cli.dev.control import ask_supervisor
 from mys3d.cli.dev.supervisor import is_settled
 from mys3d.cli.failure import Exit, Failure, as_failures
+from mys3d.cli.output import echo, echo_document
 from mys3d.errors import Unavailable
 
 START_SECONDS: Final = 120.0
@@ -47,7 +48,7 @@ class DevControl:
         try:
             ask_supervisor(self.data, "kill", name)
         except Failure as failure:
-            raise Unavailable(failure.message) from failure
+            raise Unavailable(str(failure)) from failure
 
     def start(self, name: str) -> None:
         """A busy machine may need longer than we wait for the supervisor: then its status decides."""
@@ -55,7 +56,7 @@ class DevControl:
             ask_supervisor(self.data, "start", name)
         except Failure as failure:
             if failure.code != Exit.UNREACHABLE:
-                raise Unavailable(failure.message) from failure
+                raise Unavailable(str(failure)) from failure
             self._wait_for(name)
 
     def _wait_for(self, name: str) -> None:
@@ -87,7 +88,7 @@ class DevControl:
         try:
             answer: dict[str, Any] = admin_client.ask_any(self.data, "GET", "/status")
         except Failure as failure:
-            raise Unavailable(failure.message) from failure
+            raise Unavailable(str(failure)) from failure
         return answer
 
 
@@ -116,7 +117,7 @@ def kill_node_command(
     Half of the load are uploads, half downloads of what was acknowledged; connections of the killed node go to the
     next one, as with a load balancer. Exit code 1 when anything that was acknowledged is lost or wrong.
     """
-    plan, tell = Plan(**words), partial(click.echo, err=True)
+    plan, tell = Plan(**words), partial(echo, err=True)
     started_at = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
     with as_failures(Unavailable), _cluster(data, nodes) as where:
         target = of_directory("mys3d", where, bucket)
@@ -126,12 +127,12 @@ def kill_node_command(
         outcome = kill_node(target, list(target.pids), control, plan, tell)
         if data is not None and not keep:
             clean([target], tell)
-    click.echo(kill_report.as_markdown(outcome))
+    echo_document(kill_report.as_markdown(outcome))
     if out is not None:
         for path in kill_report.write(outcome, asdict(plan), started_at, out):
-            click.echo(f"wrote {path}", err=True)
+            echo(f"wrote {path}", err=True)
         if not charts.has_matplotlib():
-            click.echo("no chart: it needs matplotlib, pip install 'mys3d[bench]'", err=True)
+            echo("no chart: it needs matplotlib, pip install 'mys3d[bench]'", err=True)
     context.exit(Exit.OK if outcome.is_sound else Exit.FAILED)
 
 

@@ -88,7 +88,7 @@ class Launch:
         except subprocess.TimeoutExpired as error:
             raise Failure(f"{self._program} did not end within {START_SECONDS:g} s", "", Exit.UNREACHABLE) from error
         if ended.returncode:
-            raise Failure(f"{self._program} failed\n{ended.stderr.strip()}", "", Exit.UNREACHABLE)
+            raise Failure(f"{self._program} failed", "", Exit.UNREACHABLE, ended.stderr.strip())
         return ended.stdout.strip()
 
 
@@ -156,7 +156,7 @@ def _seaweedfs(filer: str, launch: Launch, nodes: int) -> list[int]:
     rule = f"fs.configure -locationPrefix=/buckets/ -fsync=true -replication={copies} -apply\n"
     found = launch.run("-logtostderr", "shell", master, typed=rule)
     if '"fsync":true' not in found.replace(" ", ""):
-        raise Failure(f"SeaweedFS did not accept fsync for its buckets\n{found}", "", Exit.UNREACHABLE)
+        raise Failure("SeaweedFS did not accept fsync for its buckets", "", Exit.UNREACHABLE, found)
     return [ports["s3.port"]]
 
 

@@ -260,7 +260,7 @@ def wait_until(process: subprocess.Popen[bytes], log: Path, name: str, is_up: Ca
         if process.poll() is not None or time.monotonic() > deadline:
             how = "ended at once" if process.poll() is not None else f"did not answer within {START_SECONDS:g} s"
             end = log.read_bytes()[-_LOG_BYTES:].decode(errors="replace").strip()
-            raise Failure(f"{name} {how}\n{end}", "", Exit.UNREACHABLE)
+            raise Failure(f"{name} {how}", "", Exit.UNREACHABLE, end)
         time.sleep(_POLL_SECONDS)
 
 

@@ -19,6 +19,7 @@ from mys3d.cli.configuration import config_of
 from mys3d.cli.dev.plan import BUCKET, NODES_MAX, OURS, PORT_MAX, DevPlan, plan_nodes, read_dev_file
 from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.cli.nodes import is_dev_directory
+from mys3d.cli.output import echo, echo_document
 from mys3d.config import Credentials, NodeConfig, generate_credentials, read_credentials, write_credentials
 
 _data = click.option("--data", metavar="DIR", help="Where the cluster is kept [MYS3D_DATA, ./mys3d-data].")
@@ -69,7 +70,7 @@ def start(name: str, data: str | None) -> None:
 def _tell(data: str | None, verb: str, name: str) -> None:
     from mys3d.cli.dev.control import ask_supervisor
 
-    click.echo(ask_supervisor(_data_of(data), verb, name))
+    echo(ask_supervisor(_data_of(data), verb, name))
 
 
 def _data_of(data: str | None) -> Path:
@@ -133,7 +134,7 @@ def _credentials(data: Path, config: NodeConfig) -> Credentials:
             found = Credentials(config.access_key, config.secret_key, config.region)
         write_credentials(path, found)
     elif config.access_key not in (None, found.access_key):
-        click.echo(f"mys3d: this cluster was made with key {found.access_key}, which it keeps", err=True)
+        echo(f"mys3d: this cluster was made with key {found.access_key}, which it keeps", err=True)
     return found
 
 
@@ -145,10 +146,10 @@ def run_dev(plan: DevPlan, config: NodeConfig, ready_file: Path | None, until_st
     from mys3d.cli.dev.supervisor import Supervisor
 
     def say(sentence: str) -> None:
-        click.echo(f"mys3d: {sentence}", err=True)
+        echo(f"mys3d: {sentence}", err=True)
 
     def announce(seconds: float, is_settled: bool) -> None:
-        click.echo(banner(plan, _surroundings(), seconds, is_settled, _console_link(plan)))
+        echo_document(banner(plan, _surroundings(), seconds, is_settled, _console_link(plan)))
 
     for note in [] if is_dev_directory(plan.data) else config.notes:
         if note.startswith(("S3_PORT", "S3_ACCESSKEY")):

@@ -56,7 +56,9 @@ async def _answer(line: bytes, secret: str, handle: Handler) -> bytes:
     try:
         return _line({"said": await handle(verb, name)})
     except Failure as failure:
-        return _line({"error": failure.message, "hint": failure.hint, "code": int(failure.code)})
+        return _line(
+            {"error": failure.message, "hint": failure.hint, "details": failure.details, "code": int(failure.code)}
+        )
 
 
 def _line(facts: dict[str, Any]) -> bytes:
@@ -77,5 +79,5 @@ def ask_supervisor(data: Path, verb: str, name: str) -> str:
         hint = f"start it: mys3d dev --data {data}"
         raise Failure(f"`mys3d dev` does not run on {data}", hint, Exit.UNREACHABLE) from error
     if "error" in answer:
-        raise Failure(answer["error"], answer.get("hint", ""), Exit(answer["code"]))
+        raise Failure(answer["error"], answer.get("hint", ""), Exit(answer["code"]), answer.get("details", ""))
     return str(answer["said"])

@@ -76,7 +76,7 @@ class DevProcess:
                 continue
             attempts += 1
             if not self.has_served and (token is not None or attempts == FIRST_ATTEMPTS_MAX):
-                raise Failure(f"{self.node.name} could not start ({ending(code)})\n{self.log_tail()}")
+                raise Failure(f"{self.node.name} could not start ({ending(code)})", details=self.log_tail())
             delay = RESTART_FIRST_SECONDS if trio.current_time() - started > STEADY_SECONDS else delay
             self.say(f"{self.node.name} ended unexpectedly ({ending(code)}), again in {delay:g} s: {self.node.log}")
             await trio.sleep(delay)

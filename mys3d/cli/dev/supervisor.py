@@ -102,7 +102,7 @@ class Supervisor:
             env=self.plan.environment(dict(os.environ)),
         )
         if done.returncode != 0:
-            raise Failure(f"mys3d token failed: {done.stderr.decode(errors='replace').strip()}")
+            raise Failure("mys3d token failed", details=done.stderr.decode(errors="replace").strip())
         return done.stdout.decode().strip()
 
     async def _serves(self, node: DevNode) -> None:
@@ -114,7 +114,7 @@ class Supervisor:
                     return
                 await trio.sleep(POLL_SECONDS)
         if process.wish is Wish.UP:
-            raise Failure(f"{node.name} did not serve within {SERVE_SECONDS:g} s\n{process.log_tail()}")
+            raise Failure(f"{node.name} did not serve within {SERVE_SECONDS:g} s", details=process.log_tail())
 
     async def _settled(self) -> bool:
         """Wait until every node is a full member and nothing is missing; False: it takes longer than we wait."""

@@ -94,7 +94,7 @@ def test_a_directory_without_a_running_node_is_reported(tmp_path: Path) -> None:
 def test_an_invalid_target_is_reported(text: str, message: str) -> None:
     with pytest.raises(Failure) as refused:
         target_of(text, sources(), "bench")
-    assert refused.value.message.startswith(message)
+    assert str(refused.value).startswith(message)
     assert refused.value.code == Exit.USAGE
 
 
@@ -180,7 +180,7 @@ def test_a_server_may_have_keys_and_processes_of_its_own() -> None:
 def test_a_server_that_does_not_start_is_reported(text: str, message: str, code: Exit) -> None:
     with pytest.raises(Failure) as refused, served(text, NOBODY, "bench"):
         pass
-    assert refused.value.message.startswith(message)
+    assert str(refused.value).startswith(message)
     assert refused.value.code == code
 
 

@@ -131,7 +131,7 @@ async def test_nodes_that_cannot_start_end_everything_and_show_their_log(plan: D
     failure = failure_of(caught.value)
     assert failure is not None
     assert "n1 could not start (exit 1)" in failure.message
-    assert "n1 | this node was told to refuse" in failure.message
+    assert "n1 | this node was told to refuse" in failure.details
 
 
 async def test_nodes_end_by_themselves_when_the_supervisor_is_killed(plan: DevPlan) -> None:

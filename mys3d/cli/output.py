@@ -1,0 +1,88 @@
+"""All that the command line prints or asks.        Floor: top. Called by: every command.
+
+Law: text stays text. Names, keys and messages come from users, so every character that could steer a terminal, end a
+line or turn its direction is printed as an escape sequence. The escapes are those of JSON, so a JSON document keeps its
+value. No other module of the command line writes to standard output or standard error.
+Source: Unicode Standard Annex 9, "Directional Formatting Characters"; RFC 8259, 7.
+"""
+
+import json
+import re
+import shlex
+import sys
+import traceback
+from types import TracebackType
+from typing import IO, TYPE_CHECKING, Any, Final
+
+import click
+
+if TYPE_CHECKING:
+    from rich.console import Console
+    from rich.text import Text
+
+# C0 without tab and line feed, DEL, C1, marks and overrides of direction, line separators, and lone surrogates.
+_CONTROLS: Final = r"\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff"
+_IN_LINE: Final = re.compile(rf"[\t\n{_CONTROLS}]")
+_IN_DOCUMENT: Final = re.compile(rf"[{_CONTROLS}]")
+_PIPE_COLUMNS: Final = 200  # of a table that does not go to a terminal
+
+
+def escape(line: str) -> str:
+    """Return a line as it is printed. Needed only to measure its width: `echo` escapes."""
+    return _IN_LINE.sub(_sequence, line)
+
+
+def echo(*lines: str, err: bool = False, file: IO[Any] | None = None) -> None:
+    """Print each argument as exactly one line, and nothing without arguments."""
+    click.echo("".join(f"{escape(line)}\n" for line in lines), file, nl=False, err=err)
+
+
+def echo_document(text: str, *, err: bool = False, file: IO[Any] | None = None) -> None:
+    """Print a text whose line breaks and tabs are its own layout, such as a policy. Never for a text made of names."""
+    text = _IN_DOCUMENT.sub(_sequence, text.replace("\r\n", "\n"))
+    click.echo(text, file, nl=not text.endswith("\n"), err=err)
+
+
+def echo_export(name: str, value: str) -> None:
+    """Print a line from which a POSIX shell gets the exact value, whatever characters it has."""
+    echo_document(f"export {name}={_IN_DOCUMENT.sub(_printf, shlex.quote(value))}")
+
+
+def echo_traceback(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
+    """Replace `sys.excepthook`: the message of an exception may quote a user's text."""
+    echo_document("".join(traceback.format_exception(kind, error, trace)), err=True)
+
+
+def ask(question: str, *, is_secret: bool = False, twice: bool = False) -> str:
+    """Ask for a line on standard error."""
+    return str(click.prompt(escape(question), hide_input=is_secret, confirmation_prompt=twice, err=True))
+
+
+def ask_yes(question: str, *, abort: bool = False) -> bool:
+    """Ask for yes or no on standard error. `abort`: no ends the command."""
+    return click.confirm(escape(question), abort=abort, err=True)
+
+
+def rich_text(line: str, style: str = "") -> "Text":
+    """Return a line or a cell for rich, which would otherwise read `[red]` in a name as markup."""
+    from rich.text import Text
+
+    return Text(escape(line), style)
+
+
+def rich_console(*, err: bool = False) -> "Console":
+    """Return a console for tables and progress bars. Give it text as `rich_text`."""
+    from rich.console import Console
+
+    width = None if (sys.stderr if err else sys.stdout).isatty() else _PIPE_COLUMNS
+    return Console(stderr=err, width=width, highlight=False, markup=False, emoji=False)
+
+
+def _sequence(found: re.Match[str]) -> str:
+    return json.dumps(found[0])[1:-1]
+
+
+def _printf(found: re.Match[str]) -> str:
+    """Close the single quotes, let the shell produce the character, and open them again."""
+    octal = "".join(f"\\{byte:03o}" for byte in found[0].encode(errors="surrogateescape"))
+    return f"'\"$(printf '{octal}')\"'"
