@@ -1,32 +1,41 @@
 """Commands that some member cannot apply are not proposed."""
 
+from typing import NewType, get_args, get_type_hints
+
 import msgspec
 
 from mys3d.errors import Reason
 from mys3d.model.objects import Content
 from mys3d.registry import codec, members, queries
-from mys3d.registry.commands import CompleteUpload, CreateToken, JoinMember, RemoveMember, TagBucket, UpdateMember
+from mys3d.registry.commands import (
+    Command,
+    CompleteUpload,
+    CreateToken,
+    JoinMember,
+    RemoveMember,
+    TagBucket,
+    UpdateMember,
+)
 from mys3d.registry.levels import FROZEN, LEVEL, behind, level_of, obstacle
 from mys3d.registry.members import lowest_level as lowest
 
 
-def structs_of(kinds):
-    """The names and numbers of fields of all records that are stored or sent, by walking the types of this software.
-
-    A record of an S3 operation or an admin call may have the name of a command.
-    """
-    found = {}
-    for kind in kinds:
-        if not kind.__module__.startswith(("mys3d.admin.calls", "mys3d.iam", "mys3d.operations", "mys3d.s3")):
-            found[kind.__name__] = len(kind.__struct_fields__)
-        found |= structs_of(kind.__subclasses__())
+def structs_of(hint):
+    """The records that a command can be made of, by name."""
+    if isinstance(hint, NewType):
+        return structs_of(hint.__supertype__)
+    is_record = isinstance(hint, type) and not get_args(hint) and issubclass(hint, msgspec.Struct)
+    found = {hint.__name__: hint} if is_record else {}
+    for inner in get_type_hints(hint).values() if is_record else get_args(hint):
+        found |= structs_of(inner)
     return found
 
 
 def test_no_record_lost_a_field_and_every_new_one_has_a_default():
-    now = structs_of([msgspec.Struct])
+    now = structs_of(Command)
     for known in FROZEN:
-        assert {name: count for name, count in known.items() if now[name] < count} == {}
+        for name, count in known.items():
+            assert 0 <= len(now[name].__struct_fields__) - count <= len(now[name].__struct_defaults__), name
 
 
 def test_commands_of_the_first_level_need_no_higher_one(make):
