@@ -54,18 +54,18 @@ def identified(reader: Reader, principal: Principal) -> Principal:
     if not principal.user or (principal.is_root and principal.via is None):
         return principal
     rights = queries.rights(reader, principal.member or of_user(principal.user))
-    limits = [*_limits_of_key(reader, principal)]
+    limits = [*limits_of_credential(reader, principal)]
     if rights is None and not limits and not principal.member:
         return principal
     if rights is not None and rights.boundary:
-        limits.append((f"the boundary {_shown(rights.boundary)}", _named(reader, rights.boundary)))
+        limits.append((f"the boundary {_shown(rights.boundary)}", named_policy(reader, rights.boundary)))
     name = _name_of(reader, principal, rights)
     denied: tuple[tuple[str, Policy], ...] = ()
     head = queries.rights(reader, of_user(principal.user)) if principal.member else None
     if head is not None:
         denied = tuple(_denied_to(reader, head))
         if head.boundary:
-            limits.append((f"the boundary {_shown(head.boundary)} of the account", _named(reader, head.boundary)))
+            limits.append((f"the boundary {_shown(head.boundary)} of the account", named_policy(reader, head.boundary)))
     if rights is None:
         return replace(principal, identity=Identity(name, denied, tuple(limits)))
     attached = (*denied, *_attached(reader, rights, "the role" if principal.session else "the user"))
@@ -87,13 +87,17 @@ def _name_of(reader: Reader, principal: Principal, rights: Rights | None) -> str
     return "" if user is None else bare(user.name) if user.account else user.name
 
 
-def _limits_of_key(reader: Reader, principal: Principal) -> Iterator[tuple[str, Policy]]:
+def limits_of_credential(reader: Reader, principal: Principal) -> Iterator[tuple[str, Policy]]:
     """What its access key, or its temporary credentials, leave of the rights of a caller."""
     session = principal.via
-    if session is not None and (session.name or session.login) and (ended := end_of(reader, session)):
+    if (
+        session is not None
+        and (session.name or session.login or session.is_console)
+        and (ended := end_of(reader, session))
+    ):
         yield ended, _NOTHING
     if session is not None and (session.texts or session.policies):
-        found = (*map(parsed, session.texts), *(_named(reader, name) for name in session.policies))
+        found = (*map(parsed, session.texts), *(named_policy(reader, name) for name in session.policies))
         yield "the policy of the session", Policy(tuple(each for policy in found for each in policy.statements))
     key = principal.access_key if session is None else session.key
     if not key or principal.session:  # whoever assumed a role has its rights, and left its own behind
@@ -115,12 +119,13 @@ def _attached(reader: Reader, rights: Rights, holder: str) -> Iterator[tuple[str
 
 def _of_holder(reader: Reader, rights: Rights, holder: str) -> Iterator[tuple[str, Policy]]:
     for name in rights.policies:
-        yield f"the policy {_shown(name)} of {holder}", _named(reader, name)
+        yield f"the policy {_shown(name)} of {holder}", named_policy(reader, name)
     for name, text in rights.inline:
         yield f"the policy {name} of {holder}", parsed(text)
 
 
-def _named(reader: Reader, name: str) -> Policy:
+def named_policy(reader: Reader, name: str) -> Policy:
+    """A stored or ready-made policy. One that does not exist denies everything."""
     if name.startswith(READY_MADE):
         return parsed(text_of(_shown(name))) if _shown(name) in ACTIONS else _NOTHING
     found = queries.policy(reader, name)

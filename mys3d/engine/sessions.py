@@ -18,11 +18,14 @@ from cryptography.exceptions import InvalidTag
 from mys3d import limits
 from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import S3Error
-from mys3d.model.names import AccessKey, Instant
+from mys3d.model.access import DISABLED
+from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.model.sessions import Session
 from mys3d.policy.facts import Principal
 from mys3d.ports import Entropy
 from mys3d.registry import queries
+from mys3d.registry.rights import of_user
+from mys3d.registry.sign_outs import is_signed_out
 from mys3d.registry.transaction import Reader
 
 _PREFIX: Final = "ASIA"  # what temporary access keys begin with: some tools look at it
@@ -87,10 +90,9 @@ def principal_of(access_key: AccessKey, session: Session) -> Principal:
 
 def end_of(reader: Reader, session: Session) -> str:
     """What ended a session before its time. Empty: nothing has."""
-    if session.key:
-        credential = queries.credential(reader, session.key)
-        if credential is None or credential.is_disabled:
-            return f"the access key {session.key}, which was {'deleted' if credential is None else 'disabled'},"
+    credential = queries.credential(reader, session.key) if session.key else None
+    if session.key and (credential is None or credential.is_disabled):
+        return f"the access key {session.key}, which was {'deleted' if credential is None else 'disabled'},"
     if session.login:
         password = queries.password(reader, session.login)
         if password is None or mark_of(password.digest) != session.key_mark:
@@ -99,7 +101,16 @@ def end_of(reader: Reader, session: Session) -> str:
         role = queries.rights(reader, session.member)
         if role is None or role.created_at != session.made_at:
             return "the role, which was deleted,"
-    return ""
+        if _is_disabled(reader, session.login or UserId("" if credential is None else credential.user)):
+            return "the user who assumed the role, who was disabled,"
+    return "the session, which was signed out," if session.is_console and is_signed_out(reader, session) else ""
+
+
+def _is_disabled(reader: Reader, user_id: UserId) -> bool:
+    """True when a user, or the head of its account, is disabled. Its own sessions are denied by that policy."""
+    user = queries.user(reader, user_id) if user_id else None
+    found = () if user is None else (queries.rights(reader, of_user(UserId(each))) for each in (user.id, user.account))
+    return any(rights is not None and DISABLED in dict(rights.inline) for rights in found)
 
 
 def is_alive(reader: Reader, vault: Vault, session: Session, now: Instant) -> bool:
@@ -112,6 +123,18 @@ def is_alive(reader: Reader, vault: Vault, session: Session, now: Instant) -> bo
     secrets = vault.accepted(credential.access_key, credential.sealed_secret, now)
     is_expired = credential.expires_at is not None and credential.expires_at <= now
     return not is_expired and session.key_mark in map(mark_of, secrets)
+
+
+def is_valid(reader: Reader, vault: Vault, caller: Principal, now: Instant) -> bool:
+    """False when the credentials that signed a request have expired or were revoked since."""
+    if caller.via is not None:
+        return now < caller.via.ends_at and is_alive(reader, vault, caller.via, now)
+    if not caller.access_key:
+        return True
+    key = queries.credential(reader, caller.access_key)
+    if key is None or key.is_disabled or (key.expires_at is not None and key.expires_at <= now):
+        return False
+    return not caller.has_former_secret or len(vault.accepted(key.access_key, key.sealed_secret, now)) > 1
 
 
 def mark_of(secret: str) -> bytes:

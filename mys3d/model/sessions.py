@@ -1,6 +1,7 @@
 """Temporary credentials.        Floor: model (pure). Called by: policy, engine, operations.
 
-Law: a session has no row. What it is stands in its token alone, so every node knows it at once, and none can change it.
+Law: a session has no row until it is signed out. What it is stands in its token alone, so every node knows it at once,
+and none can change it.
 """
 
 import msgspec
@@ -26,3 +27,4 @@ class Session(msgspec.Struct, frozen=True, array_like=True):
     facts: tuple[tuple[str, str], ...] = ()  # condition keys with a value each; one may come again
     role: str = ""  # the name of its role, as it was written
     login: UserId = UserId("")  # whose password began it, of which `key_mark` is then. Empty: none did
+    is_console: bool = False  # its secret stays inside the cookie of the console, and signing out ends it

@@ -14,6 +14,7 @@ import structlog
 import trio
 
 from mys3d.engine.listeners import Listener
+from mys3d.engine.sessions import is_valid
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.buckets import Bucket
 from mys3d.model.changes import Change, Happened, Noted
@@ -73,6 +74,7 @@ def _response(call: Call, request: ListenNotification, bucket: Bucket | None) ->
 
 async def _stream(call: Call, listener: Listener, bucket: Bucket | None, ping_seconds: int) -> AsyncIterator[bytes]:
     registry, waiting = call.services.ports.registry, listener.waiting
+    generation = call.services.vault.generation
     with call.services.listeners.feeding(registry, listener):
         yield _PING  # with it the head is sent, and the client knows that it misses nothing from now on
         ping_at = trio.current_time() + ping_seconds
@@ -87,7 +89,7 @@ async def _stream(call: Call, listener: Listener, bucket: Bucket | None, ping_se
                 if bucket is not None:
                     present = queries.bucket_by_id(registry.view(), bucket.id)
                     bucket, listener.is_ended = present or bucket, listener.is_ended or present is None
-                if _has_expired(call) or not await call.may(Resource(bucket)):
+                if _has_ended(call, generation) or not await call.may(Resource(bucket)):
                     return
                 lines = await _lines(call, bucket, [waiting.popleft() for _ in range(min(len(waiting), _LINES_MAX))])
             except Unavailable as error:
@@ -98,14 +100,12 @@ async def _stream(call: Call, listener: Listener, bucket: Bucket | None, ping_se
                 ping_at = trio.current_time() + ping_seconds
 
 
-def _has_expired(call: Call) -> bool:
-    ports, caller = call.services.ports, call.caller
-    if caller.via is not None:
-        return caller.via.ends_at <= ports.clock.now()
-    if not caller.access_key:
-        return False
-    key = queries.credential(ports.registry.view(), caller.access_key)
-    return key is None or key.is_disabled or (key.expires_at is not None and key.expires_at <= ports.clock.now())
+def _has_ended(call: Call, generation: int) -> bool:
+    """`generation`: of the cluster key when the stream began. Another one ends all sessions."""
+    ports, vault = call.services.ports, call.services.vault
+    if call.caller.via is not None and vault.generation != generation:
+        return True
+    return not is_valid(ports.registry.view(), vault, call.caller, ports.clock.now())
 
 
 async def _lines(call: Call, bucket: Bucket | None, changes: list[Happened]) -> bytes:

@@ -63,6 +63,7 @@ from mys3d.registry.quotas import LimitBucket, LimitUser
 from mys3d.registry.replicas import EditReplica, MarkReplica
 from mys3d.registry.replication import GiveUpVersion, PlanCopies, RecordCopies, SetReplication
 from mys3d.registry.rights import PutPolicy, RenameGroup, SetRights
+from mys3d.registry.sign_outs import SignOut
 from mys3d.registry.targets import PutTarget, RemoveTarget, ResealTarget
 from mys3d.registry.trash import PurgeObjects, SetTrash
 from mys3d.registry.undo import UndoBucket, UndoObject
@@ -108,6 +109,7 @@ Command = (
     | RenameGroup
     | PutAccountDocument
     | SetPassword
+    | SignOut
     | PutTarget
     | RemoveTarget
     | ResealTarget
@@ -277,6 +279,7 @@ __all__ = [
     "SetRights",
     "SetTrash",
     "SetVersioning",
+    "SignOut",
     "StageExtent",
     "TagBucket",
     "TagVersion",

@@ -26,6 +26,7 @@ from mys3d.registry import (
     passwords,
     replication,
     rights,
+    sign_outs,
     targets,
     trash,
     uploads,
@@ -62,6 +63,7 @@ _KEY_BYTES: Final = {  # tables whose keys have one length
     keys.CARRIED: 9,
     keys.CORS: 9,
     keys.COUNTERS: 9,
+    keys.SIGN_OUTS: 17,
 } | dict.fromkeys(_SINGLES, 1)
 _NAMED: Final = (
     keys.BUCKETS, keys.CREDENTIALS, keys.DOCUMENTS, keys.ENCRYPTION_KEYS, keys.LIVE, keys.MEMBERS, keys.NULLS,
@@ -111,6 +113,7 @@ def _all(reader: Reader) -> Iterator[str]:
         rights.check_rights,
         accounts.check_accounts,
         passwords.check_passwords,
+        sign_outs.check_sign_outs,
         replication.check_replication,
         outbox.check_outbox,
         targets.check_targets,

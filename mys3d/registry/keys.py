@@ -68,6 +68,7 @@ POLICIES: Final = b"I"
 POLICY_USES: Final = b"J"
 ACCOUNT_DOCUMENTS: Final = b"Q"
 PASSWORDS: Final = b"W"
+SIGN_OUTS: Final = b"6"
 REPLICATION_PLANS: Final = b"4"
 REPLICATION_LINKS: Final = b"5"
 COUNTERS: Final = b"E"
@@ -201,6 +202,10 @@ def user_key(user_id: UserId, access_key: str) -> bytes:
 
 def user_bucket(user_id: UserId, name: str) -> bytes:
     return USER_BUCKETS + user_id.encode() + b"\x00" + name.encode()
+
+
+def sign_outs(person: bytes) -> bytes:
+    return SIGN_OUTS + person
 
 
 def password(user_id: UserId) -> bytes:

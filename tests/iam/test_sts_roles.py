@@ -2,6 +2,8 @@
 
 import json
 
+from mys3d.minio.account import DENIAL
+from mys3d.model.access import DISABLED
 from mys3d.policy.ready_made import text_of
 from tests.iam.conftest import ROOT, Caller, Make, assume, caller_within, refused, trust, within
 from tests.operations.conftest import Client
@@ -75,3 +77,11 @@ async def test_a_session_has_ten_policies_at_most(carol: Caller, make_role: Make
     arns = [{"arn": "arn:aws:iam::aws:policy/read-only"}]
     assert await refused(assume(carol, PolicyArns=arns * 11)) == "ValidationError"
     await assume(carol, PolicyArns=arns * 10)
+
+
+async def test_a_session_of_a_role_ends_when_its_user_is_disabled(iam, carol, make_role) -> None:
+    await make_role()
+    session = within(iam.store, await assume(carol))
+    assert (await session("GET", "/")).status == 200
+    await iam.put_user_policy(UserName="carol", PolicyName=DISABLED, PolicyDocument=DENIAL)
+    assert (await session("GET", "/")).code == "ExpiredToken"

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from mys3d.operations.dispatch import dispatch
-from mys3d.registry.commands import DeleteKey
+from mys3d.registry.commands import CreateKey, DeleteKey
 from tests.operations.conftest import NOW, Body, with_session
 
 EVENTS = "events=s3%3AObjectCreated%3A%2A&events=s3%3AObjectRemoved%3A%2A"
@@ -56,6 +56,23 @@ async def test_a_stream_ends_with_its_session(bucket: Any, monkeypatch: pytest.M
     stream = await listen(with_session(bucket, ends_at=NOW + 1), "/photos")
     monkeypatch.setattr(type(bucket.services.ports.clock), "now", lambda _: NOW + 1)
     await bucket("PUT", "/photos/later")
+    assert await rest_of(stream) == []
+
+
+async def test_a_stream_of_a_session_ends_with_the_secret_that_began_it(client: Any, ann: Any) -> None:
+    await ann("PUT", "/anns")
+    stream, services = await listen(with_session(ann), "/anns"), client.services
+    sealed = services.vault.seal("ANN", "another secret", bytes(12))
+    await services.ports.registry.propose(DeleteKey("ANN"))
+    await services.ports.registry.propose(CreateKey("ANN", sealed, "a" * 64))
+    await client("PUT", "/anns/later")
+    assert await rest_of(stream) == []
+
+
+async def test_a_stream_of_a_session_ends_with_the_cluster_key(bucket: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    stream = await listen(with_session(bucket), "/photos")
+    await bucket("PUT", "/photos/later")
+    monkeypatch.setattr(bucket.services.vault, "generation", 2)
     assert await rest_of(stream) == []
 
 

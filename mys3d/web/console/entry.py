@@ -1,9 +1,9 @@
 """How someone gets into the console, and stays signed in.        Floor: web. Called by: sign_in, frame.
 
 Law: a session is a set of temporary credentials, sealed in a cookie: every node of the cluster knows it, and it ends
-with the access key or password that began it. Links to objects carry its access key and token as well, and people pass
-them on: so both open the console only together with a seal, which stands in the cookie alone. What is unknown costs
-what a wrong secret does.
+with a sign-out, or with the access key or password that began it. Links to objects carry its access key and token as
+well, and people pass them on: so both open the console only together with a seal, which stands in the cookie alone.
+What is unknown costs what a wrong secret does.
 """
 
 import hmac
@@ -12,6 +12,7 @@ from typing import Final
 
 from blake3 import blake3
 from cryptography.exceptions import InvalidTag
+from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin.access import new_secret
@@ -92,15 +93,17 @@ def ticket_of(parts: Parts, session: Session, access_key: AccessKey | None = Non
     """What the browser of someone keeps. `access_key`: of the session; None: a new one."""
     entropy = parts.services.ports.entropy
     access_key = access_key or sessions.new_access_key(entropy)
+    session = replace(session, is_console=True)
     token = sessions.seal(parts.services.vault, access_key, session, entropy.token(NONCE_BYTES))
-    return ticket_for(parts, access_key, token)
+    nonce, text = entropy.token(NONCE_BYTES), f"{access_key}{_BETWEEN}{token}"
+    seal = nonce + parts.services.vault.sessions.encrypt(nonce, b"", _SEAL + text.encode())
+    return f"{text}{_BETWEEN}{urlsafe_b64encode(seal).decode().rstrip('=')}"
 
 
 def ticket_for(parts: Parts, access_key: str, token: str) -> str:
-    """The same of credentials that STS gave."""
-    nonce, text = parts.services.ports.entropy.token(NONCE_BYTES), f"{access_key}{_BETWEEN}{token}"
-    seal = nonce + parts.services.vault.sessions.encrypt(nonce, b"", _SEAL + text.encode())
-    return f"{text}{_BETWEEN}{urlsafe_b64encode(seal).decode().rstrip('=')}"
+    """The same of credentials that STS gave. Raises S3Error: InvalidToken, ExpiredToken."""
+    session = sessions.unseal(parts.services.vault, access_key, token, parts.services.ports.clock.now())
+    return ticket_of(parts, session, AccessKey(access_key))
 
 
 def _is_sealed(parts: Parts, text: str, seal: str) -> bool:
@@ -123,7 +126,8 @@ def visitor_of(parts: Parts, ticket: str, remote: str, scheme: str) -> Visitor |
         session = sessions.unseal(services.vault, access_key, token, now)
     except S3Error:
         return None
-    if not sessions.is_alive(services.ports.registry.view(), services.vault, session, now):
+    # A cookie of release 0.2 lacks the mark, so signing out could not end it.
+    if not session.is_console or not sessions.is_alive(services.ports.registry.view(), services.vault, session, now):
         return None
     key = AccessKey(access_key)
     return Visitor(parts, key, session, token, sessions.principal_of(key, session), remote, scheme)

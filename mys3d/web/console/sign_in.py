@@ -9,14 +9,16 @@ from typing import Final
 from quart import Response
 
 from mys3d import limits
-from mys3d.errors import OutcomeUnknown, Rejected
+from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.iam.passwords import check_login, choose_password, may_choose
 from mys3d.model.names import AccessKey
 from mys3d.policy.facts import Context
 from mys3d.ports import Event
 from mys3d.registry import queries
+from mys3d.registry.sign_outs import sign_out
 from mys3d.web.console import entry
 from mys3d.web.console.frame import Visit, page
+from mys3d.web.console.visitor import Visitor
 
 _REFUSED: Final = "This name and password do not fit."
 _ANOTHER: Final = "ChangePassword"  # as IAM calls it
@@ -81,7 +83,7 @@ async def choose(visit: Visit) -> Response:
         _note(visit, 503, name, operation=_ANOTHER)
         raise
     ticket = entry.begin_as_user(visit.parts, login)
-    _note(visit, 200, ticket=ticket, operation=_ANOTHER)
+    _note(visit, 200, who=entry.visitor_of(visit.parts, ticket, visit.remote, visit.scheme), operation=_ANOTHER)
     return _welcome(visit, ticket, visit.t("You have a new password."))
 
 
@@ -99,25 +101,34 @@ async def enter_by_link(visit: Visit) -> Response:
 
 @page("/sign-out", "POST")
 async def leave(visit: Visit) -> Response:
-    response = visit.go("sign-in", visit.t("You are signed out."))
+    """End the session on all nodes. Where that cannot be recorded, this browser still forgets it."""
+    ports, said, status = visit.visitor.ports, visit.t("You are signed out."), 200
+    try:
+        await ports.registry.propose(sign_out(visit.visitor.session, ports.clock.now()))
+    except (Rejected, Unavailable, OutcomeUnknown) as error:
+        text = "This browser is signed out, but a copy of its cookie may work until the session expires: {why}"
+        said, status = visit.t(text, why=str(error)), 503
+    _note(visit, status, who=visit.visitor, operation="ConsoleLogout")
+    response = visit.go("sign-in", said)
     response.delete_cookie(visit.cookie)
     return response
 
 
 def _welcome(visit: Visit, ticket: str, said: str = "") -> Response:
-    _note(visit, 200, ticket=ticket)
+    _note(visit, 200, who=entry.visitor_of(visit.parts, ticket, visit.remote, visit.scheme))
     response = visit.go(visit.given.get("to", ""), said)
     visit.keep(response, visit.cookie, ticket, limits.console_session_seconds)
     return response
 
 
-def _note(visit: Visit, status: int, name: str = "", ticket: str = "", operation: str = "ConsoleLogin") -> None:
+def _note(
+    visit: Visit, status: int, name: str = "", who: Visitor | None = None, operation: str = "ConsoleLogin"
+) -> None:
     """Tell the audit log who signed in, or who could not. A name that nobody has may be a password: it is left out."""
     view = visit.parts.services.ports.registry.view()
     is_known = queries.find_user(view, name) is not None or queries.credential(view, AccessKey(name)) is not None
     event = Event(os.urandom(8).hex().upper(), "POST", visit.remote, operation, status=status)
     event.claimed_key = name if is_known else ""
-    who = entry.visitor_of(visit.parts, ticket, visit.remote, visit.scheme)
     if who is not None:
         event.caller = who.principal
     visit.parts.services.ports.audit.note(event)

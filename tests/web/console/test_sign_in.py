@@ -10,8 +10,11 @@ from mys3d.admin.access import add_user, create_user
 from mys3d.admin.calls import ChangePassword, CreateUser
 from mys3d.admin.console import new_link
 from mys3d.admin.passwords import change_password
+from mys3d.errors import Unavailable
 from mys3d.registry import queries
 from mys3d.registry.rights import changed, of_user
+from mys3d.web.console import entry
+from mys3d.web.console.replies import Refusal
 from tests.operations.conftest import ACCESS_KEY, SECRET
 from tests.operations.test_audit_events import Heard
 
@@ -61,6 +64,28 @@ async def test_a_link_signs_in_once_and_not_after_its_day(stranger: Any) -> None
 
 async def test_after_signing_out_nobody_is_signed_in(root: Any) -> None:
     assert (await root.post("sign-out")).to == "sign-in"
+    assert (await root.get()).to == "sign-in"
+
+
+async def test_a_copy_of_the_cookie_ends_with_the_sign_out(stranger: Any) -> None:
+    parts = stranger.parts
+    ticket = re.search("=([^;]+)", (await stranger.sign_in()).headers["set-cookie"])[1]
+    copy, other = entry.visitor_of(parts, ticket, "", "http"), await entry.begin_as_root(parts)
+    await copy.s3("PUT", "pictures")
+    await stranger.post("sign-out")
+    assert entry.visitor_of(parts, ticket, "", "http") is None
+    with pytest.raises(Refusal, match="ExpiredToken"):  # as a link that the session has signed
+        await copy.s3("GET", "pictures")
+    assert entry.visitor_of(parts, other, "", "http") is not None
+
+
+async def test_a_sign_out_that_cannot_be_recorded_says_so(root: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def refuse(_: object) -> None:
+        raise Unavailable("no leader is known")
+
+    monkeypatch.setattr(root.parts.services.ports.registry, "propose", refuse)
+    await root.post("sign-out")
+    assert "a copy of its cookie may work until the session expires: no leader" in (await root.get("sign-in")).text
     assert (await root.get()).to == "sign-in"
 
 
