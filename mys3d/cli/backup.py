@@ -120,14 +120,14 @@ class Source:
 @click.command()
 @click.argument("source", metavar="FROM")
 @node_options
-@click.option("--backup", "name", metavar="NAME", help="Which one, as `mys3d backup` named it [the newest].")
+@click.option("--backup", "which", metavar="NAME", help="Which one, as `mys3d backup` named it [the newest].")
 @click.option("--new-secrets", is_flag=True, help="Root's secret key is lost: give every access key another secret.")
 @click.option("--incomplete", is_flag=True, help="Restore although bytes of some objects are missing in the backup.")
 @click.option("--dry-run", is_flag=True, help="Check the backup, print the plan and write nothing.")
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
 def restore(
-    source: str, name: str | None, new_secrets: bool, incomplete: bool, dry_run: bool, yes: bool, as_json: bool,
+    source: str, which: str | None, new_secrets: bool, incomplete: bool, dry_run: bool, yes: bool, as_json: bool,
     **flags: Any,
 ) -> None:  # fmt: skip
     """Make a new cluster from a backup: one node, which others can join.
@@ -138,7 +138,7 @@ def restore(
     config = config_of(flags)
     with failing_plainly():
         place = place_of(source)
-        manifest = _chosen(place, source, name)
+        manifest = _chosen(place, source, which)
         found = restoring.look(place, manifest)
         absent = sum(1 for _ in found.left())
         facts = {"name": manifest.name, "taken_at": manifest.taken_at, "objects_count": manifest.objects_count}
