@@ -59,14 +59,14 @@ docs: setup
 	@$(BIN)/python -m tests.operations.compatibility
 	@$(BIN)/python -m tests.cli.operations
 
-# The data directory in tests/released, written again by the released software: only when something is missing in it.
+# Archives in tests/released that are missing, written by the software of their release. RELEASES=0.2 writes that one again.
 .PHONY: released-data
 released-data: setup
-	@$(BIN)/python -m tests.released
+	@$(BIN)/python -m tests.released $(RELEASES)
 
 .PHONY: upgrades
 upgrades: setup
-	@$(campaign:campaigns=released)/test_long_upgrades.py
+	@$(campaign:campaigns=released) $(ARGS)
 
 .PHONY: chaos power-cuts corrupt-journal corrupt-registry soak races campaign-tools
 # Campaigns on real processes, see docs/campaigns.md. SEED=7 repeats a schedule, SCALE=0.1 tries a tenth of it.

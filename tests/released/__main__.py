@@ -1,53 +1,86 @@
-"""`make released-data`: a data directory of the released software, with all that it answered.        Floor: tests.
+"""`make released-data`: data directories of released software, with all that it answered.        Floor: tests.
 
-Law: nothing of it is made by the software that is here. It holds the directory twice: as it is after SIGKILL, when the
-journal has to be replayed, and after a stop in good order.
+Law: nothing of an archive is written by the software that is here. It holds the directory twice: as it is after
+SIGKILL, when the journal has to be replayed, and after a stop in good order. From 0.2 on it also holds a backup.
+Without arguments only missing archives are made; `python -m tests.released 0.2` makes that one again.
 """
 
 import json
 import os
 import subprocess
+import sys
 import tarfile
 import tempfile
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from tests.released.answers import answers
-from tests.released.contents import broken_off, fill, generated_key
-from tests.released.data import ARCHIVE, EXPECTED, KILLED, STOPPED
-from tests.released.software import Node, released
+from tests.released.contents import Keys, broken_off, fill, generated_key
+from tests.released.data import BACKUP, EXPECTED, KILLED, STOPPED, archive_of
+from tests.released.features import fill_features
+from tests.released.promises import PROMISES, delivered
+from tests.released.software import FIRST, RELEASES, Node, Release, Software, released
 
 _NOBODY: Final = (1 << 22) + 1  # a process id above the highest that Linux gives
 _VOLUME: Final = "blobs/00000001.volume"
 _VOLUME_BYTES: Final = 8 << 20  # what is set aside for one on a small disk
 
 
-def main() -> None:
-    with tempfile.TemporaryDirectory(prefix="mys3d-released-") as name:
-        place = Path(name)
-        software = released(place / "software")
-        node = Node("n1", place / STOPPED)
-        try:
-            node.start(software)
-            node.wait_until_ready()
-            assert "run" not in json.loads((node.data / "node.json").read_text()), "later software names its runs"
-            keys = fill(node, generated_key(node))
-            expected = answers(node, keys)
-            with broken_off(node.client(**keys["root"])):
-                node.kill()
-            subprocess.run(["cp", "--archive", "--sparse=always", STOPPED, KILLED], cwd=place, check=True)
-            node.start(software, MYS3D_LOG_KEEP_ENTRIES="10")  # of this one, rows and journal do not tell the same
-            node.wait_until_ready()
-            assert answers(node, keys) == expected, "the released software answers otherwise after SIGKILL"
-            node.stop()
-        finally:
+def main(names: list[str]) -> None:
+    known = {release.name: release for release in RELEASES}
+    if unknown := [name for name in names if name not in known]:
+        sys.exit(f"expected releases among {', '.join(known)}, found {', '.join(unknown)}")
+    for release in [known[name] for name in names] or [each for each in RELEASES if not archive_of(each).exists()]:
+        with tempfile.TemporaryDirectory(prefix="mys3d-released-") as name:
+            make(release, Path(name))
+        print(f"{archive_of(release).name}: {archive_of(release).stat().st_size} bytes")
+
+
+def make(release: Release, place: Path) -> None:
+    software, has_features = released(release, place / "software"), release != FIRST
+    node = Node("n1", place / STOPPED)
+    try:
+        node.start(software)
+        node.wait_until_ready()
+        assert ("run" in json.loads((node.data / "node.json").read_text())) == has_features, "0.2 names its runs"
+        keys = fill(node, generated_key(node))
+        keys = fill_features(node, keys) if has_features else keys
+        document = {"keys": keys, "answers": answers(node, keys, has_features)}
+        if has_features:
+            node.say("backup", str(place / BACKUP))
+        with broken_off(node.client(**keys["root"])):
             node.kill()
-        _forget_process(place / KILLED / "node.json")
-        _shrink(place / KILLED / _VOLUME, (place / STOPPED / _VOLUME).stat().st_size)
-        document = {"keys": keys, "answers": expected}
-        (place / EXPECTED).write_text(json.dumps(document, indent=1, sort_keys=True, ensure_ascii=False) + "\n")
-        _pack(place)
-    print(f"{ARCHIVE.name}: {ARCHIVE.stat().st_size} bytes")
+        _copy(place, KILLED)
+        node.start(software, MYS3D_LOG_KEEP_ENTRIES="10")  # of this one, rows and journal do not tell the same
+        node.wait_until_ready()
+        assert answers(node, keys, has_features) == document["answers"], "the release answers otherwise after SIGKILL"
+        node.stop()
+    finally:
+        node.kill()
+    if has_features:
+        document["events"] = _try_promises(software, _copy(place, "tried"), keys)
+    _forget_process(place / KILLED / "node.json")
+    _shrink(place / KILLED / _VOLUME, (place / STOPPED / _VOLUME).stat().st_size)
+    (place / EXPECTED).write_text(json.dumps(document, indent=1, sort_keys=True, ensure_ascii=False) + "\n")
+    _pack(place, archive_of(release), [KILLED, STOPPED, EXPECTED, *([BACKUP] if has_features else [])])
+
+
+def _copy(place: Path, name: str) -> Path:
+    subprocess.run(["cp", "--archive", "--sparse=always", STOPPED, name], cwd=place, check=True)
+    return place / name
+
+
+def _try_promises(software: Software, data: Path, keys: Keys) -> list[Any]:
+    """See that the release keeps the promises itself; return the events that it sends."""
+    node = Node("n1", data)
+    try:
+        node.start(software)
+        node.wait_until_ready()
+        for promise in PROMISES:
+            promise(node, keys)
+        return delivered(node)
+    finally:
+        node.kill()
 
 
 def _forget_process(path: Path) -> None:
@@ -61,9 +94,9 @@ def _shrink(volume: Path, data_bytes: int) -> None:
     os.truncate(volume, _VOLUME_BYTES)
 
 
-def _pack(place: Path) -> None:
-    with tarfile.open(ARCHIVE, "w:gz") as archive:
-        for name in (KILLED, STOPPED, EXPECTED):
+def _pack(place: Path, path: Path, names: list[str]) -> None:
+    with tarfile.open(path, "w:gz") as archive:
+        for name in names:
             archive.add(place / name, name, filter=_without_owner)
 
 
@@ -74,4 +107,4 @@ def _without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
 
 
 if __name__ == "__main__":
-    main()
+    main(sys.argv[1:])

@@ -13,6 +13,7 @@ from typing import Any, Final
 from botocore.exceptions import ClientError
 
 from tests.released.contents import DELETED, SHARED, Keys
+from tests.released.features import CUSTOMER_KEY, CUSTOMER_PREFIX, IN_TRASH, WITH_TRASH
 from tests.released.software import Node
 
 _OF_BUCKETS: Final = (
@@ -20,19 +21,23 @@ _OF_BUCKETS: Final = (
     "get_bucket_ownership_controls", "get_public_access_block", "get_bucket_policy_status", "list_objects",
     "list_objects_v2", "list_object_versions", "list_multipart_uploads",
 )  # fmt: skip
+_OF_BUCKETS_SINCE_SECOND: Final = (
+    "get_bucket_policy", "get_object_lock_configuration", "get_bucket_encryption", "get_bucket_website",
+    "get_bucket_lifecycle_configuration", "get_bucket_notification_configuration",
+)  # fmt: skip
 _ATTRIBUTES: Final = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"]
 
 Clients = dict[str, Any]  # by user; "nobody" signs nothing
 
 
-def answers(node: Node, keys: Keys) -> dict[str, Any]:
-    """All of it, as one document."""
+def answers(node: Node, keys: Keys, has_features: bool = False) -> dict[str, Any]:
+    """All of it, as one document. `has_features`: also of what release 0.2 added."""
     clients = clients_of(node, keys)
     return {
         "cluster": of_cluster(node, clients),
         "objects": of_objects(clients["root"]),
         "rights": of_rights(clients),
-    }
+    } | ({"features": of_features(node, keys)} if has_features else {})
 
 
 def clients_of(node: Node, keys: Keys) -> Clients:
@@ -43,7 +48,7 @@ def of_cluster(node: Node, clients: Clients) -> dict[str, Any]:
     """Users, settings, and every bucket with its lists."""
     root = clients["root"]
     return {
-        "users": json.loads(node.say("user", "list", "--json")),
+        "users": _without(json.loads(node.say("user", "list", "--json")), "last_used_at"),
         "settings": node.say("settings").splitlines(),
         "listed": {name: answer(client.list_buckets) for name, client in clients.items()},
         "buckets": {bucket: _of_bucket(root, bucket) for bucket in [*_buckets(root), DELETED]},
@@ -70,6 +75,38 @@ def of_rights(clients: Clients) -> dict[str, Any]:
             objects = {key: answer(client.get_object, Bucket=bucket, Key=key) for key in listed}
             found[name][bucket] = {"list": answer(client.list_objects_v2, Bucket=bucket), "objects": objects}
     return found
+
+
+def of_features(node: Node, keys: Keys) -> dict[str, Any]:
+    """Documents of buckets, the account, and what operators have defined. Ready-made policies are not stored."""
+    root, iam = node.client(**keys["root"]), node.client(**keys["root"], service="iam")
+    account = answer(iam.get_account_authorization_details, Filter=["User", "Group", "Role", "LocalManagedPolicy"])
+    targets = node.ask("target-list")
+    return {
+        "documents": {
+            bucket: {name: answer(getattr(root, name), Bucket=bucket) for name in _OF_BUCKETS_SINCE_SECOND}
+            for bucket in _buckets(root)
+        },
+        "account": _without(account, "RoleLastUsed"),
+        "policies": [each for each in node.ask("policy-list") if not each["is_ready_made"]],
+        "groups": node.ask("group-list"),
+        "encryption keys": node.ask("encryption-key-list"),
+        "usage": node.ask("usage-buckets"),
+        "deleted buckets": (deleted := node.ask("trash-buckets")),
+        "trash": {
+            name: node.ask("trash-list", bucket=bucket)["objects"]
+            for name, bucket in ((WITH_TRASH, WITH_TRASH), (IN_TRASH, deleted[0]["bucket"]))
+        },
+        "targets": _without(targets, "waiting"),
+        "events waiting": [each["waiting"]["events_count"] for each in targets],
+    }
+
+
+def _without(value: Any, name: str) -> Any:
+    """Leave out a field that changes by itself."""
+    if isinstance(value, dict):
+        return {field: _without(each, name) for field, each in value.items() if field != name}
+    return [_without(each, name) for each in value] if isinstance(value, list) else value
 
 
 def _buckets(root: Any) -> list[str]:
@@ -129,7 +166,8 @@ def _names(listed: dict[str, Any], second: str = "VersionId") -> dict[str, str]:
 
 
 def _of_version(root: Any, **asked: str) -> dict[str, Any]:
-    found = answer(root.get_object, **asked, ChecksumMode="ENABLED")
+    key = CUSTOMER_KEY if asked["Key"].startswith(CUSTOMER_PREFIX) else {}
+    found = answer(root.get_object, **asked, **key, ChecksumMode="ENABLED")
     promised = found["Metadata"].get("sha256", found["Body"]["sha256"])
     assert found["Body"]["sha256"] == promised, f"{asked}: other bytes than were stored"
     more = {}

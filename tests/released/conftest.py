@@ -1,5 +1,6 @@
 """Clusters of the released software, to be upgraded."""
 
+import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -9,18 +10,23 @@ from tests.campaigns.cluster import Place
 from tests.campaigns.conftest import seed, told_to_end  # noqa: F401 # fixtures
 from tests.free_ports import free_port_run
 from tests.released.rolling import Rolling
-from tests.released.software import Missing, Software, released
+from tests.released.software import FIRST, SECOND, Missing, Software, released
 
 SPARE = 6  # nodes that may join
 
 
-@pytest.fixture(scope="session")
-def release(tmp_path_factory: pytest.TempPathFactory) -> Software:
-    """The released software; skips where this copy of the repository does not reach back to it."""
+@pytest.fixture(scope="session", params=[pytest.param(FIRST, marks=pytest.mark.campaign), SECOND], ids=str)
+def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Software:
+    """The software of each release; `make test` runs only the last one.
+
+    It comes from the history of git. Where that is missing the test is skipped, and in CI it fails.
+    """
     try:
-        return released(tmp_path_factory.mktemp("released"))
+        return released(request.param, tmp_path_factory.mktemp("released"))
     except Missing as reason:
-        pytest.skip(str(reason))
+        if os.environ.get("CI", "").lower() in ("", "0", "false"):
+            pytest.skip(str(reason))
+        pytest.fail(f"{reason}; CI needs a clone with the whole history: git fetch --unshallow")
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""Something of every kind that the release stores, put in by boto3 and the command line.        Floor: tests.
+"""Something of every kind that release 0.1 stores, put in by boto3 and the command line.        Floor: tests.
 
 Law: bodies repeat themselves, so that a directory packs well; the metadata of an object names the SHA-256 of its bytes.
 """
@@ -20,7 +20,7 @@ PART: Final = BLOB + BLOB[:MIB]  # the smallest that S3 takes, but for the last 
 TAGS: Final = "colour=blue&empty=&of+the+sea=%E6%B5%B7"
 EVERYONE: Final = "http://acs.amazonaws.com/groups/global/AllUsers"
 
-SHARED: Final = ("of-alice", "blocked", "enforced")  # buckets that others than root may have a right to
+SHARED: Final = ("of-alice", "blocked", "enforced", "guarded")  # buckets that others than root may have a right to
 DELETED: Final = "removed-again"  # a bucket
 UPLOADS: Final = "uploads"
 OPEN_KEY: Final = "open/upload"

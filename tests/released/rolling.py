@@ -7,7 +7,7 @@ import subprocess
 from dataclasses import dataclass, field
 
 from tests.campaigns.cluster import HEAL_SECONDS, Cluster, Place
-from tests.released.software import TODAY, Software
+from tests.released.software import FIRST, TODAY, Software
 
 
 @dataclass
@@ -71,9 +71,11 @@ class Rolling(Cluster):
         self.wait_for(self.is_whole, HEAL_SECONDS, f"{name} is gone")
         return done.stderr
 
-    def wait_until_rotated(self) -> None:
-        """The last upgrade makes the cluster change the keys that it had before."""
-        self.wait_for(self._is_rotated, HEAL_SECONDS, "every node has the same new keys")
+    def wait_until_upgraded(self) -> None:
+        """No member is behind. The last upgrade from 0.1 also makes the cluster change the keys that it had before."""
+        self.wait_for(lambda: (self.status() or {}).get("to_upgrade") == [], HEAL_SECONDS, "all are upgraded")
+        if self.release.release == FIRST:
+            self.wait_for(self._is_rotated, HEAL_SECONDS, "every node has the same new keys")
 
     def _is_rotated(self) -> bool:
         """One new cluster key, nowhere that of the authority, and everybody knows the certificates of all."""

@@ -22,9 +22,9 @@ import boto3
 from botocore import UNSIGNED
 from botocore.config import Config
 
+from mys3d.cli.admin_client import ask_any
 from tests.free_ports import free_port_run
 
-RELEASE: Final = "62468d6"
 ROOT: Final = Path(__file__).resolve().parents[2]
 READY_SECONDS: Final = 120.0  # on a machine that is busy with other things
 STOP_SECONDS: Final = 60.0
@@ -35,10 +35,25 @@ class Missing(Exception):
 
 
 @dataclass(frozen=True, slots=True)
+class Release:
+    name: str
+    commit: str
+
+    def __str__(self) -> str:
+        return self.name
+
+
+FIRST: Final = Release("0.1", "62468d6")
+SECOND: Final = Release("0.2", "2e4f6b1")
+RELEASES: Final = (FIRST, SECOND)
+
+
+@dataclass(frozen=True, slots=True)
 class Software:
     """The folder that holds the package `mys3d`."""
 
     root: Path
+    release: Release | None = None  # None: the software that is here
 
     def words(self, *words: str) -> list[str]:
         return [sys.executable, "-m", "mys3d", *words]
@@ -68,14 +83,14 @@ class Software:
 TODAY: Final = Software(ROOT)
 
 
-def released(folder: Path) -> Software:
+def released(release: Release, folder: Path) -> Software:
     """Put the released software into `folder`. Raises Missing."""
-    done = subprocess.run(["git", "archive", RELEASE, "mys3d"], cwd=ROOT, capture_output=True, check=False)
+    done = subprocess.run(["git", "archive", release.commit, "mys3d"], cwd=ROOT, capture_output=True, check=False)
     if done.returncode != 0:
-        raise Missing(f"git has no {RELEASE} here: {done.stderr.decode(errors='replace').strip()}")
+        raise Missing(f"git has no {release.commit} here: {done.stderr.decode(errors='replace').strip()}")
     with tarfile.open(fileobj=BytesIO(done.stdout)) as archive:
         unpack(archive, folder)
-    software = Software(folder)
+    software = Software(folder, release)
     where = "import mys3d.node; print(mys3d.node.__file__)"
     found = subprocess.check_output([sys.executable, "-c", where], env=software.environment(), text=True).strip()
     assert Path(found).is_relative_to(folder), f"{found} runs, expected what lies in {folder}"
@@ -166,19 +181,23 @@ class Node:
         """What a command prints, asked with the software that the node runs."""
         return self.software.say(*words, data=self.data)
 
+    def ask(self, call: str, **fields: Any) -> Any:
+        """What a call of the admin API answers. It costs no process."""
+        return ask_any(self.data, "POST", f"/{call}", fields, READY_SECONDS)
+
     def status(self) -> dict[str, Any]:
         done = self.software.run("status", "--json", data=self.data)
         assert done.returncode in (0, 8), done.stderr
         answer: dict[str, Any] = json.loads(done.stdout)
         return answer
 
-    def client(self, access_key: str, secret_key: str) -> Any:
-        """An S3 client; an empty access key: anonymous."""
+    def client(self, access_key: str, secret_key: str, *, service: str = "s3", token: str | None = None) -> Any:
+        """A client of S3, IAM or STS; an empty access key: anonymous."""
         config = Config(
             retries={"max_attempts": 5}, s3={"addressing_style": "path"}, read_timeout=60,
-            signature_version="s3v4" if access_key else UNSIGNED,
+            signature_version=("s3v4" if service == "s3" else "v4") if access_key else UNSIGNED,
         )  # fmt: skip
         return boto3.client(
-            "s3", endpoint_url=self.s3, region_name="us-east-1", config=config,
-            aws_access_key_id=access_key, aws_secret_access_key=secret_key,
+            service, endpoint_url=self.s3, region_name="us-east-1", config=config,
+            aws_access_key_id=access_key, aws_secret_access_key=secret_key, aws_session_token=token,
         )  # fmt: skip

@@ -1,71 +1,136 @@
-"""What the released software stored opens, whole, in the software that is here."""
+"""What released software stored opens, whole, in the software that is here. The archives need nothing else."""
 
-from collections.abc import Iterator
+import subprocess
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from tests.released.answers import answers, clients_of, lost, of_cluster
-from tests.released.contents import OPEN_KEY, PART, UPLOADS, finish
-from tests.released.data import KILLED, STOPPED, unpacked
-from tests.released.software import TODAY, Node, Software, eventually
-
-Found = tuple[Node, dict[str, Any], dict[str, Any]]
-
-
-@pytest.fixture
-def found(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Found]:
-    """A node in a directory of the release, not started yet; the keys of its users, and what it answered them."""
-    document = unpacked(tmp_path)
-    node = Node("n1", tmp_path / request.param)
-    yield node, document["keys"], document["answers"]
-    node.kill()
+from tests.released.contents import OPEN_KEY, PART, UPLOADS, Keys, finish
+from tests.released.data import BACKUP, KILLED, STOPPED, unpacked
+from tests.released.features import ENCRYPTED
+from tests.released.promises import PROMISES, delivered
+from tests.released.software import FIRST, SECOND, TODAY, Node, Release, Software, eventually
 
 
-@pytest.mark.parametrize("found", [STOPPED, KILLED], indirect=True)
-def test_todays_software_answers_as_the_release_did(found: Found) -> None:
-    node, keys, expected = found
+@dataclass
+class Opened:
+    """A node of today in a directory of a release."""
+
+    node: Node
+    keys: Keys
+    document: dict[str, Any]  # what the release answered
+    answers: dict[str, Any]  # what the node answered before any test changed something
+    first_key: bytes  # the cluster key of the directory
+
+
+def open_directory(release: Release, name: str, folder: Path) -> Iterator[Opened]:
+    document = unpacked(release, folder)
+    node = Node("n1", folder / ("restored" if name == BACKUP else name))
+    if name == BACKUP:
+        restore(folder / BACKUP, node.data, document["keys"]["root"])
     assert "nothing is wrong" in TODAY.say("doctor", data=node.data)  # reads the files, and changes none
-    start(node)
-    assert list(lost(expected, answers(node, keys))) == []
-    open_ = [path for path in node.data.rglob("*") if path.stat().st_mode & 0o077]
-    assert not open_, "other accounts can read what the release left open"
+    first_key = (node.data / "cluster.key").read_bytes()
+    try:
+        start(node)
+        yield Opened(node, document["keys"], document, answers(node, document["keys"], release != FIRST), first_key)
+    finally:
+        node.kill()
 
 
-@pytest.mark.parametrize("found", [KILLED], indirect=True)
-def test_an_upload_of_the_release_is_finished_and_all_stays_under_new_keys(found: Found) -> None:
-    node, keys, expected = found
-    secret, authority = node.data / "cluster.key", node.data / "tls" / "ca.key"
-    before = secret.read_bytes()
-    start(node)
-    root = node.client(**keys["root"])
-    (upload,) = root.list_multipart_uploads(Bucket=UPLOADS)["Uploads"]
-    finish(root, {"Bucket": UPLOADS, "Key": upload["Key"], "UploadId": upload["UploadId"]})
-    eventually(lambda: secret.read_bytes() != before and not authority.read_bytes(), 30, "the keys are rotated")
-    assert "nothing is wrong" in node.say("doctor")
-    node.stop()
-    start(node)
-    assert root.get_object(Bucket=UPLOADS, Key=OPEN_KEY)["Body"].read() == PART + b"last"
-    found_now, found_then = of_cluster(node, clients_of(node, keys)), expected["cluster"]
-    assert found_now["buckets"].pop(UPLOADS) != found_then["buckets"].pop(UPLOADS)
-    assert list(lost(found_then, found_now)) == []
-
-
-@pytest.mark.parametrize("found", [STOPPED], indirect=True)
-def test_the_release_says_that_it_is_too_old_for_what_newer_software_left(found: Found, release: Software) -> None:
-    node, *_ = found
-    start(node)
-    eventually(lambda: not (node.data / "tls" / "ca.key").read_bytes(), 30, "the keys are rotated")
-    node.kill()
-    node.start(release)
-    assert node.process is not None
-    assert node.process.wait(60) == 4
-    assert "this node ran newer software before" in node.log_tail()
-    node.kill()
-    start(node)
+def restore(backup: Path, data: Path, root: dict[str, str]) -> None:
+    words = TODAY.words("restore", str(backup), "--data", str(data), "--name", "n1", "--bind", "127.0.0.1", "--yes")
+    environment = TODAY.environment(MYS3D_ACCESS_KEY=root["access_key"], MYS3D_SECRET_KEY=root["secret_key"])
+    subprocess.run(words, env=environment, stdin=subprocess.DEVNULL, timeout=120, check=True)
 
 
 def start(node: Node) -> None:
     node.start(TODAY)
     node.wait_until_ready()
+
+
+def check_answers(opened: Opened) -> None:
+    assert list(lost(opened.document["answers"], opened.answers)) == []
+    open_ = [path for path in opened.node.data.rglob("*") if path.exists() and path.stat().st_mode & 0o077]
+    assert not open_, "other accounts can read what the release left open"
+
+
+def finish_the_upload_and_restart(opened: Opened, before_the_stop: Callable[[], None]) -> None:
+    node, root = opened.node, opened.node.client(**opened.keys["root"])
+    (upload,) = root.list_multipart_uploads(Bucket=UPLOADS)["Uploads"]
+    finish(root, {"Bucket": UPLOADS, "Key": upload["Key"], "UploadId": upload["UploadId"]})
+    before_the_stop()
+    assert "nothing is wrong" in node.say("doctor")
+    node.stop()
+    start(node)
+    assert root.get_object(Bucket=UPLOADS, Key=OPEN_KEY)["Body"].read() == PART + b"last"
+
+
+@pytest.fixture(scope="module", params=[STOPPED, KILLED])
+def of_first(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Opened]:
+    yield from open_directory(FIRST, request.param, tmp_path_factory.mktemp("first"))
+
+
+@pytest.fixture(scope="module", params=[STOPPED, KILLED, BACKUP])
+def of_second(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Opened]:
+    yield from open_directory(SECOND, request.param, tmp_path_factory.mktemp("second"))
+
+
+def test_todays_software_answers_as_release_0_1_did(of_first: Opened) -> None:
+    check_answers(of_first)
+
+
+def test_an_upload_of_release_0_1_is_finished_and_all_stays_under_new_keys(of_first: Opened) -> None:
+    node = of_first.node
+
+    def is_rotated() -> bool:
+        is_held = (node.data / "tls" / "ca.key").read_bytes()
+        return (node.data / "cluster.key").read_bytes() != of_first.first_key and not is_held
+
+    finish_the_upload_and_restart(of_first, lambda: eventually(is_rotated, 30, "the keys are rotated"))
+    found_now, found_then = of_cluster(node, clients_of(node, of_first.keys)), of_first.document["answers"]["cluster"]
+    assert found_now["buckets"][UPLOADS] != found_then["buckets"][UPLOADS]
+    found_now["buckets"][UPLOADS] = found_then["buckets"][UPLOADS]
+    assert list(lost(found_then, found_now)) == []
+
+
+def test_todays_software_answers_as_release_0_2_did(of_second: Opened) -> None:
+    check_answers(of_second)
+
+
+@pytest.mark.parametrize("promise", PROMISES, ids=lambda promise: promise.__name__)
+def test_a_promise_of_release_0_2_is_kept(of_second: Opened, promise: Callable[[Node, Keys], None]) -> None:
+    promise(of_second.node, of_second.keys)
+
+
+def test_events_that_waited_are_sent_as_release_0_2_sent_them(of_second: Opened) -> None:
+    assert list(lost(of_second.document["events"], delivered(of_second.node))) == []
+
+
+def test_an_upload_of_release_0_2_is_finished_and_secrets_survive_a_rotation(of_second: Opened) -> None:
+    node = of_second.node
+    finish_the_upload_and_restart(of_second, lambda: node.ask("rotate"))
+    found = node.client(**of_second.keys["root"]).get_object(Bucket=ENCRYPTED, Key="sse-kms/first key")
+    assert found["Body"].read() == b"under the first version"
+
+
+def test_a_release_says_that_it_is_too_old_for_what_newer_software_left(release: Software, tmp_path: Path) -> None:
+    assert release.release is not None
+    unpacked(release.release, tmp_path)
+    node = Node("n1", tmp_path / STOPPED)
+    try:
+        start(node)
+        eventually(lambda: not (node.data / "tls" / "ca.key").read_bytes(), 30, "the keys are rotated")
+        eventually(lambda: "serves S3" in node.log.read_text(), 30, "the node has announced its software")
+        node.kill()
+        node.start(release)
+        assert node.process is not None
+        assert node.process.wait(60) == 4
+        assert "this node ran newer software before" in node.log_tail()
+        node.kill()
+        start(node)
+    finally:
+        node.kill()

@@ -10,8 +10,10 @@ from tests.campaigns.cluster import KEYS, SHORT_LOG
 from tests.campaigns.workload import Plan, Workload
 from tests.released.answers import answers, lost
 from tests.released.contents import fill
+from tests.released.features import fill_features
+from tests.released.promises import PROMISES
 from tests.released.rolling import Rolling
-from tests.released.software import TODAY, Node, Software
+from tests.released.software import FIRST, TODAY, Node, Software
 
 pytestmark = pytest.mark.campaign
 Form = Callable[..., Rolling]
@@ -37,7 +39,7 @@ def test_nodes_join_and_leave_between_the_steps(form: Form, order: str, way: str
             workload.also.append(sweep(cluster, workload.keys[-500:]))
             come_and_go(cluster, cluster.release, name)
             come_and_go(cluster, TODAY, names[-1])
-        cluster.wait_until_rotated()
+        cluster.wait_until_upgraded()
         cluster.join(TODAY, cluster.say(TODAY, name, "token").strip())
     conclude(cluster, workload, f"upgrade, {order}, {way}")
 
@@ -69,7 +71,7 @@ def test_a_node_that_was_away_comes_back_with_software_of_either_age(form: Form,
         if age == "old":
             assert f"still to be upgraded: {away}" in cluster.say(TODAY, others[0], "status")
             cluster.upgrade(away)
-        cluster.wait_until_rotated()
+        cluster.wait_until_upgraded()
     conclude(cluster, workload, f"away during the upgrade, back with {age} software, {log}")
 
 
@@ -79,14 +81,18 @@ def test_what_one_age_stores_the_other_one_answers(form: Form) -> None:
     cluster.upgrade("n2")
     root_key = {"access_key": KEYS.access_key, "secret_key": KEYS.secret_key}
     keys = fill(at(cluster, "n2"), root_key)
-    expected = answers(at(cluster, "n1"), keys)
+    has_features = cluster.release.release != FIRST
+    keys = fill_features(at(cluster, "n2"), keys) if has_features else keys
+    expected = answers(at(cluster, "n1"), keys, has_features)
     for name in cluster.names:
-        assert list(lost(expected, answers(at(cluster, name), keys))) == [], f"{name} answers otherwise"
+        assert list(lost(expected, answers(at(cluster, name), keys, has_features))) == [], f"{name} answers otherwise"
     for name in ("n1", "n3"):
         cluster.upgrade(name)
-    cluster.wait_until_rotated()
+    cluster.wait_until_upgraded()
     for name in cluster.names:
-        assert list(lost(expected, answers(at(cluster, name), keys))) == [], f"{name} answers otherwise"
+        assert list(lost(expected, answers(at(cluster, name), keys, has_features))) == [], f"{name} answers otherwise"
+    for promise in PROMISES if has_features else ():
+        promise(at(cluster, "n1"), keys)
     assert cluster.crashes + cluster.complaints() == []
 
 

@@ -1,14 +1,19 @@
-"""A cluster of the release is upgraded node by node while clients go on. Longer variants: `make upgrades`."""
+"""A cluster of a release is upgraded node by node while clients go on. Longer variants: `make upgrades`."""
 
 import json
 from collections.abc import Callable
 
+from mys3d.cli.admin_client import ask_any
 from tests.campaigns.checks import Verdict, judge, sweep
 from tests.campaigns.cluster import BUCKET, KEYS
 from tests.campaigns.workload import Plan, Workload
+from tests.released.answers import answer
+from tests.released.features import PUT_ONLY
 from tests.released.rolling import Rolling
-from tests.released.software import TODAY
+from tests.released.software import FIRST, TODAY, eventually
 from tests.system.conftest import s3_client
+
+LOOKED_AT = b"more than the log carries " * 1000
 
 
 def test_a_cluster_is_upgraded_node_by_node_and_nothing_is_lost(form: Callable[[], Rolling]) -> None:
@@ -21,8 +26,9 @@ def test_a_cluster_is_upgraded_node_by_node_and_nothing_is_lost(form: Callable[[
             workload.also.append(sweep(cluster, workload.keys))
             if len(cluster.new) == 1:
                 both_ages_work_together(cluster)
-        cluster.wait_until_rotated()
-        cluster.say(TODAY, "n1", "user", "limit", "ann", "read-only")  # which was refused before
+                (features_of_0_2_wait if cluster.release.release == FIRST else features_of_0_2_work)(cluster)
+        cluster.wait_until_upgraded()
+        cluster.say(TODAY, "n1", "user", "limit", "ann", "read-only")  # which 0.1 does not know
         cluster.join(TODAY, cluster.say(TODAY, "n1", "token").strip())
     verdict = Verdict("upgrade", plan.seed)
     judge(verdict, workload, sweep(cluster, workload.keys), rate_min=0)
@@ -31,28 +37,53 @@ def test_a_cluster_is_upgraded_node_by_node_and_nothing_is_lost(form: Callable[[
 
 
 def both_ages_work_together(cluster: Rolling) -> None:
-    """Command lines of both ages, at a node of each; what one of them does not know yet waits."""
+    """Command lines of both ages, at a node of each."""
     new, old = cluster.new[0], cluster.old[0]
     for name in (new, old):
         for software in (cluster.release, TODAY):
             assert "healthy" in cluster.say(software, name, "status")
             assert cluster.say(software, name, "token").startswith("MYS1.")
     cluster.run(cluster.release, old, "doctor")  # it compares the rows of all nodes
-    refused = cluster.run(TODAY, new, "key", "rotate", KEYS.access_key)
-    assert "503" in refused.stderr and all(name in refused.stderr for name in cluster.old), refused
-    copies_of_old_nodes_are_not_known(cluster)
-    rights_wait(cluster)
     assert f"still to be upgraded: {', '.join(sorted(cluster.old))}" in cluster.say(TODAY, new, "status")
 
 
-def copies_of_old_nodes_are_not_known(cluster: Rolling) -> None:
-    """They would hang up when another node has them read a copy again."""
+def features_of_0_2_work(cluster: Rolling) -> None:
+    """Nothing that 0.2 can do waits for the end of its upgrade."""
+    new, old = (cluster.nodes[names[0]].place for names in (cluster.new, cluster.old))
+    ask_any(new.data, "POST", "/user-create", {"name": "ann"})
+    ask_any(new.data, "POST", "/policy-put", {"policy": "put-only", "text": PUT_ONLY})
+    ask_any(new.data, "POST", "/rights", {"user": "ann", "attach": ["read-write", "put-only"]})
+    key = ask_any(new.data, "POST", "/key-create", {"user": "ann", "only": "read-only"})
+    assert set(states_of_copies(cluster).values()) == {"good"}
+    for place in (new, old):
+        limited = s3_client(f"http://127.0.0.1:{place.port}", key["access_key"], key["secret_key"])
+        assert limited.get_object(Bucket=BUCKET, Key="looked at")["Body"].read() == LOOKED_AT
+        assert answer(limited.put_object, Bucket=BUCKET, Key="refused") == [403, "AccessDenied"]
+    assert ask_any(new.data, "POST", "/audit", {"refused": True})["away"] == []
+    assert ask_any(new.data, "POST", "/rotate", {}, 60)["away"] == []
+
+
+def features_of_0_2_wait(cluster: Rolling) -> None:
+    """What 0.1 does not know is refused, with the names of its nodes."""
+    new = cluster.new[0]
+    refused = cluster.run(TODAY, new, "key", "rotate", KEYS.access_key)
+    assert "503" in refused.stderr and all(name in refused.stderr for name in cluster.old), refused
+    # Old nodes would hang up when another node has them read a copy again.
+    assert states_of_copies(cluster) == {new: "good"} | dict.fromkeys(cluster.old, "unknown")
+    rights_wait(cluster)
+
+
+def states_of_copies(cluster: Rolling) -> dict[str, str]:
+    """What an upgraded node says of the copies of a new object, by node."""
     new = cluster.new[0]
     client = s3_client(f"http://127.0.0.1:{cluster.nodes[new].place.port}", KEYS.access_key, KEYS.secret_key)
-    client.put_object(Bucket=BUCKET, Key="looked at", Body=b"bytes")
-    (blob,) = json.loads(cluster.say(TODAY, new, "xray", f"{BUCKET}/looked at", "--json"))["blobs"]
-    found = {copy["node"]: copy["state"] for copy in blob["copies"]}
-    assert found == {new: "good"} | dict.fromkeys(cluster.old, "unknown")
+    client.put_object(Bucket=BUCKET, Key="looked at", Body=LOOKED_AT)
+
+    def states() -> dict[str, str]:
+        (blob,) = json.loads(cluster.say(TODAY, new, "xray", f"{BUCKET}/looked at", "--json"))["blobs"]
+        return {copy["node"]: copy["state"] for copy in blob["copies"]}
+
+    return dict(eventually(lambda: set((found := states()).values()) <= {"good", "unknown"} and found, 60, "copies"))
 
 
 def rights_wait(cluster: Rolling) -> None:
