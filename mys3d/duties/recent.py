@@ -14,13 +14,14 @@ import structlog
 
 from mys3d import limits
 from mys3d.model.names import Instant
+from mys3d.model.redaction import claimed_key, hide_secrets
 from mys3d.ports import Clock, Spent
 
 log = structlog.get_logger("mys3d.s3")
 
 
 class Served(msgspec.Struct, omit_defaults=True):
-    """One request that has ended. Texts are as the client sent them."""
+    """One request that has ended. Texts are as the client sent them, but bounded and without credentials."""
 
     number: int  # later ones have higher numbers, also after a restart of the node
     at: Instant  # milliseconds since 1970, when it had ended
@@ -68,12 +69,12 @@ class Recent:
             event.request,
             event.method,
             event.operation,
-            event.bucket,
-            event.key,
+            event.bucket[: limits.audit_text_chars_max],
+            hide_secrets(event.key[: limits.key_bytes_max]),
             "root" if caller.is_root else caller.actor,
-            caller.access_key or event.claimed_key,
+            caller.access_key or claimed_key(event.claimed_key, event.code),
             event.remote,
-            event.agent,
+            hide_secrets(event.agent),
             event.status,
             event.code,
             round(1000 * seconds, 1),

@@ -1,15 +1,18 @@
 """The log of a node: text for people, or JSON for collectors.        Floor: composition root. Called by: running.
 
 Law: one event is one line on standard error, with its time, level and fields, also when a value contains line breaks.
-Both forms escape control characters, so no value steers a terminal. No secret is ever a field.
+Both forms escape control characters, so no value steers a terminal. No secret is ever a field, and credentials
+in a URL, as the message of an error or a library may quote one, are hidden.
 """
 
 import logging
 import sys
-from typing import Final
+from typing import Any, Final
 
 import structlog
 from structlog.typing import EventDict, Processor, WrappedLogger
+
+from mys3d.model.redaction import hide_secrets
 
 _FIRST: Final = ("timestamp", "level", "event")
 _COMMON: Final[tuple[Processor, ...]] = (
@@ -24,7 +27,7 @@ _JSON: Final = structlog.processors.JSONRenderer()
 def set_up_logging(level: str, form: str = "text") -> None:
     """Log from `level` (debug ... error) upwards, as `form`: text or json."""
     number = logging.getLevelNamesMapping()[level.upper()]
-    renderers: list[Processor] = [_in_order, _JSON] if form == "json" else [_TEXT]
+    renderers: list[Processor] = [_in_order, _JSON, _redacted] if form == "json" else [_TEXT, _redacted]
     structlog.configure(
         processors=[structlog.contextvars.merge_contextvars, *_COMMON, *renderers],
         wrapper_class=structlog.make_filtering_bound_logger(number),
@@ -43,6 +46,10 @@ def _set_up_libraries(renderers: list[Processor]) -> None:
     )
     for handler in logging.getLogger().handlers:
         handler.setFormatter(form)
+
+
+def _redacted(_: WrappedLogger, __: str, line: Any) -> str:
+    return hide_secrets(line)
 
 
 def _in_order(_: WrappedLogger, __: str, event: EventDict) -> EventDict:

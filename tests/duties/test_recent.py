@@ -69,3 +69,11 @@ async def test_memory_is_bounded(slow_ms: int) -> None:
         serve(recent, 1)
     assert len(recent.watch(0)[0]) == limits.recent_watched_max
     assert len(recent.slow(0)) == (limits.recent_slow_max if slow_ms else 0)
+
+
+async def test_no_credential_is_remembered() -> None:
+    recent, secret = Recent(FakeClock(), 1), "S" * 40
+    event = Event("AB12", "GET", "::1", key=f"k?Signature={secret}", code="InvalidAccessKeyId", claimed_key=secret)
+    recent.note(Spent(event=event), 2.0, 0, 0)
+    (served,) = recent.slow(0)
+    assert (served.key, served.access_key) == ("k?Signature=hidden", "SSSSSSSS...")

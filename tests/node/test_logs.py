@@ -51,6 +51,12 @@ def test_lines_of_libraries_are_json_too() -> None:
     assert (event["event"], event["level"], event["logger"]) == ("3 left", "warning", "library")
 
 
+def test_a_link_in_an_error_loses_its_signature() -> None:
+    both = "log.error('failed', exc_info=OSError(link)); logging.getLogger('library').warning(link)"
+    found = events(f"link = 'https://ann:SECRET@host/k?X-Amz-Signature=SECRET'; {both}")
+    assert (len(found), "SECRET" in str(found), str(found).count("Signature=hidden")) == (2, False, 2)
+
+
 def test_no_value_steers_a_terminal_or_begins_a_line() -> None:
     name = ascii("a\x1b]0;x\x07\x9b\u202e\nforged")
     both = f"log.warning('ours', key={name}); logging.getLogger('library').warning('%s failed', {name})"
