@@ -16,7 +16,7 @@ from mys3d.engine.decisions import decide_now
 from mys3d.engine.identities import acting_as, principal_of
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.access import account_number, scoped
-from mys3d.model.audit import Answer, Question
+from mys3d.model.audit import Answer, Question, Removed
 from mys3d.model.members import Member
 from mys3d.model.names import AccessKey, BucketName, Instant, ObjectKey, UserId
 from mys3d.policy.decide import ANONYMOUS, CLUSTER, OF_VERSIONS, Resource, Verdict
@@ -45,6 +45,10 @@ class Checked(msgspec.Struct, frozen=True):
     faults: tuple[str, ...] = ()
     newest: str = ""
     error: str = ""  # why it did not answer; empty: it did
+    oldest: str = ""  # this and the following as in `Answer`
+    complete_since: str = ""
+    removed: tuple[Removed, ...] = ()
+    left_out_count: int = 0
 
 
 async def why(ports: Ports, request: calls.Why) -> Found:
@@ -84,12 +88,14 @@ async def _search(ports: Ports, question: Question) -> Found:
 
 async def verify(ports: Ports) -> list[Checked]:
     """Have every node check its own files."""
-    return [
-        Checked(name, error=answer)
-        if isinstance(answer, str)
-        else Checked(name, answer.count, answer.faults, answer.newest)
-        for name, answer in (await _ask_all(ports, Question(is_check=True))).items()
-    ]
+    return [_checked(name, answer) for name, answer in (await _ask_all(ports, Question(is_check=True))).items()]
+
+
+def _checked(name: str, answer: Answer | str) -> Checked:
+    if isinstance(answer, str):
+        return Checked(name, error=answer)
+    covered = (answer.oldest, answer.complete_since, answer.removed, answer.left_out_count)
+    return Checked(name, answer.count, answer.faults, answer.newest, "", *covered)
 
 
 async def _ask_all(ports: Ports, question: Question) -> dict[str, Answer | str]:

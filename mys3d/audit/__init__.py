@@ -1,4 +1,5 @@
 """The audit log of a node: who changed, deleted or was refused what.        Floor: driver. Called by: node.
 
-trail.py has its files and the chain of their lines, log.py what becomes a line.
+log.py decides which events are kept, lines.py turns them into lines, and search.py answers questions. On disk, a series
+(series.py) has a trail of chained files for each caller (trail.py), and a ledger of those files (ledger.py).
 """

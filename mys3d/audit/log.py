@@ -1,80 +1,43 @@
-"""What becomes a line of the audit log, and when it is written.        Floor: driver. Called by: node.
+"""Which events get a line in the audit log, and when it is written.        Floor: driver. Called by: node.
 
-Law: a request leaves its event in a list and goes on; a thread makes the lines of some hundred milliseconds and writes
-them at once. So a slow disk delays no request, and a killed process loses what it did not write yet. Refusals have
-files of their own, and the reasons of only so many are kept: no flood of them fills the memory, costs much time, or
-removes the line of a deletion.
+Law: a request leaves its event in a queue and goes on; a thread makes the lines of some hundred milliseconds and writes
+them at once. So a slow disk delays no request, and a killed process loses what it did not write yet. The queue, the
+rate of refusals and the disk are bounded, and at each bound a caller that floods loses its own lines, not another's.
 """
 
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
-from datetime import UTC, datetime
-from functools import lru_cache
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Final
 
-import msgspec
 import structlog
 import trio
+from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.audit.trail import Extent, Trail, check, search
+from mys3d.audit.lines import READS, REFUSALS, UNSIGNED, Owner, is_refused, left_out_line, lines_of, owner_of
+from mys3d.audit.search import search, verify
+from mys3d.audit.series import Bounds, Series
 from mys3d.cluster_settings import AuditReads
 from mys3d.errors import Unavailable
-from mys3d.model.audit import Answer, Question
+from mys3d.model.audit import REFUSED_KEY, Answer, Question
 from mys3d.model.names import Instant, UserId
-from mys3d.policy.reasons import Reasons, explain
-from mys3d.ports import ADMIN, Clock, Event, Registry
+from mys3d.model.shares import shed
+from mys3d.ports import Clock, Event, Registry
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 
 log = structlog.get_logger("mys3d.audit")
 
 AUDIT_NAME: Final = "audit"  # the folder in the data directory
-_OPERATOR: Final = "cluster.key"  # who signs calls of the admin API has it
-_READS: Final = frozenset(("GET", "HEAD", "OPTIONS"))
-_KEYS_SHOWN_MAX: Final = 10  # of a request that removed many, unless one of them is looked for
+NOBODY: Final[Owner] = ("", "", "", REFUSALS)  # counts the events that were left out, if their owner is not known
+_MAYBE_REMOVED: Final = frozenset(("", "ServiceUnavailable"))  # codes of a key of DeleteObjects
+_EVENT_BYTES: Final = 1024  # of memory, about
+_KEY_BYTES: Final = 160  # ... for each of its keys, beside the texts
+_DETAILS_BYTES: Final = 32 * 1024  # ... for its fields, or for the head of the request in its verdict
 
-
-class Key(msgspec.Struct, omit_defaults=True):
-    """One of the keys of DeleteObjects."""
-
-    key: str
-    version: str = ""
-    code: str = ""  # of its error; empty: it was removed
-
-
-class Line(msgspec.Struct, omit_defaults=True, rename={"remote": "from"}):
-    """One line, without its digest."""
-
-    at: str = ""
-    operation: str = ""
-    request: str = ""
-    user: str = ""  # empty: the request was not signed, or its key or signature was refused
-    access_key: str = ""  # without a user: what the request claimed
-    remote: str = ""
-    bucket: str = ""
-    key: str = ""
-    version: str = ""
-    status: int = 0
-    code: str = ""
-    message: str = ""
-    agent: str = ""
-    keys: Sequence[Key] = ()
-    fields: Mapping[str, object] = {}
-    why: Reasons | None = None
-    left_out: int = 0  # so many events have no line of their own
-
-
-class _Made(NamedTuple):
-    """A line that a gateway has made."""
-
-    line: bytes
-    is_refused: bool
-
-
-Waiting = list[tuple[Instant, Event | _Made]]
+_Waiting = dict[Owner, list[tuple[Instant, Event | Sequence[bytes], int]]]  # events or their lines, with their weight
 
 
 class _Choice(ABC):
@@ -83,59 +46,77 @@ class _Choice(ABC):
     def __init__(self, registry: Registry, clock: Clock) -> None:
         self._registry: Final = registry
         self._clock: Final = clock
-        self.left_out = 0
         self.has_reads = False
         self._window_ends = 0.0
-        self._refused: Final[Counter[str]] = Counter()  # in this window, by who was refused
+        self._refused: Final[Counter[Owner]] = Counter()  # in this window
+        self._refused_in: Final[Counter[str]] = Counter()  # ... by account
 
     def note(self, event: Event) -> None:
-        if event.status < 300 and event.method in _READS and not self.has_reads:
+        if event.status < 300 and event.method in READS and not self.has_reads:
             return
-        is_refused = _is_refused(event)
-        if not is_refused and not event.keys:
+        if event.keys:
+            self._note_keys(event)
+        elif is_refused(event):
+            self._note_refusal(event)
+        elif self.has_reads if event.method in READS else not 400 <= event.status < 500:  # else nothing changed
             event.refusal = None  # what was decided by older rows was decided again, and allowed
-        if is_refused or event.refusal is not None:
-            if not self._has_room_for(_who(event)):
-                if is_refused:
-                    self.left_out += 1
-                    return
-                event.refusal = None
-        elif event.method in _READS:
-            if not self.has_reads:
-                return
-        elif 400 <= event.status < 500:
-            return  # nothing changed
-        self._keep(event)
+            self._keep(owner_of(event, is_refusal=False), event)
 
     @abstractmethod
-    def _keep(self, event: Event) -> None: ...
+    def _keep(self, owner: Owner, event: Event) -> None: ...
 
-    def _has_room_for(self, who: str) -> bool:
-        """True while few requests were refused lately, and few of this caller."""
+    @abstractmethod
+    def leave_out(self, owner: Owner, count: int) -> None:
+        """Count events that get no line."""
+
+    def _note_keys(self, event: Event) -> None:
+        """The refused keys of a DeleteObjects are a refusal. The others are a change, if one of them is."""
+        keys = event.keys
+        refused = [each for each in keys if each[2] == REFUSED_KEY]
+        if refused and self._note_refusal(replace(event, keys=refused, status=403, code=REFUSED_KEY)):
+            keys = [each for each in keys if each[2] != REFUSED_KEY]
+        if not event.status or any(code in _MAYBE_REMOVED for _, _, code in keys):
+            self._keep(owner_of(event, is_refusal=False), replace(event, keys=keys, refusal=None))
+
+    def _note_refusal(self, event: Event) -> bool:
+        """Return whether it was kept."""
+        owner = owner_of(event, is_refusal=True)
+        if not self._admit_refusal(owner):
+            return False
+        if self._refused_in[owner[0]] > limits.audit_reasons_max:
+            event = replace(event, refusal=None)
+        self._keep(owner, event)
+        return True
+
+    def _admit_refusal(self, owner: Owner) -> bool:
+        """True while a caller was seldom refused lately. Anyone can have many addresses: strangers share a bound."""
         now = self._clock.monotonic()
         if now >= self._window_ends:
             self._window_ends = now + limits.audit_window_seconds
             self._refused.clear()
-        if self._refused.total() >= limits.audit_refusals_max or self._refused[who] >= limits.audit_refusals_each_max:
+            self._refused_in.clear()
+        is_crowded = owner[0] == UNSIGNED and self._refused_in[UNSIGNED] >= limits.audit_strangers_max
+        if is_crowded or self._refused[owner] >= limits.audit_refusals_each_max:
+            self.leave_out(NOBODY if is_crowded else owner, 1)
             return False
-        self._refused[who] += 1
+        self._refused[owner] += 1
+        self._refused_in[owner[0]] += 1
         return True
 
 
 class ForwardedAudit(_Choice):
     """Implements ports.Audit in a gateway. `add` leads to `AuditLog.add` of its node."""
 
-    def __init__(self, registry: Registry, clock: Clock, add: Callable[[bytes, str | None], None]) -> None:
+    def __init__(self, registry: Registry, clock: Clock, add: Callable[[Owner, list[bytes]], None]) -> None:
         super().__init__(registry, clock)
         self._add: Final = add
+        self.left_out = 0
 
-    def _keep(self, event: Event) -> None:
-        now = self._clock.now()
-        try:
-            names = _names_in(self._registry, [(now, event)])
-        except (Unavailable, RowDamaged):
-            names = {}  # the line still has the access key
-        self._add(_encoded(now, event, names), _who(event) if _is_refused(event) else None)
+    def leave_out(self, owner: Owner, count: int) -> None:
+        self.left_out += count
+
+    def _keep(self, owner: Owner, event: Event) -> None:
+        self._add(owner, lines_of(self._clock.now(), event, _names_in(self._registry, [event])))
 
     async def find(self, question: Question) -> Answer:
         raise Unavailable("only the node reads the audit log")
@@ -146,25 +127,49 @@ class AuditLog(_Choice):
 
     def __init__(self, folder: Path, registry: Registry, clock: Clock) -> None:
         super().__init__(registry, clock)
-        self._changes: Final = Trail(folder, "changes", limits.audit_changes_bytes_max)
-        self._refusals: Final = Trail(folder, "refusals", limits.audit_refusals_bytes_max)
+        self._folder: Final = folder
+        self._opened: tuple[Series, Series] | None = None  # refusals and changes
         self._writing: Final = trio.Lock()
         self._reading: Final = trio.CapacityLimiter(1)  # a search may read half a gigabyte, and anyone can ask for one
-        self._waiting: Waiting = []
+        self._waiting: _Waiting = {}
+        self._waiting_bytes = 0
+        self._left_out: Counter[Owner] = Counter()
         self._is_failing = False
 
-    def add(self, line: bytes, refused: str | None) -> None:
-        """Keep a line of a gateway. `refused`: who was; None: it is not a refusal."""
-        if refused is None or self._has_room_for(refused):
-            self._keep(_Made(line, refused is not None))
-        else:
-            self.left_out += 1
+    def add(self, owner: Owner, lines: Sequence[bytes]) -> None:
+        """Keep the lines that a gateway has made of one event."""
+        if owner[-1] != REFUSALS or self._admit_refusal(owner):
+            self._queue(owner, lines, _EVENT_BYTES + sum(map(len, lines)))
 
-    def _keep(self, event: Event | _Made) -> None:
-        if len(self._waiting) >= limits.audit_waiting_max:
-            self.left_out += 1
-            return
-        self._waiting.append((self._clock.now(), event))
+    def leave_out(self, owner: Owner, count: int) -> None:
+        if count:
+            owner = (*owner[:-1], REFUSALS)
+            is_named = owner in self._left_out or len(self._left_out) < limits.audit_strangers_max
+            self._left_out[owner if is_named else NOBODY] += count
+
+    def _keep(self, owner: Owner, event: Event) -> None:
+        weight = _EVENT_BYTES + len(event.key) + len(event.bucket) + len(event.message)
+        if event.keys:
+            weight += sum(_KEY_BYTES + len(key) + len(version) for key, version, _ in event.keys)
+        if event.fields or event.refusal is not None:
+            weight += _DETAILS_BYTES
+        self._queue(owner, event, weight)
+
+    def _queue(self, owner: Owner, event: Event | Sequence[bytes], weight: int) -> None:
+        self._waiting.setdefault(owner, []).append((self._clock.now(), event, weight))
+        self._waiting_bytes += weight
+        if self._waiting_bytes > limits.audit_waiting_bytes_max:
+            self._shed_waiting()
+
+    def _shed_waiting(self) -> None:
+        """Drop the newest events of whoever has most, an eighth of the queue at once."""
+        weights = {owner: [weight for _, _, weight in reversed(items)] for owner, items in self._waiting.items()}
+        for owner, count in shed(weights, self._waiting_bytes - limits.audit_waiting_bytes_max * 7 // 8).items():
+            self._waiting_bytes -= sum(weights[owner][:count])
+            del self._waiting[owner][-count:]
+            if not self._waiting[owner]:
+                del self._waiting[owner]
+            self.leave_out(owner, count)
 
     async def run(self) -> None:
         """Write until cancelled, and then what is left."""
@@ -176,181 +181,93 @@ class AuditLog(_Choice):
         finally:
             with trio.CancelScope(shield=True):
                 await self._write()
-                self._changes.close()
-                self._refusals.close()
+                async with self._writing:
+                    await trio.to_thread.run_sync(self._close)
 
     async def find(self, question: Question) -> Answer:
         await self._write()
         try:
-            async with self._writing:
-                extents = await trio.to_thread.run_sync(lambda: (self._refusals.extent(), self._changes.extent()))
-            look = _check if question.is_check else _search
-            return await trio.to_thread.run_sync(look, question, extents, limiter=self._reading)
+            async with self._reading:
+                async with self._writing:
+                    look = await trio.to_thread.run_sync(self._prepare, question)
+                return await trio.to_thread.run_sync(look)
         except OSError as error:
             raise Unavailable(f"the audit log cannot be read: {error}") from error
 
+    def _prepare(self, question: Question) -> Callable[[], Answer]:
+        """Note how the files are now, and return what reads them while writing goes on."""
+        refusals, changes = self._series()
+        if question.is_check:
+            snapshots = [(series, series.snapshot()) for series in (refusals, changes)]
+            return lambda: verify(snapshots)
+        files = refusals.files(), changes.files(only_shared=question.only_refused)  # 0.2 kept refused keys there
+        return lambda: search(self._folder, question, *files)
+
     async def _write(self) -> None:
         async with self._writing:
-            waiting, self._waiting = self._waiting, []
-            left_out, self.left_out = self.left_out, 0
+            await trio.lowlevel.checkpoint()
+            waiting, self._waiting, self._waiting_bytes = self._waiting, {}, 0
+            left_out, self._left_out = self._left_out, Counter()
             if not waiting and not left_out:
                 return
-            names = _names_in(self._registry, waiting)
+            events = (event for items in waiting.values() for _, event, _ in items if isinstance(event, Event))
+            names = _names_in(self._registry, events)
             try:
-                await trio.to_thread.run_sync(self._put, waiting, names, left_out, self._clock.now())
+                with trio.CancelScope(shield=True):
+                    await trio.to_thread.run_sync(self._put, waiting, left_out, names, self._clock.now())
             except OSError as error:
-                self.left_out += left_out + len(waiting)
+                for owner, count in (*left_out.items(), *((owner, len(items)) for owner, items in waiting.items())):
+                    self.leave_out(owner, count)
                 if not self._is_failing:
                     log.error("the audit log cannot be written", why=str(error))
                 self._is_failing = True
             else:
                 self._is_failing = False
 
-    def _put(self, waiting: Waiting, names: Mapping[str, str], left_out: int, now: Instant) -> None:
-        changes: list[bytes] = []
-        refusals: list[bytes] = []
-        for at, event in waiting:
-            line, is_refused = event if isinstance(event, _Made) else (_encoded(at, event, names), _is_refused(event))
-            (refusals if is_refused else changes).append(line)
-        if left_out:
-            refusals.append(msgspec.json.encode(Line(_time(now), left_out=left_out)))
-        if changes:
-            self._changes.append(changes)
-        if refusals:
-            self._refusals.append(refusals)
+    def _put(self, waiting: _Waiting, left_out: Counter[Owner], names: Mapping[str, str], now: Instant) -> None:
+        """Write, and remove from `waiting` and `left_out` what was written. Raises OSError."""
+        refusals, changes = self._series()
+        for owner in list(waiting):
+            lines: list[bytes] = []
+            for at, event, _ in waiting[owner]:
+                lines += lines_of(at, event, names) if isinstance(event, Event) else event
+            (refusals if owner[-1] == REFUSALS else changes).append(owner, lines)
+            del waiting[owner]
+        for owner in list(left_out):
+            refusals.append(owner, [left_out_line(now, owner, left_out[owner])])
+            del left_out[owner]
 
+    def _series(self) -> tuple[Series, Series]:
+        """Raises OSError."""
+        if self._opened is None:
+            self._opened = (
+                Series(self._folder, REFUSALS, Bounds(limits.audit_refusals_bytes_max)),
+                Series(self._folder, "changes", Bounds(limits.audit_changes_bytes_max)),
+            )
+        return self._opened
 
-def _who(event: Event) -> str:
-    return event.caller.access_key or event.remote  # anyone can claim a key
-
-
-def _is_refused(event: Event) -> bool:
-    return event.status in (401, 403) and event.code != "InvalidObjectState"
-
-
-def _names_in(registry: Registry, waiting: Waiting) -> dict[str, str]:
-    """The names of all users that lines will speak of."""
-    view, found = registry.view(), {}
-    for _, event in waiting:
-        if isinstance(event, _Made):
-            continue
-        users = [UserId(event.caller.actor)]
-        if event.caller.is_root:
-            found[str(event.caller.user)] = "root"
-        if event.refusal is not None and event.refusal.resource.bucket is not None:
-            users += [event.refusal.resource.bucket.owner, event.refusal.resource.initiator or UserId("")]
-        for user in users:
-            if user and user not in found:
-                found[user] = queries.called(view, user)
-    return found
-
-
-def _encoded(at: Instant, event: Event, names: Mapping[str, str]) -> bytes:
-    """A line. What a client sent may not end the log, so a fault in its reason is logged instead of the reason."""
-    try:
-        return msgspec.json.encode(_line(at, event, names))
-    except Exception as error:
-        log.error("an event has no full line", request=event.request, exc_info=error)
-        return msgspec.json.encode(Line(_time(at), event.operation, event.request, status=event.status, message="?"))
-
-
-def _line(at: Instant, event: Event, names: Mapping[str, str]) -> Line:
-    why = None
-    if event.refusal is not None:
-        context = event.refusal.context
-        then = msgspec.structs.replace(context, now=lambda: at)
-        why = explain(msgspec.structs.replace(event.refusal, context=then), names)
-    version = next((value.decode() for name, value in event.headers if name == b"x-amz-version-id"), "")
-    return Line(
-        _time(at),
-        event.operation,
-        event.request,
-        names.get(event.caller.actor, ""),
-        event.caller.access_key or (_OPERATOR if event.method == ADMIN else event.claimed_key),
-        event.remote,
-        event.bucket or _field(event, "bucket"),
-        event.key or _field(event, "prefix"),
-        version,
-        event.status,
-        event.code,
-        event.message[: limits.audit_text_chars_max],
-        event.agent,
-        [Key(*each) for each in event.keys],
-        event.fields,
-        why,
-    )
-
-
-def _field(event: Event, name: str) -> str:
-    """What a call of the admin API is about, so that it is found with the other lines of a bucket."""
-    value = event.fields.get(name, "")
-    return value if isinstance(value, str) else ""
-
-
-def _time(at: Instant) -> str:
-    return f"{_second(at // 1000)}.{at % 1000:03}Z"
-
-
-@lru_cache(maxsize=8)  # the lines of one write share it
-def _second(seconds: int) -> str:
-    return datetime.fromtimestamp(seconds, UTC).replace(tzinfo=None).isoformat()
-
-
-def _check(_: Question, extents: Sequence[Extent]) -> Answer:
-    found = [check(extent) for extent in extents]
-    faults = tuple(fault for each in found for fault in each.faults)
-    newest = " ".join(extent.newest.decode() for extent in extents)
-    return Answer(faults=faults, count=sum(each.lines_count for each in found), newest=newest)
-
-
-_decode: Final = msgspec.json.Decoder(Line).decode
-
-
-def _search(question: Question, extents: Sequence[Extent]) -> Answer:
-    """The newest lines that fit, of all files together."""
-    named = {"request": question.request, "bucket": question.bucket, "key": question.key}
-    needles = [b'"%s":%s' % (name.encode(), msgspec.json.encode(word)) for name, word in named.items() if word]
-    if question.user:
-        needles.append(msgspec.json.encode(question.user))
-    limit = min(question.limit, limits.audit_answer_lines_max)
-    wanted = extents[:1] if question.only_refused else extents
-    fits = _fitting(question)
-    lines = sorted((line for each in wanted for line in search(each, needles, fits, limit + 1)), reverse=True)
-    taken: list[str] = []
-    room = limits.audit_answer_bytes_max
-    for line in lines[:limit]:
-        taken.append(_shortened(question, line))
-        room -= len(taken[-1].encode())
-        if room < 0:
-            return Answer(tuple(taken[:-1]), is_cut=True)
-    return Answer(tuple(taken), is_cut=len(lines) > limit)
-
-
-def _fitting(question: Question) -> Callable[[bytes], bool]:
-    since = _time(question.since)
-
-    def fits(text: bytes) -> bool:
+    def _close(self) -> None:
         try:
-            line = _decode(text)
-        except msgspec.DecodeError:  # somebody changed it, which a check reveals
-            return False
-        return (
-            bool(line.operation)
-            and line.at >= since
-            and question.request in ("", line.request)
-            and question.bucket in ("", line.bucket)
-            and (question.key in ("", line.key) or any(each.key == question.key for each in line.keys))
-            and question.user in ("", line.user, line.access_key)
-        )
-
-    return fits
+            for series in self._opened or ():
+                series.note_digests()
+        except OSError as error:
+            log.error("the audit log cannot be written", why=str(error))
 
 
-def _shortened(question: Question, text: bytes) -> str:
-    """A line for an answer: of a thousand keys those that were looked for."""
-    line: dict[str, Any] = msgspec.json.decode(text)
-    keys = line.get("keys", ())
-    if len(keys) > _KEYS_SHOWN_MAX:
-        line["keys"] = [each for each in keys if question.key in ("", each["key"])][:_KEYS_SHOWN_MAX]
-        line["keys_count"] = len(keys)
-    return msgspec.json.encode(line).decode()
+def _names_in(registry: Registry, events: Iterable[Event]) -> dict[str, str]:
+    """The names of all users that lines will speak of. Without rows, a line still has the access key."""
+    found: dict[str, str] = {}
+    try:
+        view = registry.view()
+        for event in events:
+            users = [UserId(event.caller.actor)]
+            if event.caller.is_root:
+                found[str(event.caller.user)] = "root"
+            if event.refusal is not None and event.refusal.resource.bucket is not None:
+                users += [event.refusal.resource.bucket.owner, event.refusal.resource.initiator or UserId("")]
+            for user in users:
+                if user and user not in found:
+                    found[user] = queries.called(view, user)
+    except (Unavailable, RowDamaged):
+        return found
+    return found

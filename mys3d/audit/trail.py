@@ -1,195 +1,182 @@
-"""Files of lines, each chained to the one before it.        Floor: driver. Called by: log.
+"""Files of lines, each chained to the one before it.        Floor: driver. Called by: series, ledger, search.
 
 Law: a line is a JSON object that ends with its digest: BLAKE3 of the digest before it and of the line without it. A
-file begins with the last digest of the file before it. So a line that is missing, changed or put in between shows, and
-so does a missing file, unless it is the oldest. Files together never take more than their bound for longer than a
-write: the oldest go.
+file begins with the last digest of the file before it in its trail. So a line that is missing, changed or put in
+between shows. Every function waits for the disk and raises OSError.
 LIMIT: an account that may write the files can chain all later lines again. Compare with a digest noted elsewhere.
 """
 
 import os
 import re
-from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 from blake3 import blake3
 
-from mys3d import limits
+from mys3d import durable, limits
 
-_START: Final = b"0" * 32  # what the first line of all is chained to
+START: Final = b"0" * 32  # what the first line of a trail is chained to
 _MARK: Final = b',"digest":"'
-_TAIL_BYTES: Final = len(_MARK) + len(_START) + len(b'"}')
+TAIL_BYTES: Final = len(_MARK) + len(START) + len(b'"}')  # that the digest adds to a line
 _HEAD: Final = re.compile(rb'\{"file":\d+,"before":"([0-9a-f]{32})"\}')
-_FAULTS_MAX: Final = 20  # named of one check
+_TIME: Final = re.compile(rb'\{"at":"([-0-9T:.Z]{24})"')
+_LEFT_OUT: Final = re.compile(rb',"left_out":(\d{1,18})\}')
+_END_BYTES: Final = 4096  # read first in search of the last line
 
 
-class Extent(NamedTuple):
-    """The files as they were at one moment. What is written later is not read."""
+@dataclass(slots=True)
+class File:
+    """What is known of a file without reading it."""
 
-    files: tuple[tuple[Path, int], ...]  # with their sizes, oldest first
-    newest: bytes  # the digest of the last line
-
-
-class Checked(NamedTuple):
-    """What reading all lines found."""
-
-    lines_count: int
-    faults: tuple[str, ...]
+    name: str
+    size: int = 0
+    newest: bytes = START  # the digest of its last line
+    until: str = ""  # the time of its last line; empty: it has none
+    is_torn: bool = False  # a write failed, so it may be longer than `size`
 
 
-class Trail:
-    """One series of files. Every call waits for the disk, and one call is made at a time."""
+@dataclass(slots=True)
+class Checked:
+    """What reading lines has found so far."""
 
-    def __init__(self, folder: Path, name: str, bytes_max: int, file_bytes: int = limits.audit_file_bytes) -> None:
-        self._folder: Final = folder
-        self._name: Final = name
-        self._bytes_max: Final = bytes_max
-        self._file_bytes: Final = file_bytes
-        self._file: int | None = None  # None: the next write opens it
-        self._size = 0
-        self._newest = _START
+    lines_count: int = 0
+    left_out_count: int = 0
+    oldest: str = ""  # the time of the oldest line; empty: there is none
+    faults: list[str] = field(default_factory=list)
 
-    def append(self, objects: Sequence[bytes]) -> None:
-        """Write some JSON objects, a line each. Raises OSError: some of them may be missing at the end."""
-        try:
-            if self._file is None or self._size >= self._file_bytes:
-                self._open()
-            self._write(objects)
-        except OSError:
-            self.close()
-            raise
+    def add_fault(self, fault: str) -> None:
+        if len(self.faults) < limits.audit_faults_max:
+            self.faults.append(fault)
 
-    def extent(self) -> Extent:
-        """Raises OSError."""
-        if self._file is None:
-            self._open()
-        return Extent(tuple((path, path.stat().st_size) for _, path in self._files()), self._newest)
 
-    def close(self) -> None:
-        if self._file is not None:
-            os.close(self._file)
-            self._file = None
+def begin(folder: Path, name: str, number: int, before: bytes) -> File:
+    """Create a file that continues the digest `before`."""
+    folder.mkdir(mode=0o700, exist_ok=True)
+    file = File(name, newest=before)
+    os.close(os.open(folder / name, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600))
+    try:
+        append(folder, file, [b'{"file":%d,"before":"%s"}' % (number, before)])
+    except OSError:
+        (folder / name).unlink(missing_ok=True)
+        raise
+    return file
 
-    def _write(self, objects: Sequence[bytes]) -> None:
-        lines, before = [], self._newest
-        for each in objects:
-            before = digest_of(before, each)
-            lines.append(each[:-1] + _MARK + before + b'"}\n')
-        data = b"".join(lines)
-        assert self._file is not None
+
+def append(folder: Path, file: File, objects: Sequence[bytes], *, sync: bool = False) -> None:
+    """Write JSON objects, a line each. After an error, the next call removes what was written of them."""
+    lines, before = [], file.newest
+    for each in objects:
+        before = digest_of(before, each)
+        lines.append(each[:-1] + _MARK + before + b'"}\n')
+    data = b"".join(lines)
+    descriptor = os.open(f"{folder}/{file.name}", os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC)
+    try:
+        if file.is_torn:
+            os.ftruncate(descriptor, file.size)
+        file.is_torn = True
         left = memoryview(data)
         while left:
-            left = left[os.write(self._file, left) :]
-        self._newest = before
-        self._size += len(data)
-
-    def _open(self) -> None:
-        """Continue the last file, or begin the next one and remove the oldest."""
-        self.close()
-        self._folder.mkdir(mode=0o700, exist_ok=True)
-        files = self._files()
-        number = files[-1][0] if files else 0
-        if files:
-            self._size, self._newest = _mended(files[-1][1])
-        is_new = not files or self._size >= self._file_bytes or not self._size
-        if is_new:
-            number += 1
-            self._make_room(files)
-        flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC
-        self._file = os.open(self._path(number), flags, 0o600)
-        if is_new:
-            self._size = 0
-            self._write([b'{"file":%d,"before":"%s"}' % (number, self._newest)])
-
-    def _make_room(self, files: Sequence[tuple[int, Path]]) -> None:
-        sizes = [path.stat().st_size for _, path in files]
-        disk = os.statvfs(self._folder)
-        bytes_max = min(self._bytes_max, disk.f_blocks * disk.f_frsize // limits.audit_disk_parts)
-        total = sum(sizes) + self._file_bytes
-        for (_, path), size in zip(files, sizes, strict=True):
-            if total <= bytes_max:
-                return
-            path.unlink()
-            total -= size
-
-    def _files(self) -> list[tuple[int, Path]]:
-        start, end = f"{self._name}-", ".jsonl"
-        names = (path.name for path in self._folder.iterdir())
-        numbers = (name.removeprefix(start).removesuffix(end) for name in names if name.startswith(start))
-        return [(number, self._path(number)) for number in sorted(int(each) for each in numbers if each.isdecimal())]
-
-    def _path(self, number: int) -> Path:
-        return self._folder / f"{self._name}-{number:08}.jsonl"
+            left = left[os.write(descriptor, left) :]
+        if sync:
+            durable.sync_data(descriptor)
+    finally:
+        os.close(descriptor)
+    file.size, file.newest, file.is_torn = file.size + len(data), before, False
+    file.until = max(file.until, time_of(objects[-1]))
 
 
-def _mended(path: Path) -> tuple[int, bytes]:
-    """Cut off a last line that was not written to its end. Returns the size, and the last digest."""
-    data = path.read_bytes()
-    size = data.rfind(b"\n") + 1
-    if size < len(data):
-        os.truncate(path, size)
-    return size, data[size - len(_START) - 3 : size - 3] if size else _START
+def reopen(folder: Path, names: Sequence[str]) -> list[File]:
+    """Read the ends of the files of a trail, and cut off a last line that was not written to its end."""
+    files, newest = [], START
+    for name in names:
+        size, line = last_line(folder / name)
+        if name == names[-1] and size < (folder / name).stat().st_size:
+            os.truncate(folder / name, size)
+        newest = _split(line)[1] if line else newest
+        files.append(File(name, size, newest, time_of(line)))
+    return files
+
+
+def last_line(path: Path) -> tuple[int, bytes]:
+    """Return where the last complete line of a file ends, and that line."""
+    with path.open("rb") as file:
+        size, count = file.seek(0, os.SEEK_END), _END_BYTES
+        while True:
+            start = file.seek(max(0, size - count))
+            data = file.read()
+            stop = data.rfind(b"\n") + 1
+            first = data.rfind(b"\n", 0, max(0, stop - 1)) + 1
+            if first or not start:
+                return start + stop, data[first : max(0, stop - 1)]
+            count *= 8
 
 
 def digest_of(before: bytes, line: bytes) -> bytes:
     """The digest of a line that stands after one with the digest `before`, in hex."""
-    return blake3(before + line).hexdigest(length=len(_START) // 2).encode()
+    return blake3(before + line).hexdigest(length=len(START) // 2).encode()
 
 
-def check(extent: Extent) -> Checked:
-    """Read all lines again, and compare each with its digest. Raises OSError."""
-    faults: list[str] = []
-    count, before = 0, None
-    for path, size in extent.files:
-        for number, line in enumerate(_lines(path, size), 1):
-            body, digest = line[:-_TAIL_BYTES] + b"}", line[-_TAIL_BYTES + len(_MARK) : -2]
-            head = _HEAD.fullmatch(body) if number == 1 else None
-            if number == 1 and head is None:
-                faults.append(f"{path.name}: expected a first line that names the digest before it")
-            if head is not None and before is None:
-                before = head[1]  # of the oldest file: what it continues is gone
-            if before is None or digest_of(before, body) != digest:
-                faults.append(f"{path.name}, line {number}: it was changed, or lines are missing before it")
-            before = digest
-            count += 1
-    if before is not None and before != extent.newest:
-        faults.append("the newest lines are missing")
-    return Checked(count, tuple(faults[:_FAULTS_MAX]))
+def time_of(line: bytes) -> str:
+    """Return the time with which a line begins. Empty: it has none."""
+    found = _TIME.match(line)
+    return "" if found is None else found[1].decode()
 
 
-def search(extent: Extent, needles: Sequence[bytes], take: Callable[[bytes], bool], limit: int) -> Iterator[bytes]:
-    """The newest `limit` lines that hold all needles and that `take` takes, newest first. Raises OSError.
+def check(folder: Path, files: Sequence[File], noted: Mapping[str, Collection[bytes]], checked: Checked) -> list[str]:
+    """Read the files of a trail, and compare each line with its digest. Return the names of those that are not there.
 
-    Older files are not read once there are enough.
+    `noted`: digests that a file must still have, by its name.
     """
-    for path, size in reversed(extent.files):
-        blocks = (block for block in _blocks(path, size) if all(needle in block for needle in needles))
-        lines = (line for block in blocks for line in block.splitlines() if all(each in line for each in needles))
-        found = deque(filter(take, lines), maxlen=limit)
-        yield from reversed(found)
-        limit -= len(found)
-        if limit <= 0:
-            return
+    missing, before = [], None
+    for file in files:
+        try:
+            before = _check_file(folder, file, before, set(noted.get(file.name, ())), checked)
+        except FileNotFoundError:
+            missing.append(file.name)
+            before = None
+    return missing
 
 
-def _lines(path: Path, size: int) -> Iterator[bytes]:
-    for block in _blocks(path, size):
-        yield from block.splitlines()
+def _check_file(folder: Path, file: File, before: bytes | None, unseen: set[bytes], checked: Checked) -> bytes | None:
+    """Return its last digest. `before`: None if what it continues is gone."""
+    for number, line in enumerate(lines_of(folder, file), 1):
+        body, digest = _split(line)
+        head = _HEAD.fullmatch(body) if number == 1 else None
+        if number == 1 and head is None:
+            checked.add_fault(f"{file.name}: expected a first line that names the digest before it")
+        if head is not None and before is None:
+            before = head[1]
+        if before is None or digest_of(before, body) != digest:
+            checked.add_fault(f"{file.name}, line {number}: it was changed, or lines are missing before it")
+        if number == 2 and (at := time_of(line)):
+            checked.oldest = min(checked.oldest or at, at)
+        if left_out := _LEFT_OUT.fullmatch(body, body.rfind(b",")):
+            checked.left_out_count += int(left_out[1])
+        before = digest
+        unseen.discard(digest)
+        checked.lines_count += 1
+    if file.size and before != file.newest:
+        checked.add_fault(f"{file.name}: the newest lines are missing or changed")
+    elif unseen:
+        checked.add_fault(f"{file.name}: lines that it had at an earlier check or stop are missing or changed")
+    return before
 
 
-def _blocks(path: Path, size: int) -> Iterator[bytes]:
-    """Whole lines from the first `size` bytes of a file, many at once: most hold nothing that is looked for."""
-    try:
-        file = path.open("rb")
-    except FileNotFoundError:  # removed since, to make room
-        return
-    with file:
-        while size > 0:
-            block = file.read(min(limits.audit_block_bytes, size))
-            if not block:
-                return
-            block += file.readline() if len(block) < size else b""
-            size -= len(block)
-            yield block
+def _split(line: bytes) -> tuple[bytes, bytes]:
+    """Return a line without its digest, and the digest."""
+    return line[:-TAIL_BYTES] + b"}", line[-TAIL_BYTES + len(_MARK) : -2]
+
+
+def lines_of(folder: Path, file: File, needles: Sequence[bytes] = ()) -> Iterator[bytes]:
+    """Yield the lines that hold all needles, the oldest first. What lies beyond the size of `file` is not read."""
+    left = file.size
+    with (folder / file.name).open("rb") as opened:
+        while left > 0 and (block := opened.read(min(limits.audit_block_bytes, left))):
+            block += opened.readline() if len(block) < left else b""
+            left -= len(block)
+            if not needles:
+                yield from block.splitlines()
+            elif all(needle in block for needle in needles):  # most blocks hold nothing that is looked for
+                yield from (line for line in block.splitlines() if all(needle in line for needle in needles))

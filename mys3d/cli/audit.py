@@ -18,6 +18,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.cli.units import parse_span
+from mys3d.model.audit import REFUSED_KEY
 
 _json = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 
@@ -110,16 +111,28 @@ def _reasons(reasons: dict[str, Any]) -> Iterator[str]:
 
 def _summary(line: dict[str, Any]) -> str:
     """Who did what, when, from where, and what came of it."""
-    key = line.get("access_key")
-    who = f"{line['user']} ({key})" if line.get("user") else key or "unsigned"
     what = f"{line['operation']} {line.get('bucket', '')}" + (f"/{line['key']}" if line.get("key") else "")
     version = f" version {line['version']}" if line.get("version") else ""
-    keys = "".join(f" {each['key']}" for each in line.get("keys", ()))
+    keys = "".join(f" {_key(each)}" for each in line.get("keys", ()))
     more = f" and others, {line['keys_count']} in all" if line.get("keys_count", 0) > len(line.get("keys", ())) else ""
     code = f" {line['code']}" if line.get("code") else ""
     place = f" from {line['from']}" if line.get("from") else ""
     number = f"  {line['request']}" if line.get("request") else ""
-    return f"{line['at']}  {who}{place}  {what.rstrip()}{version}{keys}{more}  {line['status']}{code}{number}"
+    return f"{line['at']}  {_who(line)}{place}  {what.rstrip()}{version}{keys}{more}  {line['status']}{code}{number}"
+
+
+def _who(line: dict[str, Any]) -> str:
+    """Anyone can claim any text as its key, so that never stands where a user's name would."""
+    key = line.get("access_key", "")
+    if line.get("user"):
+        return f"{line['user']} ({key})"
+    return f"unverified, claims {json.dumps(key, ensure_ascii=False)}" if line.get("is_claimed") else key or "unsigned"
+
+
+def _key(each: dict[str, str]) -> str:
+    """One key of DeleteObjects, and why it stayed."""
+    code = each.get("code", "")
+    return f"{each['key']} ({'refused' if code == REFUSED_KEY else f'failed: {code}'})" if code else each["key"]
 
 
 def _name_away(away: list[str]) -> None:
@@ -177,7 +190,22 @@ def _verify(data: str | None, as_json: bool) -> Exit:
             echo(f"{node['name']}: {fault}")
         state = "is not whole" if node["faults"] else "is whole"
         echo(f"{node['name']}: {state}, {node['lines_count']} lines, the newest are {node['newest']}")
+        echo(*(f"{node['name']}: {words}" for words in _coverage(node)))
     return Exit.FAILED if any(node["faults"] or node["error"] for node in nodes) else Exit.OK
+
+
+def _coverage(node: dict[str, Any]) -> Iterator[str]:
+    """Which time the lines of a node cover. A node of release 0.2 does not say."""
+    if not node.get("oldest"):
+        yield "it has no events, or its software does not say which time they cover"
+        return
+    yield f"the oldest line is of {node['oldest']}; it removed none after {node['complete_since']}"
+    for each in node["removed"]:
+        who = f" of {_who(each)}" if each.keys() - {"until", "kind"} else ""
+        place = f" from {each['from']}" if "from" in each else ""
+        yield f"removed to make room: {each['kind']}{who}{place} until {each['until']}"
+    if node["left_out_count"]:
+        yield f"{node['left_out_count']} events were only counted: too many refusals, or a disk that was slow or broken"
 
 
 @click.command()

@@ -1,8 +1,12 @@
 """What a node is asked about its audit log, and what it answers.        Floor: model (pure)."""
 
+from typing import Final
+
 import msgspec
 
 from mys3d.model.names import Instant
+
+REFUSED_KEY: Final = "AccessDenied"  # the code of a key that DeleteObjects may not remove
 
 
 class Question(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -18,6 +22,16 @@ class Question(msgspec.Struct, frozen=True, omit_defaults=True):
     is_check: bool = False  # read all lines and check their chain; nothing else counts then
 
 
+class Removed(msgspec.Struct, frozen=True, omit_defaults=True, rename={"remote": "from"}):
+    """Lines of one caller that a node removed to make room."""
+
+    until: str  # the time of the newest of them
+    kind: str  # reads, writes, deletions, others or refusals
+    user: str = ""
+    access_key: str = ""
+    remote: str = ""  # of a caller without a key: the address in the newest of them
+
+
 class Answer(msgspec.Struct, frozen=True, omit_defaults=True):
     """Lines of one node as they are in its files, or what is wrong with them."""
 
@@ -25,4 +39,8 @@ class Answer(msgspec.Struct, frozen=True, omit_defaults=True):
     is_cut: bool = False  # there are more
     faults: tuple[str, ...] = ()  # a sentence for each place where lines are missing or changed
     count: int = 0  # of the lines that were checked
-    newest: str = ""  # the digest of the newest line
+    newest: str = ""  # digests that vouch for all lines
+    oldest: str = ""  # the time of the oldest line; empty: there is none, or the node has release 0.2
+    complete_since: str = ""  # no line after this time was removed
+    removed: tuple[Removed, ...] = ()  # the latest first
+    left_out_count: int = 0  # of events that never got a line

@@ -5,10 +5,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 from trio.testing import wait_all_tasks_blocked
 
 from mys3d import limits
-from mys3d.audit.log import AuditLog
+from mys3d.audit.log import AuditLog, ForwardedAudit
 from mys3d.cluster_settings import AuditReads
 from mys3d.errors import Unavailable
 from mys3d.model.access import account_number
@@ -94,7 +95,7 @@ async def test_a_flood_of_refusals_hides_neither_others_nor_deletions(audit: Aud
     for number in range(10_000):
         audit.note(refusal(f"flood {number}", ANONYMOUS))
     audit.note(refusal("mine"))
-    assert len(audit._waiting) == limits.audit_refusals_each_max + 2, "memory does not grow"
+    assert sum(map(len, audit._waiting.values())) == limits.audit_refusals_each_max + 2, "memory does not grow"
     found = await lines(audit, limit=1000)
     assert len(found) == limits.audit_refusals_each_max + 2
     assert {"gone", "mine"} < {line["request"] for line in found}
@@ -134,4 +135,87 @@ async def test_a_check_covers_all_files(audit: AuditLog, tmp_path: Path) -> None
     kept = file.read_text().splitlines(keepends=True)
     file.write_text("".join(kept[:2] + kept[3:]))
     found = await audit.find(Question(is_check=True))
-    assert found.faults == ("changes-00000001.jsonl, line 3: it was changed, or lines are missing before it",)
+    assert found.faults == (f"{file.name}, line 3: it was changed, or lines are missing before it",)
+
+
+BOB = Principal(AccessKey("BOB"), UserId("b" * 64), is_root=False)
+
+
+def deleting(request: str, *keys: tuple[str, str, str], caller: Principal = ANN) -> Event:
+    return Event(request, "POST", "10.0.0.9", "DeleteObjects", caller, "photos", "", 200, keys=keys)
+
+
+async def test_refused_keys_are_a_refusal_and_the_others_a_change(audit: AuditLog) -> None:
+    audit.note(deleting("1", ("gone", "", ""), ("stays", "", "AccessDenied"), ("odd", "v", "NoSuchVersion")))
+    (refused,) = await lines(audit, only_refused=True)
+    assert (refused["status"], refused["keys"]) == (403, [{"key": "stays", "code": "AccessDenied"}])
+    assert await lines(audit, bucket="photos", key="stays") == await lines(audit, request="1", limit=1) == [refused]
+    (changed,) = await lines(audit, bucket="photos", key="gone")
+    assert (changed["status"], [each["key"] for each in changed["keys"]]) == (200, ["gone", "odd"])
+
+
+async def test_a_deletion_that_removed_nothing_is_no_change(audit: AuditLog, tmp_path: Path) -> None:
+    for number in range(100):
+        audit.note(deleting(str(number), ("k", "", "AccessDenied"), caller=ANONYMOUS))
+        audit.note(deleting(str(number), ("k", "v", "NoSuchVersion"), caller=ANONYMOUS))
+    assert len(await lines(audit)) == limits.audit_refusals_each_max
+    assert list((tmp_path / "audit").glob("changes-*")) == []
+
+
+async def test_refusals_from_many_addresses_and_keys_leave_others_their_reasons(audit: AuditLog) -> None:
+    for number in range(2 * limits.audit_strangers_max):
+        audit.note(Event("flood", "GET", f"10.0.0.{number % 200}", "GetObject", status=403))
+    for number in range(2 * limits.audit_reasons_max):
+        audit.note(refusal("bob", replace(BOB, access_key=AccessKey(f"BOB{number}"))))
+    audit.note(refusal("mine"))
+    assert "why" in (await lines(audit, request="mine"))[0]
+    of_bob = await lines(audit, request="bob", limit=1000)
+    assert sorted("why" in line for line in of_bob) == [False] * 50 + [True] * limits.audit_reasons_max
+    assert (await audit.find(Question(is_check=True))).left_out_count == limits.audit_strangers_max
+
+
+async def test_a_full_queue_drops_the_events_of_who_filled_it(audit: AuditLog, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "audit_waiting_bytes_max", 100_000)
+    for number in range(1000):
+        audit.note(replace(event("PUT", 200, "flood"), caller=replace(BOB, access_key=AccessKey(f"B{number % 50}"))))
+        if number % 100 == 0:
+            audit.note(event("PUT", 200, "mine"))
+        assert audit._waiting_bytes <= 100_000
+    assert len(await lines(audit, request="mine")) == 10
+    kept_count = len(await lines(audit, request="flood", limit=1000))
+    assert kept_count + (await audit.find(Question(is_check=True))).left_out_count == 1000
+
+
+@pytest.mark.parametrize(
+    "flood",
+    [
+        Event("flood", "DELETE", "::1", "DeleteObject", BOB, "b", "k", 204),
+        Event("flood", "PUT", "::1", "PutObject", BOB, "b", "k", 503),
+        Event("flood", "PUT", "::1", "PutObject", ANONYMOUS, "b", "k", 200, place=bucket_of(ANN.user)),
+        Event("flood", "DELETE", "::1", "DeleteObject", replace(ANN, member="umember"), "b", "k", 204),
+        Event("flood", "DELETE", "::1", "DeleteObject", replace(ANN, access_key=AccessKey("ANN2")), "b", "k", 204),
+        Event("flood", "PUT", "::1", "PutObject", ANN, "b", "k", 200),
+        Event("flood", "GET", "::1", "GetObject", ANN, "b", "k", 200),
+        Event("flood", "POST", "::1", "GetSessionToken", ANN, status=200),
+        Event("flood", "POST", "::1", "AssumeRoleWithWebIdentity", status=200),
+    ],
+)
+async def test_no_flood_pushes_a_deletion_off_the_disk(
+    audit: AuditLog, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, flood: Event
+) -> None:
+    monkeypatch.setattr(limits, "audit_changes_bytes_max", 200_000)
+    audit.has_reads = True
+    audit.note(event("DELETE", 204, "mine"))
+    for _ in range(2000):
+        audit.note(flood)
+    assert len(await lines(audit, request="mine")) == 1
+    checked = await audit.find(Question(is_check=True))
+    assert (checked.faults, len(checked.removed)) == ((), 1)
+    assert sum(path.stat().st_size for path in (tmp_path / "audit").glob("changes-*")) <= 200_000
+
+
+async def test_lines_of_a_gateway_keep_their_owner(audit: AuditLog, registry: Registry) -> None:
+    gateway = ForwardedAudit(registry, FakeClock(), audit.add)
+    gateway.note(deleting("1", ("gone", "", ""), ("stays", "", "AccessDenied")))
+    assert [(line["user"], line["status"]) for line in await lines(audit)] == [("ann", 403), ("ann", 200)]
+    assert len(await lines(audit, only_refused=True)) == 1

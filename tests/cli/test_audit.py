@@ -110,6 +110,26 @@ def test_a_check_fails_when_lines_are_missing(ask: Any, faults: list[str], code:
     assert json.loads(ask([node], "audit", "--verify", "--json").stdout) == [node]
 
 
+def test_a_check_says_which_time_it_covers_and_what_was_removed(ask: Any) -> None:
+    removed = [{"until": "T2", "kind": "writes", "user": "bob", "access_key": "BOB"}]
+    covered = {"oldest": "T1", "complete_since": "T2", "removed": removed, "left_out_count": 0}
+    node = {"name": "n1", "lines_count": 7, "faults": [], "newest": "ab", "error": ""} | covered
+    assert ask([node], "audit", "--verify").stdout.splitlines()[1:] == [
+        "n1: the oldest line is of T1; it removed none after T2",
+        "n1: removed to make room: writes of bob (BOB) until T2",
+    ]
+
+
+def test_a_key_that_stayed_is_not_shown_as_deleted(ask: Any) -> None:
+    keys = [{"key": "a"}, {"key": "b", "code": "AccessDenied"}, {"key": "c", "code": "SlowDown"}]
+    assert " a b (refused) c (failed: SlowDown) " in ask(found(LINE | {"keys": keys}), "audit").stdout
+
+
+def test_a_stranger_cannot_pose_as_a_user(ask: Any) -> None:
+    line = LINE | {"user": "", "access_key": "root (KEY)", "is_claimed": True}
+    assert '  unverified, claims "root (KEY)" from' in ask(found(line), "audit").stdout
+
+
 def test_a_decision_is_tried(ask: Any) -> None:
     result = ask(REASONS, "policy", "simulate", "bob", "s3:GetObject", "s3://photos/k", "--source-ip", "10.0.0.1")
     assert (result.exit_code, result.stdout.splitlines()[0][:8]) == (5, "missing:")

@@ -8,6 +8,7 @@ from typing import Protocol
 
 import msgspec
 
+from mys3d.audit.lines import Owner
 from mys3d.blobs.outside import Location
 from mys3d.duties.access_logs import LogTarget
 from mys3d.duties.recent import Served
@@ -152,7 +153,7 @@ class NodeSide(Protocol):
 
     def distrust(self, why: str) -> None: ...
 
-    def audit(self, line: bytes, refused: str | None) -> None: ...
+    def audit(self, owner: Owner, lines: list[bytes]) -> None: ...
 
     def log_access(self, origin: Origin, target: LogTarget, folder: str, at: Instant, line: bytes) -> None: ...
 

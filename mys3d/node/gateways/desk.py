@@ -11,7 +11,8 @@ from typing import Final
 
 from mys3d import meters
 from mys3d.api.services import Services
-from mys3d.audit.log import AuditLog
+from mys3d.audit.lines import Owner
+from mys3d.audit.log import NOBODY, AuditLog
 from mys3d.blobs.outside import Location
 from mys3d.duties.access_logs import LogTarget
 from mys3d.duties.recent import Recent, Served
@@ -149,8 +150,8 @@ class Desk(NodeSide, Lookups):
     def distrust(self, why: str) -> None:
         self._ports.registry.distrust(RowDamaged(why))
 
-    def audit(self, line: bytes, refused: str | None) -> None:
-        self._parts.audit.add(line, refused)
+    def audit(self, owner: Owner, lines: list[bytes]) -> None:
+        self._parts.audit.add(owner, lines)
 
     def log_access(self, origin: Origin, target: LogTarget, folder: str, at: Instant, line: bytes) -> None:
         self._parts.services.access_logs.note(origin, target, folder, at, line)
@@ -164,4 +165,4 @@ class Desk(NodeSide, Lookups):
         self._set_in_flight(report.in_flight)
         meters.add_counts(report.counts)
         self._parts.services.key_uses.add(report.key_uses)
-        self._parts.audit.left_out += report.unaudited_count
+        self._parts.audit.leave_out(NOBODY, report.unaudited_count)

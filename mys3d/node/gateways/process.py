@@ -67,7 +67,7 @@ class Gateway(GatewaySide):
         self._blobs: Final = remote.RemoteBlobs(line, lookups)
         self._carrier: Final = remote.RemoteCarrier()
         self._peers: Final = remote.RemotePeers(line)
-        self._audit: Final = ForwardedAudit(registry, clock, lambda text, who: line.tell(NodeSide.audit, text, who))
+        self._audit: Final = ForwardedAudit(registry, clock, lambda who, texts: line.tell(NodeSide.audit, who, texts))
         self._recent: Final = remote.RemoteRecent(line, clock)
         ports = Ports(
             setup.node,
