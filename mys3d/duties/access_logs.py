@@ -1,8 +1,9 @@
 """Server access logs: lines are collected on each node, and become objects in the buckets that want them.
 
 Floor: duties. Called by: operations, node.
-Law: a request waits for no log. Lines wait in a bounded space; those that find none, or whose target refuses them, are
-counted. An orderly stop writes what is left; a node that dies loses what it had not written (Amazon promises no more).
+Law: a request waits for no log. Lines wait in a bounded space; when it is full, the bucket with most of them loses its
+newest. Those, and lines that their target refuses, are counted. An orderly stop writes what is left; a node that dies
+loses what it had not written (Amazon promises no more).
 Source: S3 User Guide, "Logging requests with server access logging", "Best-effort server log delivery".
 """
 
@@ -21,6 +22,7 @@ from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.meters import Counter
 from mys3d.model.acl import Grants
 from mys3d.model.names import BucketName, Instant
+from mys3d.model.shares import shed
 from mys3d.policy.delivery import Origin, Service
 from mys3d.ports import Ports
 from mys3d.registry.documents import Document
@@ -64,14 +66,22 @@ class AccessLogs:
 
     def note(self, origin: Origin, target: LogTarget, folder: str, at: Instant, line: bytes) -> None:
         """Keep one line. `folder`: as `access_log.key_of` wants it."""
-        if self._size + len(line) > limits.access_log_bytes_max:
-            LOST.add(1, "full")
-            return
         day = Instant(at - at % limits.day_ms if target.dates == BY_EVENT else 0)
         self._waiting.setdefault(Batch(origin, target, folder, day), []).append(line)
         self._size += len(line)
+        if self._size > limits.access_log_bytes_max:
+            self._shed()
         if self._size > limits.access_log_bytes_max // 4 and self._duty is not None:
             self._duty.wake()
+
+    def _shed(self) -> None:
+        """Drop the newest lines of the account and the bucket that have most, an eighth of the space at once."""
+        batches = {(each.origin.owner, each.origin.name, str(index)): each for index, each in enumerate(self._waiting)}
+        sizes = {path: [len(line) for line in reversed(self._waiting[batch])] for path, batch in batches.items()}
+        for path, count in shed(sizes, self._size - limits.access_log_bytes_max * 7 // 8).items():
+            self._size -= sum(sizes[path][:count])
+            del self._waiting[batches[path]][-count:]
+            LOST.add(count, "full")
 
     def duty(self, ports: Ports, budget: BufferBudget, vault: Vault) -> Duty:
         self._duty = Duty(ports, "access-logs", lambda: self.write(ports, budget, vault), limits.access_log_seconds)
@@ -85,15 +95,17 @@ class AccessLogs:
     async def _write(self, ports: Ports, budget: BufferBudget, vault: Vault) -> None:
         for batch in list(self._waiting):
             lines = self._waiting.pop(batch)
+            self._size -= sum(map(len, lines))  # a slow write of one bucket's lines leaves the others their room
             try:
-                await _write_one(ports, budget, vault, batch, lines)
+                if lines:
+                    await _write_one(ports, budget, vault, batch, lines)
             except Rejected as refusal:
                 LOST.add(len(lines), "refused")
                 log.warning("access_logs.refused", bucket=batch.origin.name, why=str(refusal))
             except (Unavailable, OutcomeUnknown):
                 self._waiting[batch] = lines + self._waiting.get(batch, [])
+                self._size += sum(map(len, lines))
                 raise
-            self._size -= sum(map(len, lines))
 
 
 async def _write_one(ports: Ports, budget: BufferBudget, vault: Vault, batch: Batch, lines: list[bytes]) -> None:

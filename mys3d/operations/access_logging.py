@@ -32,7 +32,7 @@ from mys3d.ports import Event
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.transaction import Reader
-from mys3d.s3 import access_log, xml
+from mys3d.s3 import access_log, errors, xml
 from mys3d.s3.message import Request, Response, Sent
 from mys3d.s3.schema import Element
 from mys3d.s3.signing import Way, way_of
@@ -201,7 +201,7 @@ def _noting(
         way=_way(request),
     )
     removed = [
-        replace(entry, operation=_BATCH, key=key, version=version, error=code, status=event.status if code else 204)
+        replace(entry, operation=access_log.BATCH, key=key, version=version, error=code, status=_status_of(code))
         for key, version, code in event.keys
     ]
 
@@ -212,7 +212,9 @@ def _noting(
     return note
 
 
-_BATCH: Final = "BATCH.DELETE.OBJECT"
+def _status_of(code: str) -> int:
+    """Of one key of DeleteObjects, as if it had been a request of its own."""
+    return errors.status_of(S3Error(code)) if code else 204
 
 
 def _origin(reader: Reader, bucket: Bucket) -> Origin:

@@ -2,8 +2,8 @@
 
 Called by: operations, duties.
 
-Law: a line has the 26 fields of Amazon's format, in its order. Nothing that a client sends ends a line or a quotation,
-and neither the signature of a link, which would open it again, nor a customer's key in it is written down.
+Law: a line has the 26 fields of Amazon's format, in its order. Nothing that a client sends ends a line, a field or a
+quotation, every field is bounded, and no credential in a link, which would open it again, is written down.
 Source: S3 User Guide, "Amazon S3 server access log format", "Log object key format".
 """
 
@@ -17,17 +17,18 @@ import msgspec
 
 from mys3d import limits
 from mys3d.model.names import Instant
+from mys3d.model.redaction import hide_secrets
 from mys3d.s3.message import Request, Sent
 from mys3d.s3.router import ROUTES, Route
 from mys3d.s3.signing import Way
 
 _MONTHS: Final = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 _PLAIN: Final = "".join(chr(code) for code in range(32, 127) if chr(code) not in '"\\')
-_SECRETS: Final = re.compile(
-    r"(^|&)(X-Amz-Signature|Signature|X-Amz-Security-Token|[a-z-]+-customer-key)=[^&]*", re.IGNORECASE
-)
+_IN_WORD: Final = _PLAIN.translate(dict.fromkeys(b" []"))  # parsers take brackets for the bounds of a field
 _CAPITAL: Final = re.compile(r"(?<=[a-z])(?=[A-Z])")
 _NONE: Final = "-"
+_VERSION: Final = " HTTP/1.1"
+BATCH: Final = "BATCH.DELETE.OBJECT"  # one key of DeleteObjects
 
 _RESOURCES: Final[Mapping[str, str]] = {  # where the name of a sub-resource is not that of the log
     "policy": "BUCKETPOLICY",
@@ -85,34 +86,38 @@ class Entry(msgspec.Struct, frozen=True):
 
 
 def line(entry: Entry, request: Request, sent: Sent) -> bytes:
-    """One line, with its end."""
+    """One line, with its end. That of a key of DeleteObjects does not repeat the long texts of its request."""
     signature, place = _WAYS[entry.way]
     query = request.raw_query.decode("latin-1")
-    uri = request.raw_path.decode("latin-1") + (f"?{_SECRETS.sub(_hidden, query)}" if query else "")
+    uri = request.raw_path.decode("latin-1") + (f"?{query}" if query else "")
+    first = f"{request.method} {uri}"[: limits.access_log_text_chars_max - len(_VERSION)] + _VERSION
+    texts = (first, request.header(b"referer"), request.header(b"user-agent"))
+    asked, referer, agent = (_quoted(None if entry.operation == BATCH else text) for text in texts)
+    key = entry.key[: limits.key_bytes_max]
     fields = (
         entry.owner,
         entry.bucket,
         f"[{_time(entry.at)}]",
-        request.remote or _NONE,
-        entry.requester or _NONE,
+        _word(request.remote),
+        _word(entry.requester),
         request.id,
-        entry.operation,
-        quote(entry.key, safe="/") or _NONE,
-        _quoted(f"{request.method} {uri} HTTP/1.1"),
+        _word(entry.operation),
+        quote(hide_secrets(key) if entry.error else key, safe="/", errors="replace") or _NONE,
+        asked,
         str(entry.status),
-        entry.error or _NONE,
+        _word(entry.error),
         str(sent.bytes_count or _NONE),
         _NONE if entry.object_bytes is None else str(entry.object_bytes),
         str(int(sent.total_seconds * 1000)),
         str(int(sent.answer_seconds * 1000)),
-        _quoted(request.header(b"referer") or _NONE),
-        _quoted(request.header(b"user-agent") or _NONE),
-        entry.version or _NONE,
+        referer,
+        agent,
+        _word(entry.version),
         entry.host_id,
         signature,
         _NONE,  # LIMIT: the cipher is not known here
         place,
-        quote(request.header(b"host") or _NONE, safe=":[]"),
+        quote((request.header(b"host") or _NONE)[: limits.access_log_word_chars_max], safe=":[]"),
         f"TLSv{request.tls_version}" if request.tls_version else _NONE,
         _NONE,  # there are no access points
         _NONE,  # LIMIT: it is not said whether a list of grants was needed
@@ -120,12 +125,13 @@ def line(entry: Entry, request: Request, sent: Sent) -> bytes:
     return f"{' '.join(fields)}\n".encode()
 
 
-def _hidden(found: re.Match[str]) -> str:
-    return f"{found[1]}{found[2]}=hidden"
+def _word(text: str) -> str:
+    """A field without quotes."""
+    return quote(text[: limits.access_log_word_chars_max], safe=_IN_WORD, errors="replace") or _NONE
 
 
-def _quoted(text: str) -> str:
-    return f'"{quote(text[: limits.access_log_text_chars_max], safe=_PLAIN)}"'
+def _quoted(text: str | None) -> str:
+    return f'"{quote(hide_secrets((text or _NONE)[: limits.access_log_text_chars_max]), safe=_PLAIN)}"'
 
 
 def _time(at: Instant) -> str:

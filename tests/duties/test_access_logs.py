@@ -50,7 +50,7 @@ async def test_lines_are_written_at_intervals(make_grid: MakeGrid, nursery: trio
 async def test_many_lines_are_written_at_once_and_more_than_fit_are_counted(
     make_grid: MakeGrid, nursery: trio.Nursery, autojump_clock: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(limits, "access_log_bytes_max", 10)
+    monkeypatch.setattr(limits, "access_log_bytes_max", 12)
     ports, logs = await ports_of(make_grid), AccessLogs()
     await nursery.start(run_duties, [logs.duty(ports, BufferBudget(), Vault(bytes(32)))])
     lost = LOST.series.get(("full",), 0)
@@ -61,6 +61,18 @@ async def test_many_lines_are_written_at_once_and_more_than_fit_are_counted(
     assert sizes(ports) == [10]
     logs.note(ORIGIN, TARGET, "", Instant(0), b"line\n")
     assert LOST.series[("full",)] == lost + 1, "there is room again"
+
+
+async def test_a_flood_of_one_bucket_leaves_another_its_lines(
+    make_grid: MakeGrid, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "access_log_bytes_max", 100)
+    ports, logs = await ports_of(make_grid), AccessLogs()
+    for _ in range(1000):
+        logs.note(Origin(BucketName("flooded"), ORIGIN.owner, ORIGIN.owner_id), TARGET, "", Instant(0), b"12345678\n")
+    logs.note(ORIGIN, TARGET, "", Instant(0), b"a line of the other\n")
+    await logs.write(ports, BufferBudget(), Vault(bytes(32)))
+    assert sorted(sizes(ports)) == [20, 63]
 
 
 async def test_lines_stay_while_nothing_can_be_written(make_grid: MakeGrid, monkeypatch: pytest.MonkeyPatch) -> None:

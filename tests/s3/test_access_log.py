@@ -1,5 +1,7 @@
 """Lines and keys of access logs."""
 
+from urllib.parse import quote
+
 import pytest
 
 from mys3d.model.names import Instant
@@ -36,6 +38,26 @@ def test_nothing_that_a_client_sends_ends_a_line_or_a_field() -> None:
         b"o b [21/Oct/2015:07:28:00 +0000] 1.1.1.1 - R REST.GET.OBJECT a%22%20%0A%5C "
         b'"GET /b/%22?a b HTTP/1.1" 200 - 5 - 1000 500 "-" "x%22 y%C3%BF" - h - - - a%20b TLSv1.3 - -\n'
     )
+
+
+def test_no_field_can_be_made_into_two_or_be_of_any_length() -> None:
+    text = 'x\n" [y]\u2028' + "z" * 100_000
+    entry = Entry("o", "b", AT, text, text, text, 200, text, None, text, "h", Way.ANONYMOUS)
+    headers = tuple((name, b"z" * 30_000) for name in (b"user-agent", b"referer", b"host"))
+    written = line(entry, Request("GET", b"/b", b"z" * 30_000, headers, "https", text, "R"), Sent(5, 0.5, 1))
+    assert (written.count(b" "), written.count(b'"'), written.count(b"["), written.count(b"\n")) == (28, 6, 1, 1)
+    assert written.isascii()
+    assert len(written) < 16_000
+
+
+def test_no_signature_is_written_wherever_its_link_is() -> None:
+    link = "/b/k?X-Amz-Signature=SECRET&x-amz-security-token=SECRET"
+    entry = Entry("o", "b", AT, "", "REST.GET.OBJECT", link, 403, "AccessDenied", None, "", "h", Way.QUERY_V4)
+    query = f"X-Amz-%53ignature=SECRET&x-amz-copy-source={quote(link, safe='')}".encode()
+    headers = ((b"referer", link.encode()), (b"user-agent", link.encode()), (b"x-amz-copy-source", link.encode()))
+    written = line(entry, Request("GET", quote(link).encode(), query, headers, "https", "::1", "R"), Sent(5, 0.5, 1))
+    assert b"SECRET" not in written
+    assert b'"/b/k?X-Amz-Signature=hidden&x-amz-security-token=hidden"' in written
 
 
 def test_keys_have_a_date() -> None:
