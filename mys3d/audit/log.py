@@ -57,13 +57,13 @@ class _Choice(ABC):
         if event.keys:
             self._note_keys(event)
         elif is_refused(event):
-            self._note_refusal(event)
+            self._note_refusal(self._clock.now(), event)
         elif self.has_reads if event.method in READS else not 400 <= event.status < 500:  # else nothing changed
             event.refusal = None  # what was decided by older rows was decided again, and allowed
-            self._keep(owner_of(event, is_refusal=False), event)
+            self._keep(owner_of(event, is_refusal=False), self._clock.now(), event)
 
     @abstractmethod
-    def _keep(self, owner: Owner, event: Event) -> None: ...
+    def _keep(self, owner: Owner, at: Instant, event: Event) -> None: ...
 
     @abstractmethod
     def leave_out(self, owner: Owner, count: int) -> None:
@@ -71,21 +71,21 @@ class _Choice(ABC):
 
     def _note_keys(self, event: Event) -> None:
         """The refused keys of a DeleteObjects are a refusal. The others are a change, if one of them is."""
-        keys = event.keys
+        keys, at = event.keys, self._clock.now()  # of two lines with one time, `why` finds the refusal
         refused = [each for each in keys if each[2] == REFUSED_KEY]
-        if refused and self._note_refusal(replace(event, keys=refused, status=403, code=REFUSED_KEY)):
+        if refused and self._note_refusal(at, replace(event, keys=refused, status=403, code=REFUSED_KEY)):
             keys = [each for each in keys if each[2] != REFUSED_KEY]
         if not event.status or any(code in _MAYBE_REMOVED for _, _, code in keys):
-            self._keep(owner_of(event, is_refusal=False), replace(event, keys=keys, refusal=None))
+            self._keep(owner_of(event, is_refusal=False), at, replace(event, keys=keys, refusal=None))
 
-    def _note_refusal(self, event: Event) -> bool:
+    def _note_refusal(self, at: Instant, event: Event) -> bool:
         """Return whether it was kept."""
         owner = owner_of(event, is_refusal=True)
         if not self._admit_refusal(owner):
             return False
         if self._refused_in[owner[0]] > limits.audit_reasons_max:
             event = replace(event, refusal=None)
-        self._keep(owner, event)
+        self._keep(owner, at, event)
         return True
 
     def _admit_refusal(self, owner: Owner) -> bool:
@@ -115,8 +115,8 @@ class ForwardedAudit(_Choice):
     def leave_out(self, owner: Owner, count: int) -> None:
         self.left_out += count
 
-    def _keep(self, owner: Owner, event: Event) -> None:
-        self._add(owner, lines_of(self._clock.now(), event, _names_in(self._registry, [event])))
+    def _keep(self, owner: Owner, at: Instant, event: Event) -> None:
+        self._add(owner, lines_of(at, event, _names_in(self._registry, [event])))
 
     async def find(self, question: Question) -> Answer:
         raise Unavailable("only the node reads the audit log")
@@ -139,7 +139,7 @@ class AuditLog(_Choice):
     def add(self, owner: Owner, lines: Sequence[bytes]) -> None:
         """Keep the lines that a gateway has made of one event."""
         if owner[-1] != REFUSALS or self._admit_refusal(owner):
-            self._queue(owner, lines, _EVENT_BYTES + sum(map(len, lines)))
+            self._queue(owner, self._clock.now(), lines, _EVENT_BYTES + sum(map(len, lines)))
 
     def leave_out(self, owner: Owner, count: int) -> None:
         if count:
@@ -147,16 +147,16 @@ class AuditLog(_Choice):
             is_named = owner in self._left_out or len(self._left_out) < limits.audit_strangers_max
             self._left_out[owner if is_named else NOBODY] += count
 
-    def _keep(self, owner: Owner, event: Event) -> None:
+    def _keep(self, owner: Owner, at: Instant, event: Event) -> None:
         weight = _EVENT_BYTES + len(event.key) + len(event.bucket) + len(event.message)
         if event.keys:
             weight += sum(_KEY_BYTES + len(key) + len(version) for key, version, _ in event.keys)
         if event.fields or event.refusal is not None:
             weight += _DETAILS_BYTES
-        self._queue(owner, event, weight)
+        self._queue(owner, at, event, weight)
 
-    def _queue(self, owner: Owner, event: Event | Sequence[bytes], weight: int) -> None:
-        self._waiting.setdefault(owner, []).append((self._clock.now(), event, weight))
+    def _queue(self, owner: Owner, at: Instant, event: Event | Sequence[bytes], weight: int) -> None:
+        self._waiting.setdefault(owner, []).append((at, event, weight))
         self._waiting_bytes += weight
         if self._waiting_bytes > limits.audit_waiting_bytes_max:
             self._shed_waiting()
