@@ -12,6 +12,7 @@ Source: S3 API, GetObject, "x-amz-delete-marker"; S3 User Guide, "Working with d
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Final
+from urllib.parse import urlencode
 
 import msgspec
 from msgspec.structs import replace
@@ -80,6 +81,13 @@ class Call(msgspec.Struct, frozen=True):
         if not verdict.is_allowed:
             self.event.refusal = verdict
             raise S3Error("AccessDenied")
+
+    async def check_tags(self, bucket: Bucket, tags: TagSet) -> None:
+        """Raise S3Error AccessDenied unless the caller may give these tags to the object that it uploads or copies."""
+        headers = {**self.context.headers, "x-amz-tagging": urlencode(tags)}
+        query = {name: text for name, text in self.context.query.items() if name != "versionId"}  # the object is new
+        tagging = replace(self, context=replace(self.context, headers=headers, query=query))
+        await tagging.check_not_denied("s3:PutObjectTagging", Resource(bucket, self.key))
 
     async def check_not_denied(self, action: str, resource: Resource) -> None:
         """Raise S3Error AccessDenied when a policy denies `action`, which the request does beside its own.

@@ -50,7 +50,6 @@ from mys3d.operations.locking import lock_of
 from mys3d.operations.objects import check_part_number, object_key
 from mys3d.operations.storing import REDIRECT, Described, content_of, named_headers, precondition_of
 from mys3d.operations.uploads import OpenUpload, kept_algorithm, kept_checksum, open_upload, part_of
-from mys3d.policy.decide import Resource
 from mys3d.registry import queries
 from mys3d.registry.commands import PutPart
 from mys3d.registry.outcomes import PartPut, VersionPut
@@ -92,8 +91,6 @@ async def copy_object(call: Call, request: CopyObject) -> Response:
     call = _naming(call, named)
     bucket = await bucket_for_write(call, request.bucket)
     acl = await object_acl(call, bucket, request)
-    if wish.sets_tags:
-        await call.check_not_denied("s3:PutObjectTagging", Resource(bucket, call.key))
     lock = await lock_of(call, bucket, request)
     encrypted = await encryption_of(call, bucket, request)
     of_source = _at_source(call, named.key, named.version_id)
@@ -104,6 +101,8 @@ async def copy_object(call: Call, request: CopyObject) -> Response:
     async def describe(version: Version) -> Description:
         nonlocal kept
         await wish.check_allowed(of_source, source, version)
+        if tags := wish.content(version).tags:
+            await call.check_tags(bucket, tags)
         wish.check(version, call.services.ports.clock.now())
         before = await opened(call, source_key(request), version.sealing)
         if has_same_key(before, encrypted):
@@ -162,7 +161,6 @@ class _Wish:
         self._replaces_content: Final = _replaces("x-amz-metadata-directive", request.metadata_directive)
         self._replaces_tags: Final = _replaces("x-amz-tagging-directive", request.tagging_directive)
         self._given: Final = content_of(request, guesses_type)
-        self.sets_tags: Final = self._replaces_tags and bool(self._given.tags)
         name = request.checksum_algorithm
         self.algorithm: Final = None if name is None else checksums.algorithm_of(name)
         is_changed = self._replaces_content or request.storage_class or request.website_redirect_location or name

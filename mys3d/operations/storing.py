@@ -29,7 +29,6 @@ from mys3d.operations.lifecycle import expiry_headers
 from mys3d.operations.locking import lock_of
 from mys3d.operations.objects import object_key
 from mys3d.operations.payload import Payload
-from mys3d.policy.decide import Resource
 from mys3d.registry import commands, queries
 from mys3d.registry.commands import Precondition
 from mys3d.registry.objects import refusal_of
@@ -156,7 +155,7 @@ async def store(call: Call, request: PutObject, what: What = What.PUT) -> Respon
     bucket = await bucket_for_write(call, request.bucket)
     acl = await object_acl(call, bucket, request)
     if content.tags:
-        await call.check_not_denied("s3:PutObjectTagging", Resource(bucket, call.key))
+        await call.check_tags(bucket, content.tags)
     if precondition != Precondition():
         await refuse_early(call, bucket.id, key, precondition)
     if quotas.is_large(call.payload.promised.length):

@@ -82,7 +82,7 @@ async def create_multipart_upload(call: Call, request: CreateMultipartUpload) ->
         raise S3Error("AccessDenied", "Anonymous users cannot initiate multipart uploads. Please authenticate.")
     acl = await object_acl(call, bucket, request)
     if content.tags:
-        await call.check_not_denied("s3:PutObjectTagging", Resource(bucket, call.key))
+        await call.check_tags(bucket, content.tags)
     lock = await lock_of(call, bucket, request)
     if condition:
         await refuse_early(call, bucket.id, key, precondition)

@@ -153,3 +153,13 @@ async def test_a_policy_goes_with_its_bucket(photos: Any) -> None:
     await photos("PUT", "/photos")
     await photos("PUT", "/photos/k", b"new")
     assert await unsigned(photos, "/photos/k") == 403
+
+
+async def test_a_deny_of_tags_holds_for_copied_tags_and_whatever_the_query_says(photos: Any) -> None:
+    tagged, source = {"x-amz-tagging": "reviewed=yes"}, {"x-amz-copy-source": "photos/tagged"}
+    await photos("PUT", "/photos/tagged", b"x", headers=tagged)
+    denied = policy("s3:PutObjectTagging", effect="Deny", StringEquals={"s3:RequestObjectTag/reviewed": "yes"})
+    await photos("PUT", "/photos?policy", denied)
+    assert (await photos("PUT", "/photos/new?versionId=null", b"x", headers=tagged)).code == "AccessDenied"
+    assert (await photos("PUT", "/photos/new", headers=source)).code == "AccessDenied"
+    assert (await photos("PUT", "/photos/new", headers=source | {"x-amz-tagging-directive": "REPLACE"})).status == 200
