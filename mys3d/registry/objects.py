@@ -16,7 +16,7 @@ from mys3d.model.acl import Acl
 from mys3d.model.body import SimpleBody
 from mys3d.model.buckets import Versioning
 from mys3d.model.changes import What
-from mys3d.model.locks import Lock
+from mys3d.model.locks import Lock, Mode
 from mys3d.model.names import BucketId, Epoch, GcEpoch, Instant, ObjectKey, VersionId
 from mys3d.model.objects import Checksum, Content, Replica, Sealing, Version
 from mys3d.registry import bodies, buckets, carried, encryption, faults, members, replicas, versions
@@ -159,7 +159,8 @@ class RenameObject(msgspec.Struct, frozen=True, array_like=True, tag="mv"):
     """Give the visible version of a key another key, with its date: the same body appears there and vanishes here.
 
     What happens to the version in its place, and what remains at the old key, follows from the versioning of the
-    bucket. Refused: NO_SUCH_BUCKET, SOURCE_CHANGED (a key has another visible version than the proposer saw).
+    bucket. Refused: NO_SUCH_BUCKET, SOURCE_CHANGED (a key has another visible version than the proposer saw), LOCKED
+    (see `_lock_of_renamed`).
     """
 
     bucket: BucketId
@@ -183,8 +184,11 @@ class RenameObject(msgspec.Struct, frozen=True, array_like=True, tag="mv"):
         if (None if before is None else before.id) != self.replaced:
             return Rejected(Reason.SOURCE_CHANGED, f"version {self.replaced} is not the one to be replaced")
         assert source.body is not None, "a marker is never visible"
+        lock = _lock_of_renamed(tx, self.bucket, source.lock, at.now)
+        if isinstance(lock, Rejected):
+            return lock
         bodies.share(tx, source.body)
-        version = msgspec.structs.replace(source, id=VersionId(at.index), is_null=True, history=None)
+        version = msgspec.structs.replace(source, id=VersionId(at.index), is_null=True, lock=lock, history=None)
         if versioning is not Versioning.NEVER and members.lowest_level(tx) >= members.TIMES_OF_RENAMES:
             version = msgspec.structs.replace(version, renamed_at=at.now)
         made = make_visible(tx, at, self.bucket, self.key, before, version, what=What.COPY)
@@ -325,6 +329,24 @@ def _source(tx: Transaction, command: CopyObject) -> Version | None:
         return versions.made_at(tx, bucket, key, command.source_version)
     live = versions.live(tx, bucket, key)
     return live if live is not None and live.id == command.source_version else None
+
+
+def _lock_of_renamed(tx: Transaction, bucket: BucketId, own: Lock | None, now: Instant) -> Lock | Rejected | None:
+    """The stricter mode and the later date of an object's own retention and its bucket's default.
+
+    Refused where that would turn a governance retention into compliance for longer than the default: no one could ever
+    undo that, and no one has asked for it.
+    """
+    usual = buckets.lock_of_new(tx, bucket, None, now)
+    if usual is None or members.lowest_level(tx) < members.LOCKS_OF_RENAMES:
+        return own
+    if own is None or not own.is_retained(now):
+        return Lock(usual.mode, usual.until, own is not None and own.is_held)
+    if (own.mode, usual.mode) == (Mode.GOVERNANCE, Mode.COMPLIANCE) and own.until > usual.until:
+        why = "its governance retention outlasts the bucket's compliance default: copy it with the lock that you want"
+        return Rejected(Reason.LOCKED, why)
+    mode = Mode.COMPLIANCE if Mode.COMPLIANCE in (own.mode, usual.mode) else Mode.GOVERNANCE
+    return Lock(mode, max(own.until, usual.until), own.is_held)
 
 
 def _fault_of_wanted(version: VersionId | None, condition: Precondition) -> str:

@@ -16,9 +16,12 @@ from mys3d.registry.commands import (
     DeleteObjects,
     LockBucket,
     LockVersion,
+    RenameObject,
     SetVersioning,
+    UpdateMember,
     Wanted,
 )
+from mys3d.registry.members import LOCKS_OF_RENAMES
 
 KEY = ObjectKey("k")
 DAY_MS = 86_400_000
@@ -124,3 +127,47 @@ def test_what_is_not_there_or_not_lockable_is_refused(machine: Any, make: Any, b
 @pytest.mark.parametrize("rules", [LockRules(days=1), LockRules(Mode.GOVERNANCE), LockRules(Mode.GOVERNANCE, 1, 1)])
 def test_a_default_retention_has_a_mode_and_one_period(rules: LockRules) -> None:
     assert LockBucket(BucketId(1), rules).fault()
+
+
+def rename(machine: Any, make: Any, bucket: BucketId, own: Lock | None, default: Mode) -> RenameObject:
+    """Store an object with its own lock, and then give the bucket a default of ten days."""
+    made = machine.done(msgspec.structs.replace(make.put(bucket, KEY, "bytes"), lock=own)).detail.version
+    machine.done(LockBucket(bucket, LockRules(default, days=10)))
+    return RenameObject(bucket, ObjectKey("new"), KEY, made, None)
+
+
+@pytest.mark.parametrize(
+    ("mode", "days", "default", "expected"),
+    [
+        (None, 0, Mode.COMPLIANCE, (Mode.COMPLIANCE, 10)),
+        (Mode.COMPLIANCE, 0, Mode.GOVERNANCE, (Mode.GOVERNANCE, 10)),
+        (Mode.GOVERNANCE, 5, Mode.COMPLIANCE, (Mode.COMPLIANCE, 10)),
+        (Mode.COMPLIANCE, 5, Mode.GOVERNANCE, (Mode.COMPLIANCE, 10)),
+        (Mode.GOVERNANCE, 20, Mode.GOVERNANCE, (Mode.GOVERNANCE, 20)),
+        (Mode.COMPLIANCE, 20, Mode.GOVERNANCE, (Mode.COMPLIANCE, 20)),
+    ],
+)
+def test_a_renamed_object_gets_the_default_retention_and_never_a_weaker_lock(
+    machine: Any, make: Any, bucket: BucketId, mode: Mode | None, days: int, default: Mode, expected: tuple[Mode, int]
+) -> None:
+    machine.done(UpdateMember("n1", level=LOCKS_OF_RENAMES))
+    own = Lock(mode, Instant(now(machine) + days * DAY_MS), is_held=True)
+    machine.done(rename(machine, make, bucket, own, default))
+    lock = queries.live(machine.rows, bucket, "new").lock
+    assert (lock.mode, round((lock.until - now(machine)) / DAY_MS), lock.is_held) == (*expected, True)
+
+
+def test_a_rename_makes_no_long_governance_retention_irreversible(machine: Any, make: Any, bucket: BucketId) -> None:
+    machine.done(UpdateMember("n1", level=LOCKS_OF_RENAMES))
+    own = Lock(Mode.GOVERNANCE, Instant(now(machine) + 20 * DAY_MS))
+    assert refused(machine, rename(machine, make, bucket, own, Mode.COMPLIANCE)) is Reason.LOCKED
+    assert queries.live(machine.rows, bucket, KEY).lock == own
+
+
+@pytest.mark.parametrize(("level", "is_locked"), [(LOCKS_OF_RENAMES - 1, False), (LOCKS_OF_RENAMES, True)])
+def test_a_rename_adds_the_default_retention_only_when_all_members_do(
+    machine: Any, make: Any, bucket: BucketId, level: int, is_locked: bool
+) -> None:
+    machine.done(UpdateMember("n1", level=level))
+    machine.done(rename(machine, make, bucket, None, Mode.GOVERNANCE))
+    assert (queries.live(machine.rows, bucket, "new").lock is not None) is is_locked
