@@ -285,8 +285,10 @@ class Locking(Protocol):
 
 
 async def lock_of(call: Call, bucket: Bucket, request: Locking) -> Lock | None:
-    """The lock that a new object is to have. None: that of its bucket. Raises S3Error InvalidArgument, InvalidRequest,
-    AccessDenied."""
+    """The lock that a new object is to have. None: that of its bucket, which needs no permission.
+
+    Raises S3Error InvalidArgument, InvalidRequest, AccessDenied.
+    """
     mode, until, hold = request.lock_mode, request.lock_until, request.legal_hold
     if mode is None and until is None and hold is None:
         return None
@@ -301,10 +303,10 @@ async def lock_of(call: Call, bucket: Bucket, request: Locking) -> Lock | None:
     if mode is not None and until is not None:
         if mode not in list(Mode):
             raise _invalid("x-amz-object-lock-mode", mode, "Unknown wormMode directive.")
-        await call.check_not_denied("s3:PutObjectRetention", Resource(bucket, call.key))
+        await call.acting("s3:PutObjectRetention").check(Resource(bucket, call.key))
         found = Lock(Mode(mode), _moment(call, until), found.is_held)
     if hold is not None:
-        await call.check_not_denied("s3:PutObjectLegalHold", Resource(bucket, call.key))
+        await call.acting("s3:PutObjectLegalHold").check(Resource(bucket, call.key))
     return found
 
 

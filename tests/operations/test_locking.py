@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from mys3d.admin import calls, contents
+from tests.operations.test_posting import made, request_of
 
 UNTIL = "2099-01-01T00:00:00.000Z"
 RETENTION = f"<Retention><Mode>{{}}</Mode><RetainUntilDate>{UNTIL}</RetainUntilDate></Retention>"
@@ -146,8 +147,8 @@ async def test_the_right_to_bypass_is_checked_for_each_key_of_a_bulk_delete(vaul
     await allow(vault, {}, {"Resource": "arn:aws:s3:::vault"}, denied)
     rows = ""
     for key in ("kept", "free"):
-        made = (await vault("PUT", f"/vault/{key}", b"x")).headers["x-amz-version-id"]
-        rows += f"<Object><Key>{key}</Key><VersionId>{made}</VersionId></Object>"
+        stored = (await vault("PUT", f"/vault/{key}", b"x")).headers["x-amz-version-id"]
+        rows += f"<Object><Key>{key}</Key><VersionId>{stored}</VersionId></Object>"
     found = (await bob("POST", "/vault?delete", f"<Delete>{rows}</Delete>".encode(), BYPASS)).xml
     assert (found["Deleted"]["Key"], found["Error"]["Key"]) == ("free", "kept")
 
@@ -169,3 +170,30 @@ async def test_a_locked_null_version_outlives_every_way_to_remove_it(client: Any
     await contents.empty_bucket(ports, calls.EmptyBucket("vault", confirm=counted.confirm, with_bucket=True))
     assert (await client("DELETE", "/vault")).code == "BucketNotEmpty"
     assert (await client("GET", "/vault/k?versionId=null")).body == b"locked"
+
+
+RETAINED = {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-retain-until-date": UNTIL}
+HELD = {"x-amz-object-lock-legal-hold": "ON"}
+
+
+@pytest.mark.parametrize(("headers", "action"), [(RETAINED, "s3:PutObjectRetention"), (HELD, "s3:PutObjectLegalHold")])
+async def test_every_upload_that_names_a_lock_needs_the_permission_for_it(
+    vault: Any, bob: Any, headers: dict[str, str], action: str
+) -> None:
+    form = made({"key": "new", **headers})
+    for more, is_allowed in (([], False), ([action], True)):
+        await allow(vault, {"Principal": "*", "Action": ["s3:GetObject", "s3:PutObject", *more]})
+        answers = [
+            await bob("PUT", "/vault/new", b"x", headers),
+            await bob("PUT", "/vault/new", b"", headers | {"x-amz-copy-source": "vault/k"}),
+            await bob("POST", "/vault/new?uploads", b"", headers),
+            await bob.send(request_of(form, "vault"), form),
+        ]
+        assert [each.status for each in answers] == ([200, 200, 200, 204] if is_allowed else [403] * 4)
+
+
+async def test_the_default_retention_needs_no_permission(vault: Any, bob: Any) -> None:
+    await vault("PUT", "/vault?object-lock", rules("<Mode>COMPLIANCE</Mode><Days>1</Days>"))
+    await allow(vault, {"Action": "s3:PutObject"})
+    assert (await bob("PUT", "/vault/new", b"x")).status == 200
+    assert (await vault("HEAD", "/vault/new")).headers["x-amz-object-lock-mode"] == "COMPLIANCE"
