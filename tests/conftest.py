@@ -1,7 +1,7 @@
-"""How `make test` shares the tests among its two workers, and how they log.
+"""How `make test` shares the tests among its workers, and how they log.
 
-One takes all that start clusters of processes, one cluster after the other, and the files that are left then; the other
-takes file after file. So fixtures of a file or a folder are made once, and clusters do not get into each other's way.
+There is a worker for each core, and each takes file after file, so fixtures of a file are made once. With two workers,
+one takes all tests that start clusters of processes: two clusters at once on two cores would get into each other's way.
 """
 
 import gc
@@ -36,6 +36,9 @@ PROCESSES = (
     "tests/clients/",
     "tests/browser/",
 )  # whose tests start clusters, some of them shared
+BROWSER = "tests/browser/"  # whose tests share one browser
+WORKERS_MIN = 2  # also on one core: clusters wait much
+WORKERS_MAX = 8  # each collects all tests, which takes seconds, and the longest file decides
 
 
 # A shell starts what runs in its background with SIGINT ignored, and so would be every server that a test interrupts.
@@ -52,7 +55,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
     Campaigns write more, and some of them are about disks. So is what uses `disk_path`, and the shared cluster.
     """
-    if config.option.markexpr == "not campaign" and has_room(MEMORY):
+    if config.option.markexpr in ("not campaign and not slow", "slow and not campaign") and has_room(MEMORY):
         os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", str(MEMORY))  # --basetemp counts more
 
 
@@ -77,6 +80,7 @@ def pytest_collection_finish() -> None:
     gc.enable()
     gc.collect()
     gc.freeze()
+    gc.set_threshold(20_000)  # tests build large trees, and the default of 700 looks at them again and again
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -130,11 +134,20 @@ def no_descriptors() -> Callable[[], AbstractContextManager[None]]:
 
 
 @pytest.hookimpl(optionalhook=True)
+def pytest_xdist_auto_num_workers() -> int:
+    """One for each core that this process may use."""
+    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return max(WORKERS_MIN, min(cores, WORKERS_MAX))
+
+
+@pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config: pytest.Config, log: "Producer") -> "LoadScopeScheduling":
     from xdist.scheduler import LoadScopeScheduling
 
     class ByFile(LoadScopeScheduling):
         def _split_scope(self, nodeid: str) -> str:
-            return "clusters" if nodeid.startswith(PROCESSES) else nodeid.partition("::")[0]
+            if self.numnodes <= WORKERS_MIN and nodeid.startswith(PROCESSES):
+                return "clusters"
+            return BROWSER if nodeid.startswith(BROWSER) else nodeid.partition("::")[0]
 
     return ByFile(config, log)

@@ -216,8 +216,16 @@ def test_scripts_are_sound_shell(script: str) -> None:
     assert subprocess.run([shell, "-n", str(ROOT / script)], check=False).returncode == 0
 
 
-def test_ci_runs_the_two_commands_of_the_readme() -> None:
-    assert (ROOT / ".ci/run").read_text().splitlines()[-2:] == ["make check", "make test"]
+def test_ci_runs_the_checks_and_all_tests_but_the_campaigns() -> None:
+    assert (ROOT / ".ci/run").read_text().splitlines()[-3:] == ["make check", "make test", "make test-slow"]
+
+
+def test_make_help_has_a_line_for_every_target() -> None:
+    targets = set(re.findall(r"^([a-z][a-z0-9-]*):(?!=)", (ROOT / "Makefile").read_text(), re.MULTILINE))
+    printed = subprocess.check_output(["make", "--silent", "--no-print-directory", "help"], cwd=ROOT, text=True)
+    listed = re.findall(r"^make (\S+) +\S", printed, re.MULTILINE)
+    assert "test" in targets
+    assert sorted(listed) == sorted(targets), "end the line of each target with: ## What it does"
 
 
 def test_no_file_names_an_index() -> None:
