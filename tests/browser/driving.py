@@ -14,6 +14,11 @@ from tests.system.conftest import DevCluster
 
 WAIT_SECONDS = 20.0
 AXE = Path(__file__).parent / "axe" / "axe.min.js"  # axe-core 4.14.1, as its package in the npm registry has it
+# Candidates for `press`. Asking the driver about every link of a page takes two requests for each.
+WITH_WORDS = """
+    const bare = text => text.replace(/\\s/g, "").toLowerCase(), wanted = bare(arguments[0]);
+    return [...document.querySelectorAll("button, a, summary")].filter(each => bare(each.innerText).includes(wanted));
+"""
 
 
 class Person:
@@ -57,7 +62,7 @@ class Person:
         self.until(lambda: self._press(words), f"there is a button {words}")
 
     def _press(self, words: str) -> bool:
-        for element in self.driver.find_elements(By.CSS_SELECTOR, "button, a, summary"):
+        for element in self.driver.execute_script(WITH_WORDS, words):
             if element.is_displayed() and element.text.strip() == words:
                 element.click()
                 return True

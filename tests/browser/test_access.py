@@ -1,8 +1,11 @@
 """A user with one bucket, who is refused elsewhere and reads why."""
 
+import pytest
+
 from tests.browser.driving import Person
 
 
+@pytest.mark.slow
 def test_a_user_may_use_one_bucket_and_reads_why_not_another(person: Person) -> None:
     person.open("create-bucket")
     person.type("name", "letters")

@@ -1,5 +1,7 @@
 """Every page can be used with a screen reader, by keyboard, and in both colours."""
 
+import pytest
+
 from tests.browser.driving import Person
 
 PAGES = (
@@ -11,6 +13,7 @@ PAGES = (
 DARK = ("", "nodes")
 
 
+@pytest.mark.slow
 def test_no_page_keeps_anyone_out(person: Person) -> None:
     s3 = person.cluster.client()
     s3.put_object(Bucket="demo", Key="a/notes.txt", Body=b"hello", ContentType="text/plain")

@@ -37,6 +37,7 @@ def test_folders_lead_to_objects_and_nothing_in_them_runs(person: Person) -> Non
     assert person.complaints() == []
 
 
+@pytest.mark.slow
 def test_an_object_is_shared_seen_through_deleted_and_brought_back(person: Person) -> None:
     client = person.cluster.client()
     client.create_bucket(Bucket="holidays")

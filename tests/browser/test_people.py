@@ -3,11 +3,13 @@
 import json
 
 import boto3
+import pytest
 
 from tests.browser.driving import Person
 from tests.browser.provider import ROLE, Provider
 
 
+@pytest.mark.slow
 def test_a_user_signs_in_with_a_first_password_and_chooses_another(person: Person) -> None:
     assert person.cluster.command("user", "create", "ann").returncode == 0
     given = person.cluster.command("user", "password", "ann", "--must-change", given="correct horse\n")
@@ -26,6 +28,7 @@ def test_a_user_signs_in_with_a_first_password_and_chooses_another(person: Perso
     person.sees("You have a new password.")
 
 
+@pytest.mark.slow
 def test_someone_signs_in_with_an_account_of_a_provider(person: Person, provider: Provider) -> None:
     facts = person.cluster.facts
     keys = boto3.Session(facts["access_key"], facts["secret_key"], region_name=facts["region"])

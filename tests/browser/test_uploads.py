@@ -64,6 +64,7 @@ def arrived(person: Person) -> int:
     return int(found[0]) if found else 0
 
 
+@pytest.mark.slow
 def test_a_folder_arrives_while_a_node_is_dead(
     person: Person, bucket: str, tmp_path: Path, start: Callable[[str], None]
 ) -> None:
@@ -90,6 +91,7 @@ def test_a_folder_arrives_while_a_node_is_dead(
     }
 
 
+@pytest.mark.slow
 def test_an_upload_goes_on_after_a_reload(person: Person, bucket: str, tmp_path: Path, slow_network: None) -> None:
     film = tmp_path / "film.mp4"
     film.write_bytes(random.Random(7).randbytes(40_000_000))

@@ -173,6 +173,14 @@ def own_cluster(tmp_path: Path) -> Iterator[DevCluster]:
 
 
 @pytest.fixture
+def lone_node(tmp_path: Path) -> Iterator[DevCluster]:
+    """A cluster of one node that one test may break. It starts in a third of the time."""
+    cluster = start_dev(tmp_path / "data", free_port_run(1), nodes=1)
+    yield cluster
+    cluster.stop()
+
+
+@pytest.fixture
 def bucket(shared_cluster: DevCluster) -> str:
     """An empty bucket of the shared cluster."""
     name = f"t-{random.SystemRandom().getrandbits(64):016x}"

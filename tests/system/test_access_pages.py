@@ -21,6 +21,7 @@ def commands_of(page: str) -> list[str]:
 
 
 @pytest.mark.skipif(shutil.which("curl") is None, reason="the pages use curl")
+@pytest.mark.slow
 def test_the_pages_about_access_do_what_they_say(own_cluster: Any, tmp_path: Path) -> None:
     (tmp_path / "FILE").write_text("secret of another store\n")
     blocks = [*commands_of("access.md"), "mys3d dev kill n3\n", *commands_of("sharing.md")]

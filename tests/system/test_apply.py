@@ -82,6 +82,7 @@ def test_the_example_of_the_page_makes_a_store_ready(tools: Any, run: Any, tmp_p
     assert tools.run_mys3d(*words).stdout == "photos: public is none here, read in the file: left as it is\n"
 
 
+@pytest.mark.slow
 def test_a_node_that_is_killed_in_the_middle_completes_it(tools: Any, run: Any, tmp_path: Path) -> None:
     names, port = [f"bucket-{number:03}" for number in range(100)], tools.free_port_run()
     (tmp_path / "declared.toml").touch()
@@ -111,6 +112,7 @@ def test_a_node_that_is_killed_in_the_middle_completes_it(tools: Any, run: Any, 
         assert client.get_bucket_policy_status(Bucket=name)["PolicyStatus"]["IsPublic"], name
 
 
+@pytest.mark.slow
 def test_three_nodes_with_the_same_file_start_at_once(tools: Any, run: Any, tmp_path: Path) -> None:
     (tmp_path / "declared.toml").write_text(
         '[buckets.photos]\n[users.ann]\npolicies = ["read-only"]\nkeys.K = { new_secret_file = "k" }\n'

@@ -7,6 +7,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 # sync uploads again what is newer than the whole second that a listing tells, as it does with AWS.
 A_WHILE_AGO = time.time() - 3600
 
@@ -38,6 +40,7 @@ def test_a_file_goes_in_and_comes_back(shared_cluster: Any, tmp_path: Path) -> N
     aws(shared_cluster, "s3", "rb", "s3://cli-copy")
 
 
+@pytest.mark.slow
 def test_a_folder_is_synchronised(shared_cluster: Any, tmp_path: Path) -> None:
     folder = tmp_path / "tree"
     for number in range(12):

@@ -53,6 +53,7 @@ def running(tools: Any, data: Path, log: Path, *words: str) -> Iterator[None]:
         node.communicate(timeout=10)
 
 
+@pytest.mark.slow
 def test_a_restored_cluster_is_the_one_that_was_backed_up(doomed: Any, tools: Any, tmp_path: Path) -> None:
     client, target = doomed.client(), doomed.node("n2")["s3"]
     client.create_bucket(Bucket="kept")
@@ -85,6 +86,7 @@ def test_a_restored_cluster_is_the_one_that_was_backed_up(doomed: Any, tools: An
         assert tools.run_mys3d("doctor", "--data", str(data)).stdout == "nothing is wrong\n"
 
 
+@pytest.mark.slow
 def test_a_survivor_continues_with_all_it_holds_and_refuses_the_others(doomed: Any, tools: Any, tmp_path: Path) -> None:
     doomed.client().put_object(Bucket="demo", Key="last", Body=b"before the flood")
     before = picture(doomed.client())

@@ -88,6 +88,7 @@ def pod(tmp_path: Path, tools: Any) -> Iterator[Callable[[int], Pod]]:
         each.stop()
 
 
+@pytest.mark.slow
 def test_the_first_pod_begins_a_cluster_and_the_next_joins_by_a_token(pod: Callable[[int], Pod], tools: Any) -> None:
     first, second = pod(0), pod(1)
     assert first.run("token").wait(10) == 0

@@ -3,27 +3,30 @@
 import json
 import subprocess
 import sys
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.request import Request, urlopen
 
+import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
-from tests.system.conftest import START_SECONDS
+from tests.system.conftest import START_SECONDS, DevCluster, free_port_run, start_dev
 
 
 def start(words: list[str], log: Path, environment: dict[str, str]) -> subprocess.Popen[bytes]:
     with log.open("ab") as sink:
         return subprocess.Popen(
             [sys.executable, "-m", "mys3d", *words, "--until-stdin-closes"],
-            env=environment,
+            env=environment | {"MYS3D_BIND": "127.0.0.1"},
             stdout=sink,
             stderr=sink,
             stdin=subprocess.PIPE,
         )
 
 
+@pytest.mark.slow
 def test_three_directories_form_a_cluster_by_start_and_join(tools: Any, tmp_path: Path) -> None:
     port = tools.free_port_run()
     environment = tools.clean_environment() | {
@@ -117,8 +120,50 @@ def has_copies(tools: Any, data: Path, count: int) -> bool:
     return bool(is_whole and status["copies"]["target"] == count)
 
 
-def test_a_token_is_used_once(tools: Any, own_cluster: Any, tmp_path: Path) -> None:
-    token = own_cluster.command("token").stdout.strip()
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[DevCluster]:
+    """Three nodes that each test leaves healthy."""
+    found = start_dev(tmp_path_factory.mktemp("cluster") / "data", free_port_run())
+    yield found
+    found.stop()
+
+
+@pytest.mark.slow
+def test_a_killed_node_stays_down_until_started(cluster: Any, tools: Any) -> None:
+    client = cluster.client("n1")
+    client.put_object(Bucket="demo", Key="before", Body=b"b" * 100_000)
+    assert cluster.command("dev", "kill", "n2").returncode == 0
+    tools.eventually(lambda: cluster.status()["health"] != "healthy", START_SECONDS, "status says degraded", 0.2)
+    for number in range(10):
+        client.put_object(Bucket="demo", Key=f"during-{number}", Body=b"%d" % number * 1000)
+    assert cluster.client("n3").get_object(Bucket="demo", Key="before")["Body"].read() == b"b" * 100_000
+    assert cluster.command("dev", "start", "n2").returncode == 0
+    tools.eventually(
+        lambda: cluster.status()["health"] == "healthy" and not cluster.status()["copies"]["missing_blobs"],
+        START_SECONDS,
+        "n2 is back and has every copy",
+        0.3,
+    )
+    for number in range(10):
+        answer = cluster.client("n2").get_object(Bucket="demo", Key=f"during-{number}")
+        assert answer["Body"].read() == b"%d" % number * 1000
+
+
+@pytest.mark.slow
+def test_a_restarted_cluster_has_everything(tools: Any, cluster: Any) -> None:
+    cluster.client("n2").put_object(Bucket="demo", Key="kept", Body=b"over the night")
+    port = int(cluster.node("n1")["s3"].rsplit(":", 1)[1])
+    cluster.stop()
+    again = tools.start_dev(cluster.data, port)
+    cluster.process = again.process
+    assert again.facts["access_key"] == cluster.facts["access_key"]
+    for name in again.names:
+        assert again.client(name).get_object(Bucket="demo", Key="kept")["Body"].read() == b"over the night"
+
+
+@pytest.mark.slow
+def test_a_token_is_used_once(tools: Any, lone_node: Any, tmp_path: Path) -> None:
+    token = lone_node.command("token").stdout.strip()
     port = tools.free_port_run(2)
     process = start(
         ["join", token, "--data", str(tmp_path / "x"), "--port", str(port)],
@@ -126,7 +171,7 @@ def test_a_token_is_used_once(tools: Any, own_cluster: Any, tmp_path: Path) -> N
         tools.clean_environment(),
     )
     try:
-        tools.eventually(lambda: len(own_cluster.status()["nodes"]) == 4, START_SECONDS, "the fourth node is a member")
+        tools.eventually(lambda: len(lone_node.status()["nodes"]) == 2, START_SECONDS, "the second node is a member")
         again = tools.run_mys3d("join", token, "--data", str(tmp_path / "y"), "--port", str(port + 10))
         assert again.returncode != 0
         assert "token" in again.stderr
@@ -134,36 +179,3 @@ def test_a_token_is_used_once(tools: Any, own_cluster: Any, tmp_path: Path) -> N
     finally:
         process.kill()
         process.communicate()
-
-
-def test_a_killed_node_stays_down_until_started(own_cluster: Any, tools: Any) -> None:
-    client = own_cluster.client("n1")
-    client.put_object(Bucket="demo", Key="before", Body=b"b" * 100_000)
-    assert own_cluster.command("dev", "kill", "n2").returncode == 0
-    tools.eventually(lambda: own_cluster.status()["health"] != "healthy", START_SECONDS, "status says degraded", 0.2)
-    for number in range(10):
-        client.put_object(Bucket="demo", Key=f"during-{number}", Body=b"%d" % number * 1000)
-    assert own_cluster.client("n3").get_object(Bucket="demo", Key="before")["Body"].read() == b"b" * 100_000
-    assert own_cluster.command("dev", "start", "n2").returncode == 0
-    tools.eventually(
-        lambda: own_cluster.status()["health"] == "healthy" and not own_cluster.status()["copies"]["missing_blobs"],
-        START_SECONDS,
-        "n2 is back and has every copy",
-        0.3,
-    )
-    for number in range(10):
-        answer = own_cluster.client("n2").get_object(Bucket="demo", Key=f"during-{number}")
-        assert answer["Body"].read() == b"%d" % number * 1000
-
-
-def test_a_restarted_cluster_has_everything(tools: Any, own_cluster: Any) -> None:
-    own_cluster.client("n2").put_object(Bucket="demo", Key="kept", Body=b"over the night")
-    port = int(own_cluster.node("n1")["s3"].rsplit(":", 1)[1])
-    own_cluster.stop()
-    again = tools.start_dev(own_cluster.data, port)
-    try:
-        assert again.facts["access_key"] == own_cluster.facts["access_key"]
-        for name in again.names:
-            assert again.client(name).get_object(Bucket="demo", Key="kept")["Body"].read() == b"over the night"
-    finally:
-        again.stop()

@@ -1,6 +1,6 @@
 """Bits that rot in the volumes of one node of three: never a wrong byte, nothing lost, all of it found and healed.
 
-500 seeded flips by `make corrupt`, some of them in `make test`; half of them while the node runs.
+500 seeded flips by `make corrupt`, some of them in `make test-slow`; half of them while the node runs.
 """
 
 import errno
@@ -134,6 +134,7 @@ def is_healthy(cluster: Any) -> bool:
     return bool(status["health"] == "healthy" and not status["copies"]["missing_blobs"])
 
 
+@pytest.mark.slow
 def test_rotten_bits_are_found_and_healed_and_never_served(own_cluster: Any, tools: Any) -> None:
     corrupt(own_cluster, tools.eventually, objects_count=20, flips=60, seed=1)
 

@@ -118,6 +118,7 @@ def check(client: Any, bodies: dict[str, bytes]) -> None:
         assert hashlib.sha256(found).digest() == hashlib.sha256(body).digest(), key
 
 
+@pytest.mark.slow
 def test_a_disk_that_fails_under_a_node_costs_no_request_and_its_blobs_come_back_into_the_other(
     doomed_disk: Path, tools: Any, tmp_path: Path
 ) -> None:

@@ -173,6 +173,7 @@ def empty(cluster: Any, tools: Any) -> None:
     tools.eventually(is_empty, 120, "every blob is collected", pause=2.0)
 
 
+@pytest.mark.slow
 def test_contents_deleted_and_put_again_while_they_are_collected(own_cluster: Any, tools: Any) -> None:
     settings(own_cluster, "gc_period_ms=500")
     race(own_cluster, tools, operations=200, kills=1)

@@ -19,7 +19,7 @@ from mys3d.limits import KIB
 
 WRITERS = 6
 PAUSE_SECONDS = 0.05  # of a writer between two PUTs: each of them is read back in the end
-ROUND_SECONDS = 2.0
+ROUND_SECONDS = 1.0  # of writes against dead nodes
 HEAL_SECONDS = 60.0
 
 
@@ -116,8 +116,9 @@ def run_rounds(cluster: Any, kinds: list[str], eventually: Any) -> None:
 
 def compare(cluster: Any, bucket: str, journal: Journal) -> None:
     lost, wrong = [], []
+    clients = [cluster.client(name) for name in cluster.names]
     for number, (key, digest) in enumerate(sorted(journal.acknowledged.items())):
-        client = cluster_client(cluster, number)
+        client = clients[number % len(clients)]
         try:
             found = client.get_object(Bucket=bucket, Key=key)["Body"].read()
         except ClientError as error:
@@ -138,14 +139,6 @@ def compare(cluster: Any, bucket: str, journal: Journal) -> None:
     }
     assert not set(journal.acknowledged) - listed
     assert not listed - set(journal.acknowledged) - set(journal.in_doubt)
-
-
-_clients: dict[tuple[int, str], Any] = {}
-
-
-def cluster_client(cluster: Any, number: int) -> Any:
-    name = cluster.names[number % len(cluster.names)]
-    return _clients.setdefault((id(cluster), name), cluster.client(name))
 
 
 def test_nothing_acknowledged_is_lost_when_nodes_are_killed(own_cluster: Any, tools: Any) -> None:

@@ -64,6 +64,7 @@ def is_up(cluster: Any, name: str) -> bool:
     return any(node["name"] == name and node["reachable"] for node in cluster.status()["nodes"])
 
 
+@pytest.mark.slow
 def test_a_voter_whose_journal_and_registry_were_wiped_votes_again(tools: Any, own_cluster: Any) -> None:
     client = own_cluster.client("n1", retries={"max_attempts": 5})
     client.create_bucket(Bucket="wiped")

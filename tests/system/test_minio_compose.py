@@ -132,6 +132,7 @@ def service(tmp_path: Path, tools: Any) -> Iterator[Callable[[str], Service]]:
         each.stop()
 
 
+@pytest.mark.slow
 def test_the_usual_single_node_keeps_its_data(service: Callable[[str], Service], tools: Any) -> None:
     found = service("one-disk.yml")
     found.s3("minioadmin:minioadmin", "create_bucket", Bucket="photos")
@@ -151,11 +152,13 @@ def test_four_disks_are_directories_of_one_node(service: Callable[[str], Service
     assert found.run("curl", "--silent", "--fail", "http://localhost:9000/minio/v2/metrics/cluster").returncode == 0
 
 
+@pytest.mark.slow
 def test_directories_made_before_the_start_are_buckets(service: Callable[[str], Service]) -> None:
     listing = service("shell.yml").s3("minio:minio123", "list_buckets")
     assert re.findall(r"<Name>(.*?)</Name>", listing) == ["registry", "uploads"]
 
 
+@pytest.mark.slow
 def test_a_file_configures_everything(service: Callable[[str], Service], tmp_path: Path) -> None:
     values = {
         "MINIO_ROOT_USER": "admin",
@@ -169,6 +172,7 @@ def test_a_file_configures_everything(service: Callable[[str], Service], tmp_pat
     assert re.findall(r"<Name>(.*?)</Name>", listing) == ["first", "second"]
 
 
+@pytest.mark.slow
 def test_a_second_service_joins_by_a_token(service: Callable[[str], Service], tools: Any) -> None:
     first = service("one-disk.yml")
     token = first.folder / "token"

@@ -8,6 +8,7 @@ import threading
 from pathlib import Path
 from typing import Any
 
+import pytest
 from boto3.s3.transfer import TransferConfig
 from botocore.exceptions import ClientError
 
@@ -32,6 +33,7 @@ def test_boto3_uploads_in_parts_and_every_range_comes_back(shared_cluster: Any, 
     assert first.get_object(Bucket=bucket, Key="copy")["Body"].read() == data
 
 
+@pytest.mark.slow
 def test_aws_cli_copies_a_large_file_in_and_out(shared_cluster: Any, tmp_path: Path) -> None:
     source = tmp_path / "source.bin"
     source.write_bytes(os.urandom(50 * MIB))

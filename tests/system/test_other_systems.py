@@ -5,6 +5,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 PROGRAM = """
 import fcntl, os, socket, sys
 LACKING = {
@@ -26,6 +28,7 @@ main()
 """
 
 
+@pytest.mark.slow
 def test_a_node_serves_and_keeps_its_data_with_the_calls_of_macos(tools: Any, tmp_path: Path) -> None:
     data, port = tmp_path / "data", tools.free_port_run(1)
     words = ["start", "--data", str(data), "--port", str(port), "--bind", "127.0.0.1", "--bucket", "kept"]

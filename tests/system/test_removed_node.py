@@ -45,6 +45,7 @@ def robbed(tools: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tup
         cluster.stop()
 
 
+@pytest.mark.slow
 def test_a_copy_of_a_removed_node_opens_no_port(robbed: tuple[Any, Path], tools: Any) -> None:
     cluster, copy = robbed
     stolen = identity.load(copy)
@@ -126,6 +127,7 @@ def greeted(address: str, shown: Identity, stolen: Identity, node: RunningNode) 
     return trio.run(greet)
 
 
+@pytest.mark.slow
 def test_the_removed_node_itself_stays_outside(robbed: tuple[Any, Path], tools: Any) -> None:
     cluster, copy = robbed
     port = str(tools.free_port_run(1))

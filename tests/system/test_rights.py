@@ -3,6 +3,7 @@
 import json
 from typing import Any
 
+import pytest
 from botocore.exceptions import ClientError
 
 
@@ -22,6 +23,7 @@ def _may_read(client: Any) -> bool:
     return True
 
 
+@pytest.mark.slow
 def test_every_node_applies_a_change_once_its_command_has_returned(own_cluster: Any, tools: Any) -> None:
     def run(*words: str) -> str:
         done = own_cluster.command(*words)

@@ -5,6 +5,8 @@ import random
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 OBJECTS = 40
 FLIPPED = 8
 
@@ -23,6 +25,7 @@ def flip(data: Path, body: bytes, at: int) -> None:
     raise AssertionError("the body lies in no volume")
 
 
+@pytest.mark.slow
 def test_a_scrub_finds_flipped_bits_and_heals_them_and_no_wrong_byte_is_served(own_cluster: Any, tools: Any) -> None:
     cluster, dice = own_cluster, random.Random(6)
     client = cluster.client("n2")

@@ -37,6 +37,7 @@ def wait_until_whole(cluster: Any, tools: Any) -> None:
     tools.eventually(whole, 90, "three healthy nodes with every copy", 0.3)
 
 
+@pytest.mark.slow
 def test_nodes_that_were_away_or_lost_their_rows_catch_up_by_snapshot(cluster: Any, tools: Any) -> None:
     write(cluster, "n1", "early")
     assert cluster.command("dev", "kill", "n2").returncode == 0

@@ -89,9 +89,16 @@ def with_session(answer: dict[str, Any]) -> dict[str, str]:
 def make_role(cluster: Any, name: str, statement: dict[str, Any]) -> str:
     """A role of root's account that may do anything with S3. Returns its ARN."""
     trust = json.dumps({"Version": "2012-10-17", "Statement": {"Effect": "Allow", **statement}})
-    role = aws(cluster, "iam", "create-role", "--role-name", name, "--assume-role-policy-document", trust)
+    iam = boto3.client(
+        "iam",
+        endpoint_url=cluster.node("n1")["s3"],
+        region_name="us-east-1",
+        aws_access_key_id=cluster.facts["access_key"],
+        aws_secret_access_key=cluster.facts["secret_key"],
+    )
+    role = iam.create_role(RoleName=name, AssumeRolePolicyDocument=trust)
     allow = json.dumps({"Statement": {"Effect": "Allow", "Action": "s3:*", "Resource": "*"}})
-    aws(cluster, "iam", "put-role-policy", "--role-name", name, "--policy-name", "s3", "--policy-document", allow)
+    iam.put_role_policy(RoleName=name, PolicyName="s3", PolicyDocument=allow)
     return str(role["Role"]["Arn"])
 
 
@@ -112,6 +119,7 @@ def check_ended(cluster: Any, session: dict[str, str]) -> None:
             s3_of(cluster, node, session).get_object(Bucket="by-a-role", Key="k")
 
 
+@pytest.mark.slow
 def test_a_role_is_assumed_at_one_node_used_at_all_and_ends_with_its_key(own_cluster: Any, tools: Any) -> None:
     cluster = own_cluster
     aws(cluster, "iam", "create-user", "--user-name", "carol")
