@@ -15,7 +15,7 @@ from tests.released.software import FIRST, SECOND, Missing, Software, released
 SPARE = 6  # nodes that may join
 
 
-@pytest.fixture(scope="session", params=[pytest.param(FIRST, marks=pytest.mark.campaign), SECOND], ids=str)
+@pytest.fixture(scope="session", params=[pytest.param(FIRST, marks=pytest.mark.slow), SECOND], ids=str)
 def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Software:
     """The software of each release; `make test` runs only the last one.
 

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from tests.released.answers import answers, clients_of, lost, of_cluster
+from tests.released.answers import answer, answers, clients_of, lost, of_cluster
 from tests.released.contents import OPEN_KEY, PART, UPLOADS, Keys, finish
 from tests.released.data import BACKUP, KILLED, STOPPED, unpacked
-from tests.released.features import ENCRYPTED
-from tests.released.promises import PROMISES, delivered
+from tests.released.features import ENCRYPTED, GUARDED, UNTIL
+from tests.released.promises import DENIED, PROMISES, delivered
 from tests.released.software import FIRST, SECOND, TODAY, Node, Release, Software, eventually
 
 
@@ -69,12 +69,12 @@ def finish_the_upload_and_restart(opened: Opened, before_the_stop: Callable[[], 
     assert root.get_object(Bucket=UPLOADS, Key=OPEN_KEY)["Body"].read() == PART + b"last"
 
 
-@pytest.fixture(scope="module", params=[STOPPED, KILLED])
+@pytest.fixture(scope="module", params=[pytest.param(STOPPED, marks=pytest.mark.slow), KILLED])
 def of_first(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Opened]:
     yield from open_directory(FIRST, request.param, tmp_path_factory.mktemp("first"))
 
 
-@pytest.fixture(scope="module", params=[STOPPED, KILLED, BACKUP])
+@pytest.fixture(scope="module", params=[pytest.param(STOPPED, marks=pytest.mark.slow), KILLED, BACKUP])
 def of_second(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Opened]:
     yield from open_directory(SECOND, request.param, tmp_path_factory.mktemp("second"))
 
@@ -83,6 +83,7 @@ def test_todays_software_answers_as_release_0_1_did(of_first: Opened) -> None:
     check_answers(of_first)
 
 
+@pytest.mark.slow
 def test_an_upload_of_release_0_1_is_finished_and_all_stays_under_new_keys(of_first: Opened) -> None:
     node = of_first.node
 
@@ -106,10 +107,23 @@ def test_a_promise_of_release_0_2_is_kept(of_second: Opened, promise: Callable[[
     promise(of_second.node, of_second.keys)
 
 
+def test_a_policy_of_release_0_2_that_allows_only_put_object_sets_no_lock(of_second: Opened) -> None:
+    node, asked = of_second.node, {"Bucket": GUARDED, "Key": "uploaded/held"}
+    root = node.client(**of_second.keys["root"])
+    root.put_bucket_versioning(Bucket=GUARDED, VersioningConfiguration={"Status": "Enabled"})
+    root.put_object_lock_configuration(Bucket=GUARDED, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
+    for name in ("uploader", "put-only key"):
+        put = node.client(**of_second.keys[name]).put_object
+        assert answer(put, **asked, ObjectLockLegalHoldStatus="ON") == DENIED
+        assert answer(put, **asked, ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=UNTIL) == DENIED
+        assert "VersionId" in answer(put, **asked)
+
+
 def test_events_that_waited_are_sent_as_release_0_2_sent_them(of_second: Opened) -> None:
     assert list(lost(of_second.document["events"], delivered(of_second.node))) == []
 
 
+@pytest.mark.slow
 def test_an_upload_of_release_0_2_is_finished_and_secrets_survive_a_rotation(of_second: Opened) -> None:
     node = of_second.node
     finish_the_upload_and_restart(of_second, lambda: node.ask("rotate"))
@@ -117,6 +131,7 @@ def test_an_upload_of_release_0_2_is_finished_and_secrets_survive_a_rotation(of_
     assert found["Body"].read() == b"under the first version"
 
 
+@pytest.mark.slow
 def test_a_release_says_that_it_is_too_old_for_what_newer_software_left(release: Software, tmp_path: Path) -> None:
     assert release.release is not None
     unpacked(release.release, tmp_path)
