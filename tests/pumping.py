@@ -8,6 +8,7 @@ times, and an end that does not fit. There a backtracking matcher tries every wa
 """
 
 import math
+import random
 import re
 import time
 from collections.abc import Callable, Iterator
@@ -35,9 +36,15 @@ WAYS: Final[dict[str, Callable[[re.Pattern[Any], Text], object]]] = {
 }
 
 
-def costly_text(pattern: re.Pattern[Any], way: str) -> str:
-    """Describe a text for which this use of a pattern is not linear; "" when none was found."""
-    for before, pump, behind in attacks(pattern):
+def costly_text(pattern: re.Pattern[Any], way: str, texts_max: int | None = None) -> str:
+    """Describe a text for which this use of a pattern is not linear; "" when none was found.
+
+    `texts_max`: try no more, always the same sample. A long pattern has more than 100,000.
+    """
+    texts = list(attacks(pattern))
+    if texts_max is not None and len(texts) > texts_max:
+        texts = random.Random(0).sample(texts, texts_max)
+    for before, pump, behind in texts:
 
         def grown(length: int, parts: tuple[str, str, str] = (before, pump, behind)) -> Text:
             text = parts[0] + parts[1] * (length // len(parts[1])) + parts[2]

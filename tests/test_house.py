@@ -2,6 +2,7 @@
 
 import ast
 import sys
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache
 from importlib import import_module
@@ -27,10 +28,18 @@ class Source:
         return str(self.path.relative_to(ROOT))
 
 
+def statements(node: ast.AST) -> Iterator[ast.AST]:
+    """As `ast.walk`, without the expressions: they are most of a tree, and hold no `def`."""
+    for block in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for inner in getattr(node, block, ()):
+            yield inner
+            yield from statements(inner)
+
+
 def read(path: Path) -> Source:
     text = path.read_text()
     tree = ast.parse(text)
-    functions = [node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)]
+    functions = [node for node in statements(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)]
     return Source(
         path,
         text.count("\n"),

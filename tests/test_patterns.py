@@ -17,6 +17,7 @@ import mys3d
 from tests.pumping import WAYS, costly_text
 
 ANY_WAY = ("match", "fullmatch", "search")  # of a pattern that is handed on: what is done with it is not seen here
+SAMPLE = 1000  # texts for each pattern in `make test`; most patterns have no more
 
 
 NAMES = [each.name for each in pkgutil.walk_packages(mys3d.__path__, "mys3d.") if not each.name.endswith("__main__")]
@@ -38,8 +39,9 @@ def meant(module: ModuleType, node: ast.AST) -> object:
 
 def uses(module: ModuleType, tree: ast.Module) -> Iterator[tuple[str, str, re.Pattern[str] | re.Pattern[bytes]]]:
     """Every pattern with the place where it is used, and the way."""
-    called = {id(node.value): node.attr for node in ast.walk(tree) if isinstance(node, ast.Attribute)}
-    for node in ast.walk(tree):
+    names = [node for node in ast.walk(tree) if isinstance(node, ast.Name | ast.Attribute)]
+    called = {id(node.value): node.attr for node in names if isinstance(node, ast.Attribute)}
+    for node in names:
         pattern = meant(module, node)
         if isinstance(pattern, re.Pattern) and isinstance(node.ctx, ast.Load):
             way = called.get(id(node), "")
@@ -47,11 +49,12 @@ def uses(module: ModuleType, tree: ast.Module) -> Iterator[tuple[str, str, re.Pa
                 yield from ((ast.unparse(node), each, pattern) for each in ((way,) if way else ANY_WAY))
 
 
-def test_the_time_of_a_pattern_grows_with_its_text_and_no_faster() -> None:
+@pytest.mark.parametrize("texts_max", [SAMPLE, pytest.param(None, marks=pytest.mark.slow)], ids=["sample", "all"])
+def test_the_time_of_a_pattern_grows_with_its_text_and_no_faster(texts_max: int | None) -> None:
     found = {(name, place, way): pattern for name in NAMES for place, way, pattern in uses(*module_of(name))}
     unknown = [each for each in found if each[2] not in WAYS]
     assert unknown == [], "teach tests/pumping.py these methods"
-    costly = {each: text for each, pattern in found.items() if (text := costly_text(pattern, each[2]))}
+    costly = {each: text for each, pattern in found.items() if (text := costly_text(pattern, each[2], texts_max))}
     assert costly == {}, "these patterns take too long for these texts"
 
 
@@ -87,7 +90,7 @@ def look_for_hidden_patterns(name: str, module: ModuleType, tree: ast.Module) ->
     ],
 )
 def test_a_pattern_that_tries_all_ways_is_found_out(pattern: str | bytes, way: str) -> None:
-    assert costly_text(re.compile(pattern), way) != ""
+    assert costly_text(re.compile(pattern), way, SAMPLE) != ""
 
 
 @pytest.mark.parametrize(

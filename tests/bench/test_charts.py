@@ -17,6 +17,7 @@ def is_drawn(png: bytes) -> bool:
     return picture.width > 500 and len(picture.getcolors(1 << 24) or []) > 20
 
 
+@pytest.mark.slow
 def test_a_chart_is_drawn_for_several_targets_and_loads() -> None:
     rows = [*two_targets(), *two_targets(concurrency=32), *two_targets(size_bytes=0, rate=50.0)]
     assert is_drawn(charts.chart_of("get", rows))

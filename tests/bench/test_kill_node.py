@@ -180,6 +180,7 @@ def test_a_lost_object_is_found(stores: Stores) -> None:
     assert found.lost[0].startswith("bench/kill/")
 
 
+@pytest.mark.slow
 def test_other_bytes_are_found(stores: Stores) -> None:
     stores.stores["n3"].spoil = lambda method, _p, status, body: (status, b"x" * len(body) if method == "GET" else body)
     found = killed(stores)
@@ -187,6 +188,7 @@ def test_other_bytes_are_found(stores: Stores) -> None:
     assert found.wrong
 
 
+@pytest.mark.slow
 def test_a_node_without_an_answer_is_not_a_proof(stores: Stores) -> None:
     stores.stores["n3"].spoil = lambda method, _p, status, body: (503 if method == "GET" else status, body)
     found = killed(stores)
@@ -195,6 +197,7 @@ def test_a_node_without_an_answer_is_not_a_proof(stores: Stores) -> None:
     assert found.read_back["n3"] == 0
 
 
+@pytest.mark.slow
 def test_a_cluster_that_does_not_heal_is_reported(stores: Stores, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "HEAL_SECONDS_MAX", 0.1)
     stores.heals = False
@@ -212,6 +215,7 @@ def test_a_plan_that_cannot_be_carried_out_is_reported(stores: Stores, monkeypat
     assert found.acknowledged_count > 0
 
 
+@pytest.mark.slow
 def test_a_node_that_is_missing_at_the_end_is_not_a_proof(stores: Stores) -> None:
     found = kill_node(stores.target, NAMES, stores, PLAN, print)
     assert found.is_sound

@@ -103,6 +103,7 @@ def quick(*operations: str, **fields: object) -> Settings:
     return Settings(operations, **(known | fields))  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 def test_two_targets_are_measured_in_turns_and_left_as_they_were(store) -> None:
     notes = Notes()
     with tiny_store() as second:

@@ -82,6 +82,7 @@ def test_a_table_has_a_column_for_each_size_and_says_how_it_was_filled() -> None
     assert len([line for line in text.splitlines() if line.startswith("| list |")]) == 4
 
 
+@pytest.mark.slow
 def test_results_are_written_as_json_table_and_picture(tmp_path: Path) -> None:
     scale.write(tmp_path, report())
     assert msgspec.json.decode((tmp_path / "result.json").read_bytes(), type=Report) == report()

@@ -210,7 +210,9 @@ async def test_a_directory_of_another_cluster_is_refused(open_store: Open, tmp_p
             pass
 
 
-@pytest.mark.parametrize("acknowledged", [1, 40, 300, 1000])
+@pytest.mark.parametrize(
+    "acknowledged", [1, 40, *(pytest.param(count, marks=pytest.mark.slow) for count in (300, 1000))]
+)
 async def test_what_a_killed_process_acknowledged_is_held(
     tmp_path: Path, kill_writer: Callable[..., list[bytes]], acknowledged: int
 ) -> None:

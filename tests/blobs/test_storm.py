@@ -167,7 +167,7 @@ class Storm:
         assert found in (None, data)
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [*range(1), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 3))])
 async def test_no_good_copy_is_lost_and_no_wrong_byte_is_read_in_any_storm(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:

@@ -21,7 +21,7 @@ STEPS = 6000
 SEEDS_MAX = 40  # schedules in which a planted bug is looked for
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(4, 10))])
 def test_nothing_acknowledged_is_lost_under_a_random_schedule(hand, seed):
     fuzz = Fuzz(hand, seed)
     fuzz.run(STEPS)
@@ -43,6 +43,7 @@ def test_no_read_is_stale_under_a_random_schedule(hand, seed):
 
 
 @pytest.mark.parametrize("shape", [Shape(3, 1, 0), Shape(5, 0, 0)])
+@pytest.mark.slow
 def test_a_leader_that_takes_any_request_for_a_majority_is_found(hand, monkeypatch, shape):
     monkeypatch.setattr(ReadIndex, "_confirms", lambda self, node, message: self._is_established())
     with pytest.raises(AssertionError, match="a stale read"):
@@ -68,6 +69,7 @@ def test_the_schedules_let_learners_join_be_promoted_and_demoted(hand):
     assert joined >= 2
 
 
+@pytest.mark.slow
 def test_the_stock_engine_breaks_the_laws_though_its_journal_is_perfect(hand):
     broken = []
     for seed in range(6):

@@ -104,6 +104,7 @@ def tried(tmp_path: Path, seeds: range) -> list[str]:
     return found
 
 
+@pytest.mark.slow
 def test_a_flipped_bit_gives_no_wrong_row(tmp_path: Path) -> None:
     found = tried(tmp_path, range(21))
     assert {".sst damaged", "MANIFEST damaged", "CURRENT damaged"} <= set(found)

@@ -33,13 +33,17 @@ def violation(world: World, rules: Rules, states_max: int = LARGE) -> tuple[str,
 @pytest.mark.parametrize(
     "world",
     [
-        pytest.param(replace(PAIR, repairs=True), id="one copy late, deleted and put again, repaired"),
+        pytest.param(
+            replace(PAIR, repairs=True), id="one copy late, deleted and put again, repaired", marks=pytest.mark.slow
+        ),
         pytest.param(replace(RESTART, deletes=0), id="restarts"),
         pytest.param(OTHERS, id="pushes of other blobs"),
         pytest.param(replace(COPY, epochs=2), id="copies"),
-        pytest.param(THREE, id="two of three"),
+        pytest.param(THREE, id="two of three", marks=pytest.mark.slow),
         pytest.param(MOVE, id="a layout transition"),
-        pytest.param(replace(MOVE, away=frozenset({2})), id="a transition that does not wait for a home"),
+        pytest.param(
+            replace(MOVE, away=frozenset({2})), id="a transition that does not wait for a home", marks=pytest.mark.slow
+        ),
     ],
 )
 def test_the_protocol_never_deletes_what_is_referenced(world: World) -> None:

@@ -167,6 +167,7 @@ async def test_a_commit_of_any_epoch_is_found_out(
     assert await found(race)
 
 
+@pytest.mark.slow
 async def test_deleting_in_spite_of_touches_is_found_out(
     race: Any, autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -174,6 +175,7 @@ async def test_deleting_in_spite_of_touches_is_found_out(
     assert await found(race)
 
 
+@pytest.mark.slow
 async def test_deleting_soon_after_a_start_that_forgot_touches_is_found_out(
     race: Any, autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:

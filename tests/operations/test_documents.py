@@ -26,6 +26,7 @@ def read(row: Row, document: bytes) -> object | None:
 
 
 @pytest.mark.parametrize(("row", "what"), COSTS)
+@pytest.mark.slow
 def test_a_byte_of_a_document_costs_a_bounded_number_of_bytes_of_memory(row: Row, what: str) -> None:
     size = place_of(row).bytes_max
     document = dict(costly(row, size))[what]

@@ -223,7 +223,9 @@ async def test_a_stranger_may_not_announce_a_large_frame(pair, cluster, room):
 
 
 @pytest.mark.parametrize("sources", [["127.0.0.2"], [f"127.0.0.{last}" for last in range(2, 20)]], ids=len)
-@pytest.mark.parametrize("is_shaking", [False, True], ids=["mute", "without a certificate"])
+@pytest.mark.parametrize(
+    "is_shaking", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["mute", "without a certificate"]
+)
 async def test_silent_strangers_do_not_keep_members_out(pair, cluster, room, is_shaking, sources):
     _, former_port = channel.split_address(cluster.addresses[room.B])
     cluster.stop(room.B)

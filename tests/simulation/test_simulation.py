@@ -15,9 +15,10 @@ SECONDS = 12.0
 REPEAT = "from tests.simulation.run import simulate; v = simulate({seed}, 3.0); print(v.trace, v.counts, v.problems)"
 
 
-def test_clusters_keep_their_promises_through_every_kind_of_fault() -> None:
+@pytest.mark.parametrize("number", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, SEEDS_COUNT))])
+def test_clusters_keep_their_promises_through_every_kind_of_fault(number: int) -> None:
     """The seeds follow from the commit: the same commit is judged by the same runs."""
-    bad = [verdict for verdict in verdicts(commit_seeds(SEEDS_COUNT), SECONDS) if not verdict.is_good]
+    bad = [verdict for verdict in verdicts([commit_seeds(SEEDS_COUNT)[number]], SECONDS) if not verdict.is_good]
     told = [f"{verdict}\n  {verdict.problems[:5]}\n  again: make simulate SEED={verdict.seed}" for verdict in bad]
     assert not bad, "\n".join(told)
 
@@ -31,6 +32,7 @@ def test_a_log_that_is_cut_short_makes_nodes_that_were_away_install_snapshots() 
     pytest.fail("no snapshot was installed in three runs")
 
 
+@pytest.mark.slow
 def test_the_same_seed_gives_the_same_run_byte_for_byte_whatever_the_order_of_sets() -> None:
     told = set()
     for hash_seed in ("0", "1"):
@@ -43,6 +45,7 @@ def test_the_same_seed_gives_the_same_run_byte_for_byte_whatever_the_order_of_se
 
 
 @pytest.mark.parametrize("name", ["ack-at-one-copy", "no-read-barrier"])  # the others: make mutants
+@pytest.mark.slow
 def test_a_planted_bug_is_found(name: str) -> None:
     (hunt,) = hunts([name], first_seed=7)
     assert hunt.seed is not None, str(hunt)

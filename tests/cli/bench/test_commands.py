@@ -49,6 +49,7 @@ def test_two_targets_are_measured_in_one_run(store: TinyStore, tmp_path: Path, m
     assert "| two |" in (tmp_path / "out" / "table.md").read_text()
 
 
+@pytest.mark.slow
 def test_a_target_over_https_is_measured_when_its_certificate_verifies(tmp_path: Path, mys3d: Any) -> None:
     shown, authority = certificate(tmp_path)
     with tiny_store(shown) as secure:
@@ -70,6 +71,7 @@ def test_a_ready_file_needs_no_keys(store: TinyStore, tmp_path: Path, mys3d: Any
     assert "/eu-west-3/s3/" in store.heads[-1][2]["authorization"]
 
 
+@pytest.mark.slow
 def test_any_error_fails_the_run_unless_it_was_allowed(store: TinyStore, mys3d: Any) -> None:
     store.spoil = lambda method, path, status, body: (503 if method == "HEAD" and "/7-" in path else status, body)
     result = mys3d("bench", "head", *place(store), *QUICK)
@@ -79,6 +81,7 @@ def test_any_error_fails_the_run_unless_it_was_allowed(store: TinyStore, mys3d: 
     assert mys3d("bench", "head", *place(store), *QUICK, "--allow-errors").exit_code == 0
 
 
+@pytest.mark.slow
 def test_a_run_is_compared_with_an_earlier_one(store: TinyStore, tmp_path: Path, mys3d: Any) -> None:
     assert mys3d("bench", "head", *place(store), *QUICK, "--out", str(tmp_path)).exit_code == 0
     words = ["bench", "head", *place(store), *QUICK, "--compare", str(tmp_path / "result.json")]
