@@ -2,6 +2,7 @@
 
 Law: a token counts only if a present key of its provider signed it, and within its own times. Only a provider that the
 caller names is contacted, and it is asked for its keys at most once in a while, whatever the tokens say.
+Any user may name any server as a provider, so nothing that a server answers reaches the caller: the node logs it.
 Source: OpenID Connect Core, 3.1.3.7; OpenID Connect Discovery, 4; RFC 7517; RFC 7519.
 """
 
@@ -12,6 +13,7 @@ from typing import Final, NamedTuple, TypeVar
 
 import jwt
 import msgspec
+import structlog
 import trio
 
 from mys3d import limits
@@ -23,6 +25,9 @@ _ALGORITHMS: Final = (
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA",
 )  # fmt: skip
 _DESCRIPTION: Final = "/.well-known/openid-configuration"
+_NOT_SIGNED: Final = "no key of its provider has signed it"
+
+log = structlog.get_logger("mys3d.issuers")
 
 T = TypeVar("T")
 Claims = Mapping[str, object]
@@ -91,8 +96,8 @@ class Issuers:
                 [header.alg],
                 {"verify_signature": True, "enforce_minimum_key_length": True},
             )
-        except jwt.PyJWTError as error:
-            raise invalid(str(error)) from error
+        except (jwt.PyJWTError, ValueError, TypeError) as error:  # its message may quote the key
+            raise invalid(_NOT_SIGNED) from error
         claims = _read(verified["payload"], dict[str, object])
         _check(claims, issuer, self._clock.now() / 1000)
         return claims
@@ -107,7 +112,7 @@ class Issuers:
         """The key of that name. Raises S3Error."""
         found = await self._fresh(issuer, lambda found: kid not in found.keys)
         if kid not in found.keys:
-            raise invalid(f"{issuer} has no key {kid}")
+            raise invalid(_NOT_SIGNED)
         return found.keys[kid]
 
     async def _fresh(self, issuer: str, lacks: Callable[[_Issuer], bool]) -> _Issuer:
@@ -127,6 +132,8 @@ class Issuers:
 
     async def _ask(self, issuer: str, found: _Issuer) -> None:
         try:
+            if "?" in issuer or "#" in issuer:  # release 0.2 registered such URLs, which reach any path of a server
+                raise Unavailable("expected a URL without a query or a fragment")
             described = await self._fetch(issuer.removesuffix("/") + _DESCRIPTION)
             description = msgspec.json.decode(described.body, type=Description)
             if description.issuer != issuer:
@@ -136,10 +143,11 @@ class Issuers:
                     raise Unavailable(f"{issuer} names the address {url}: expected https")
             page = await self._fetch(description.jwks_uri)
             keys = msgspec.json.decode(page.body, type=_KeySet).keys
-        except (Unavailable, msgspec.DecodeError, RecursionError) as error:
+        except (Unavailable, msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+            log.warning("issuer.unreadable", issuer=issuer, why=str(error)[: limits.issuer_trouble_chars_max])
             if found.asked_at < found.fresh_until:  # for a key that is not known: the others still count
                 return
-            found.trouble, found.keys = f"{issuer}: its keys cannot be read: {error}", {}
+            found.trouble, found.keys = f"{issuer}: its keys cannot be read. The log of the node says why.", {}
             return
         found.trouble, found.keys, found.description = "", _named(keys), description
         stated = [each.fresh_seconds for each in (described, page) if each.fresh_seconds is not None]

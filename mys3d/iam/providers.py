@@ -21,7 +21,7 @@ from mys3d.registry.accounts import PROVIDERS
 from mys3d.s3 import dates
 from mys3d.s3.xml import Node, Tree
 
-_URL: Final = re.compile(r"https?://([A-Za-z0-9.-]+(?::[0-9]{1,5})?(?:/[!-~]*)?)")
+_URL: Final = re.compile(r"https?://([A-Za-z0-9.-]+(?::[0-9]{1,5})?(?:/[!\"$->@-~]*)?)")  # without ? and #
 _ARN: Final = ":oidc-provider/"
 _SERVICES: Final = ("aws", "iam", "s3", "sts")  # a claim of such a host could pass for what this store says
 _CLIENTS_MAX: Final = 100  # IAM User Guide, "IAM and STS quotas"

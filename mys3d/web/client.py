@@ -1,7 +1,7 @@
 """HTTP requests to other servers.        Floor: web. Implements ports.Http. Called by: node, fetching.
 
-Law: an answer is bounded in time and size, a certificate is always verified, no redirect is followed, and nothing is
-sent to the metadata service of a cloud. An error names the server, but not the path or a header: they may hold secrets.
+Law: an answer is bounded in time and size, a certificate is always verified, no redirect is followed, and the metadata
+service of a cloud is never dialled. An error names the server, but not the path or a header: they may hold secrets.
 Source: RFC 9112, sections 6.3 (length of a body), 9.3.1 (retries) and 9.5 (answers before the end of a request).
 """
 
@@ -108,10 +108,8 @@ class HttpClient:
 
     async def _connect(self, server: _Server) -> _Connection:
         context = await self._context(server.authority) if server.scheme == "https" else None
-        tcp = await trio.open_tcp_stream(server.host, server.port)
+        tcp = await _dial(server.host, server.port)
         try:
-            if is_metadata(tcp.socket.getpeername()[0]):
-                raise ValueError("expected a server, found the address of a metadata service")
             if context is None:
                 return _Connection(server, tcp, tcp)
             secure = trio.SSLStream(tcp, context, server_hostname=server.host, https_compatible=True)
@@ -129,6 +127,37 @@ class HttpClient:
                 self._contexts.clear()
             self._contexts[authority] = context
         return self._contexts[authority]
+
+
+async def _dial(host: str, port: int) -> trio.SocketStream:
+    """Resolve a name once, and connect to the first permitted address that answers. Raises OSError, ValueError."""
+    resolved = await trio.socket.getaddrinfo(host, port, type=trio.socket.SOCK_STREAM)
+    addresses = [address for *_, (address, *_) in resolved if not is_metadata(str(address))]
+    if not addresses:
+        raise ValueError("expected a server, found the address of a metadata service")
+    streams: list[trio.SocketStream] = []
+    errors: list[OSError] = []
+
+    async def attempt(address: str, failed: trio.Event) -> None:
+        try:
+            streams.append(await trio.open_tcp_stream(address, port))
+            nursery.cancel_scope.cancel()
+        except OSError as error:
+            errors.append(error)
+            failed.set()
+
+    try:
+        async with trio.open_nursery() as nursery:
+            for address in addresses:
+                nursery.start_soon(attempt, str(address), failed := trio.Event())
+                with trio.move_on_after(limits.outbound_stagger_seconds):
+                    await failed.wait()
+        if not streams:
+            raise errors[0]
+        return streams.pop(0)
+    finally:
+        for stream in streams:
+            stream.socket.close()
 
 
 def is_metadata(address: str) -> bool:

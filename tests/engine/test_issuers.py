@@ -115,7 +115,7 @@ async def test_a_new_key_is_found_and_an_old_one_forgotten(issuers: Issuers, pro
     provider.keys = [jwk("ec2")]
     watch.seconds += limits.issuer_pause_seconds
     assert await issuers.claims(ISSUER, signed("ec2", iat=None))
-    assert "has no key ec1" in (await refusal(issuers, signed())).message
+    assert "no key of its provider" in (await refusal(issuers, signed())).message
 
 
 async def test_tokens_of_unknown_keys_do_not_make_it_ask_again_and_again(issuers: Issuers, provider: Provider) -> None:
@@ -206,3 +206,21 @@ async def test_known_keys_count_while_the_provider_is_down(issuers: Issuers, pro
     watch.seconds = limits.issuer_keys_seconds
     late = signed(exp=NOW + 9999)
     assert (await refusal(issuers, late)).code == "IDPCommunicationError"
+
+
+@pytest.mark.parametrize("trouble", [{"name": "INNER"}, {"keys_url": "http://INNER"}, {"is_down": True}])
+async def test_the_caller_learns_nothing_of_what_a_server_answers(watch: Watch, trouble: dict[str, Any]) -> None:
+    error = await refusal(Issuers(watch, Provider(**trouble).fetch), signed())
+    assert error.message == f"{ISSUER}: its keys cannot be read. The log of the node says why."
+
+
+@pytest.mark.parametrize("key", [{"crv": "INNER"}, {"x": 7}, {"alg": "INNER"}, {"kid": "INNER"}])
+async def test_the_caller_learns_nothing_of_the_keys_of_a_server(watch: Watch, key: dict[str, Any]) -> None:
+    error = await refusal(Issuers(watch, Provider([jwk("ec1") | key]).fetch), signed())
+    assert error.message == "The web identity token cannot be used: no key of its provider has signed it"
+
+
+async def test_a_stored_url_with_a_query_is_not_fetched(issuers: Issuers, provider: Provider) -> None:
+    with pytest.raises(S3Error, match="IDPCommunicationError"):
+        await issuers.claims("http://inner.invalid/any?x=", signed())
+    assert provider.asked == []

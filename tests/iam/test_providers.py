@@ -28,7 +28,7 @@ async def test_a_provider_is_registered_changed_and_deleted(iam: Caller, as_user
 
 
 async def test_a_provider_has_a_plain_address(iam: Caller) -> None:
-    for url in ("login.example.com", "https://a b", "ftp://x", "https://u@x"):
+    for url in ("login.example.com", "https://a b", "ftp://x", "https://u@x", "http://x/a?b=", "http://x/a#"):
         assert await refused(iam.create_open_id_connect_provider(Url=url)) == "ValidationError"
 
 

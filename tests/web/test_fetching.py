@@ -8,7 +8,6 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Unavailable
-from mys3d.web import client
 from mys3d.web.client import is_metadata
 from mys3d.web.fetching import fetch, post
 
@@ -99,15 +98,22 @@ def test_metadata_services_are_known_by_their_addresses() -> None:
     assert not any(map(is_metadata, ("127.0.0.1", "::1", "10.0.0.1", "fd00::1", "192.0.2.1")))
 
 
-async def test_a_metadata_service_gets_no_request(
-    serve: Callable[..., object], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(client, "is_metadata", lambda address: address == "127.0.0.1")
-    requests: list[bytes] = []
-    url = await serve(OK + b"\r\n{}", requests)  # type: ignore[misc]
-    with pytest.raises(Unavailable, match="metadata service"):
-        await fetch(url)
-    assert requests in ([], [b""])
+@pytest.mark.parametrize("others", [[], ["10.0.0.1", "10.0.0.2"]])
+async def test_a_metadata_service_is_not_dialled(monkeypatch: pytest.MonkeyPatch, others: list[str]) -> None:
+    dialled: list[str] = []
+
+    async def resolve(host: str, port: int, **_: object) -> list[object]:
+        return [(0, 0, 0, "", (address, port)) for address in ("169.254.169.254", *others)]
+
+    async def connect(address: str, port: int) -> None:
+        dialled.append(address)
+        raise OSError("refused")
+
+    monkeypatch.setattr(trio.socket, "getaddrinfo", resolve)
+    monkeypatch.setattr(trio, "open_tcp_stream", connect)
+    with pytest.raises(Unavailable, match="refused" if others else "metadata service"):
+        await fetch("http://provider.invalid/")
+    assert dialled == others
 
 
 async def test_a_form_is_sent(serve: Callable[..., object]) -> None:

@@ -15,6 +15,7 @@ from typing import Final
 from urllib.parse import quote_plus, urlencode, urlsplit
 
 import msgspec
+import structlog
 from cryptography.exceptions import InvalidTag
 from quart import Response, request
 
@@ -40,6 +41,8 @@ _SECRET_BYTES: Final = 32  # RFC 7636, 4.1
 _NAMES: Final = ("preferred_username", "email", "name", "sub")  # claims that may name a session, the best first
 _NO_NAME: Final = re.compile(r"[^\w+=,.@-]+", re.ASCII)
 _NAME_CHARS_MAX: Final = 64  # STS API, AssumeRoleWithWebIdentity, RoleSessionName
+
+log = structlog.get_logger("mys3d.console")
 
 
 class Errand(msgspec.Struct, frozen=True, array_like=True):
@@ -116,11 +119,12 @@ async def _token_for(found: Description, provider: OpenId, errand: Errand, code:
         headers["authorization"] = f"Basic {b64encode(pair.encode()).decode()}"
     else:
         form |= {"client_id": provider.client} | ({"client_secret": provider.secret} if provider.secret else {})
-    answer = await post(found.token_endpoint, form, headers)
     try:
+        answer = await post(found.token_endpoint, form, headers)
         return msgspec.json.decode(answer.body, type=_Tokens).id_token
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise Unavailable(f"{found.token_endpoint} sent no id token: {error}") from error
+    except (Unavailable, msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        log.warning("openid.no_token", issuer=provider.issuer, why=str(error)[: limits.issuer_trouble_chars_max])
+        raise Unavailable("It sent no id token. The log of the node says why.") from error  # the visitor is a stranger
 
 
 async def _assume(parts: Parts, provider: OpenId, token: str, name: str, remote: str, scheme: str) -> str:

@@ -186,7 +186,7 @@ async def test_a_provider_may_want_the_secret_in_the_form(browser: Reader, provi
         ("{query}&iss=https://evil.example", "from https://evil.example"),
         ("state={state}&error=access_denied&error_description=no+<b>", "Example refused: no <b>"),
         ("state={state}", "it sent no code"),
-        ("state={state}&code=wrong", "invalid_grant"),
+        ("state={state}&code=wrong", "It sent no id token. The log"),
     ],
 )
 async def test_other_answers_sign_nobody_in(
@@ -198,6 +198,7 @@ async def test_other_answers_sign_nobody_in(
     assert answer.status == 403
     assert why in answer.text
     assert "<b>" not in answer.html
+    assert "invalid_grant" not in answer.html
     assert [(each.operation, each.status, why in each.message) for each in heard] == [("oauth_callback", 403, True)]
     assert (await browser.get()).to == "sign-in"
 
