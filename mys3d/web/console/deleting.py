@@ -40,12 +40,12 @@ async def count(visit: Visit) -> Response:
     targets, folders = _targets(visit), visit.listed("folder")
     inside_count, is_all, clock = 0, True, visit.visitor.ports.clock
     until = clock.monotonic() + limits.contents_call_seconds
-    for folder in folders:
+    for number, folder in enumerate(folders, 1):
         if not is_all:
             break
         found, is_all = await _count(visit, visit.given["bucket"], unquote(folder))
         inside_count += found
-        is_all &= clock.monotonic() <= until or folder == folders[-1]  # a form may name thousands of folders
+        is_all &= clock.monotonic() <= until or number == len(folders)  # a form may name thousands of folders
     return visit.show(
         "objects_delete.html",
         rows=visit.listed("row"),

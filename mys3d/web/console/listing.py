@@ -5,11 +5,13 @@ of code points, folders among them.
 Source: S3 API, ListObjectsV2, ListObjectVersions.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, TypeVar
 from urllib.parse import unquote
 from xml.etree import ElementTree
+
+import trio
 
 from mys3d import limits
 from mys3d.model.buckets import Versioning
@@ -18,6 +20,7 @@ from mys3d.registry import queries
 from mys3d.s3.xml import S3_NAMESPACE
 from mys3d.web.console.visitor import Visitor
 
+T = TypeVar("T")
 _SPACE: Final = f"{{{S3_NAMESPACE}}}"
 _ROWS: Final = ("Contents", "Version", "DeleteMarker")
 
@@ -50,13 +53,13 @@ async def objects(visitor: Visitor, bucket: str, prefix: str, after: str = "", *
     key then. Raises Refusal."""
     if deep:
         tree = _read(await keys(visitor, bucket, prefix, after))
-        rows = _rows(tree)
+        rows = await _rows(tree)
         return Listed(rows, {"after": rows[-1].key} if _text(tree, "IsTruncated") == "true" else {})
     query = {"list-type": "2", "prefix": prefix, "encoding-type": "url", "delimiter": "/"}
     query |= {"max-keys": str(limits.console_rows), **({"continuation-token": after} if after else {})}
     tree = _read((await visitor.s3("GET", bucket, query=query)).body)
     token = _text(tree, "NextContinuationToken")
-    return Listed(_rows(tree), {"after": token} if token else {})
+    return Listed(await _rows(tree), {"after": token} if token else {})
 
 
 async def keys(visitor: Visitor, bucket: str, prefix: str, after: str) -> bytes:
@@ -66,8 +69,16 @@ async def keys(visitor: Visitor, bucket: str, prefix: str, after: str) -> bytes:
     return (await visitor.s3("GET", bucket, query=query | ({"start-after": after} if after else {}))).body
 
 
-def rows_of(document: bytes) -> list[Row]:
-    return _rows(_read(document))
+async def in_slices(items: Iterable[T]) -> AsyncIterator[T]:
+    """Let other tasks run between the items: a key of a thousand escapes takes a third of a millisecond."""
+    for index, item in enumerate(items, 1):
+        yield item
+        if index % limits.console_slice_rows == 0:
+            await trio.lowlevel.checkpoint()
+
+
+async def rows_of(document: bytes) -> list[Row]:
+    return await _rows(_read(document))
 
 
 async def versions(
@@ -80,7 +91,7 @@ async def versions(
         query["delimiter"] = "/"
     tree = _read((await visitor.s3("GET", bucket, query=query)).body)
     more = {"after": unquote(_text(tree, "NextKeyMarker")), "version": _text(tree, "NextVersionIdMarker")}
-    return Listed(_rows(tree), more if _text(tree, "IsTruncated") == "true" else {})
+    return Listed(await _rows(tree), more if _text(tree, "IsTruncated") == "true" else {})
 
 
 def _read(document: bytes) -> ElementTree.Element:
@@ -92,8 +103,8 @@ def _text(element: ElementTree.Element, name: str) -> str:
     return element.findtext(_SPACE + name) or ""
 
 
-def _rows(tree: ElementTree.Element) -> list[Row]:
-    found = [_row(each) for each in tree if each.tag.removeprefix(_SPACE) in _ROWS]
+async def _rows(tree: ElementTree.Element) -> list[Row]:
+    found = [_row(each) async for each in in_slices(tree) if each.tag.removeprefix(_SPACE) in _ROWS]
     folders = [Row(unquote(_text(each, "Prefix")), is_folder=True) for each in tree.iter(f"{_SPACE}CommonPrefixes")]
     return sorted([*found, *folders], key=lambda row: row.key) if folders else found
 
@@ -113,8 +124,15 @@ def _row(element: ElementTree.Element) -> Row:
 
 
 def trail(prefix: str) -> Iterable[tuple[str, str]]:
-    """The folders that lead to a prefix, each with its name: those of `a/b/` are `a/` and `a/b/`."""
+    """The folders that lead to a prefix, each with its name: those of `a/b/` are `a/` and `a/b/`.
+
+    Of very many, the first stands for all that are not among the last ones.
+    """
     place = 0
+    above, *below = prefix.rsplit("/", limits.console_trail_folders_max)
+    if "/" in above and below:
+        place = len(above) + 1
+        yield prefix[:place], prefix[:place]
     while (stop := prefix.find("/", place) + 1) > 0:
         yield prefix[place:stop], prefix[:stop]
         place = stop

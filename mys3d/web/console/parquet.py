@@ -9,6 +9,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from mys3d import limits
+
 TAIL_BYTES: Final = 8  # of a file: the length of its footer, and PAR1
 _MAGIC: Final = b"PAR1"
 _DEPTH_MAX: Final = 32
@@ -92,6 +94,7 @@ class _Reader:
     def __init__(self, data: bytes) -> None:
         self._data = data
         self._at = 0
+        self._values_left = limits.console_parquet_values_max
 
     def struct(self, depth: int, until: int = 0) -> dict[int, Any]:
         """The fields of a struct by their numbers. `until`: stop after this one; 0: read all."""
@@ -108,6 +111,9 @@ class _Reader:
     def _value(self, kind: int, depth: int) -> Any:
         if depth == 0:
             raise ValueError("it is too deep")
+        self._values_left -= 1
+        if self._values_left < 0:
+            raise ValueError("it has too many values")
         match kind:
             case 1 | 2 | 3:
                 return self._byte()

@@ -8,6 +8,7 @@ import csv
 import re
 import zlib
 from dataclasses import dataclass, field
+from itertools import accumulate
 from typing import Final
 
 import msgspec
@@ -37,6 +38,7 @@ _UNKNOWN: Final = frozenset(("", "application/octet-stream", mime.DEFAULT, "appl
 _PARQUET: Final = "application/vnd.apache.parquet"
 _GZIP: Final = b"\x1f\x8b"
 _CONTROL: Final = re.compile("[\x00-\x08\x0e-\x1a\x1c-\x1f]")  # in no text; 1b: colours of a terminal
+_NESTING: Final = re.compile(r'"(?:[^"\\]|\\.)*+"?|[\[\]{}]', re.DOTALL)  # strings of JSON, and brackets outside them
 _SEPARATORS: Final = ",;\t|"
 
 
@@ -138,9 +140,13 @@ def _text(data: bytes, *, is_part: bool) -> str | None:
 
 
 def _indented(text: str) -> str:
+    """Each line is indented by its depth, so a deep document is shown as it is."""
+    steps = (1 if token in "[{" else -1 for token in _NESTING.findall(text) if token[0] != '"')
+    if max(accumulate(steps), default=0) > limits.console_json_depth_max:
+        return text
     try:
         return msgspec.json.format(text)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError:
         return text
 
 

@@ -53,10 +53,13 @@ async def search(visitor: Visitor, bucket: str, prefix: str, text: str, after: s
     wanted, rows, looked_count = text.casefold(), list[Row](), 0
     for _ in range(limits.console_search_pages):
         document = await listing.keys(visitor, bucket, prefix, after)
-        keys = [unquote(key.decode()) for key in _KEY.findall(document)]
+        keys = [unquote(key.decode()) async for key in listing.in_slices(_KEY.findall(document))]
         found = {key for key in keys if wanted in key[len(prefix) :].casefold()}
         if found:  # only then it is worth reading the rest of the rows
-            rows += [row for row in listing.rows_of(document) if row.key in found]
+            rows += [row for row in await listing.rows_of(document) if row.key in found]
+        if len(rows) > limits.console_rows:  # the next request goes on after the last one that is shown
+            last = rows[limits.console_rows - 1].key
+            return Found(rows[: limits.console_rows], looked_count + keys.index(last) + 1, last)
         looked_count += len(keys)
         if len(keys) < limits.list_keys_max:
             return Found(rows, looked_count, "")

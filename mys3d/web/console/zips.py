@@ -7,6 +7,8 @@ Source: PKWARE, APPNOTE.TXT 6.3.9: 4.3.9 (sizes after the data), 4.5.3 (zip64), 
 
 import re
 import struct
+from bisect import bisect_left
+from collections import Counter
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping, Sequence
 from contextlib import aclosing
 from datetime import datetime
@@ -44,13 +46,16 @@ async def download(visit: Visit) -> Response:
     """All objects below `prefix`. Raises S3Error when there are too many; Unavailable."""
     bucket, prefix = visit.given["bucket"], visit.given.get("prefix", "")
     _check_room(visit)
-    rows = await _rows(visit, bucket, prefix)
-    _check_room(visit)  # others were as fast
-    if not rows:
-        raise S3Error("NoSuchKey", visit.t("There is nothing here."))
     name = prefix.rstrip("/").rpartition("/")[2] or bucket
+    _running.append(bucket)  # its list takes memory too
+    try:
+        files = await named(await _rows(visit, bucket, prefix), prefix, name)
+    finally:
+        _running.remove(bucket)
+    if not files:
+        raise S3Error("NoSuchKey", visit.t("There is nothing here."))
     disposition = f"attachment; filename*=UTF-8''{quote(name, safe='')}.zip"
-    written = _written(visit, bucket, named(rows, prefix, name))
+    written = _written(visit, bucket, files)
     return Response(written, 200, {"content-disposition": disposition}, content_type="application/zip")
 
 
@@ -62,10 +67,14 @@ def _check_room(visit: Visit) -> None:
 
 async def _rows(visit: Visit, bucket: str, prefix: str) -> list[Row]:
     found: list[Row] = []
-    after = ""
+    after, name_bytes = "", 0
     while len(found) <= limits.zip_objects_max:
         listed = await listing.objects(visit.visitor, bucket, prefix, after, deep=True)
         found += listed.rows
+        name_bytes += sum(len(row.key.encode()) for row in listed.rows)
+        if name_bytes > limits.zip_name_bytes_max:
+            text = "The names here are too long for one zip file: take single folders, or an S3 client."
+            raise S3Error("InvalidRequest", visit.t(text))
         if not listed.next and len(found) <= limits.zip_objects_max:
             return found
         after = listed.next.get("after", "")
@@ -73,22 +82,29 @@ async def _rows(visit: Visit, bucket: str, prefix: str) -> list[Row]:
     raise S3Error("InvalidRequest", visit.t(text, count=limits.zip_objects_max))
 
 
-def named(rows: Sequence[Row], prefix: str, folder: str) -> list[tuple[str, Row]]:
+async def named(rows: Sequence[Row], prefix: str, folder: str) -> list[tuple[str, Row]]:
     """Rows with the names of their files, which no program takes for a place outside of `folder`. Each is unique."""
     start = prefix.rfind("/") + 1
-    paths = [_path(folder, row.key[start:]) for row in rows]
-    taken = {path[:place] for path in paths for place, letter in enumerate(path) if letter == "/"}
+    paths = [_path(folder, row.key[start:]) async for row in listing.in_slices(rows)]
+    ordered, taken, tries = sorted(paths), set[str](), Counter[str]()
     found = []
-    for path, row in zip(paths, rows, strict=True):
-        while not path.endswith("/") and path in taken:  # S3 may have `a` beside `a/b`
-            path += "~"
+    async for wanted, row in listing.in_slices(zip(paths, rows, strict=True)):
+        path = wanted
+        while not path.endswith("/") and (path in taken or _is_folder(ordered, path)):  # S3 may have `a` beside `a/b`
+            tries[wanted] += 1
+            path = f"{wanted}~{tries[wanted] if tries[wanted] > 1 else ''}"
         taken.add(path)
         found.append((path, row))
     return found
 
 
+def _is_folder(ordered: Sequence[str], path: str) -> bool:
+    index = bisect_left(ordered, f"{path}/")
+    return index < len(ordered) and ordered[index].startswith(f"{path}/")
+
+
 def _path(folder: str, rest: str) -> str:
-    parts = [_UNSAFE.sub("_", part) for part in (folder, *rest.removesuffix("/").split("/"))] if rest else [folder]
+    parts = _UNSAFE.sub("_", f"{folder}/{rest.removesuffix('/')}" if rest else folder).split("/")
     ending = "" if rest and not rest.endswith("/") else "/"
     return "/".join("_" * max(1, len(part)) if part in ("", ".", "..") else part for part in parts) + ending
 
@@ -118,6 +134,7 @@ async def _written(visit: Visit, bucket: str, files: Sequence[tuple[str, Row]]) 
         missing: list[str] = []
         with ZipFile(sink, "w") as archive:  # type: ignore[call-overload] # it needs no more than `_Sink` has
             for name, row in files:
+                await trio.lowlevel.checkpoint()  # a small object is read without waiting
                 info = _info(name, row)
                 try:
                     response = await _opened(visit.visitor, bucket, row.key, {})

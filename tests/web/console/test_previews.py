@@ -107,3 +107,9 @@ def test_the_key_says_what_an_object_is_when_nothing_else_does() -> None:
     assert type_of("a.csv", "binary/octet-stream") == "text/csv"
     assert type_of("a.csv.gz", "application/gzip") == "text/csv"
     assert type_of("a.csv", "text/plain; charset=utf-8") == "text/plain"
+
+
+@pytest.mark.parametrize("first", ["1", '"' + "]" * 900 + '"'])
+def test_deep_json_is_not_indented(first: str) -> None:
+    text = f"[{first}," + "[" * 900 + "1," * 20_000 + "1" + "]" * 901
+    assert preview_of(text.encode(), "application/json", is_part=False).text == text

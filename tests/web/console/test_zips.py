@@ -101,9 +101,9 @@ async def test_what_may_not_be_read_is_named(root: Any, bucket: str) -> None:
     assert "trip/sub/ü ☃.txt: AccessDenied" in found.read("Missing files.txt").decode()
 
 
-def test_no_name_leads_out_of_the_folder_and_each_is_unique() -> None:
+async def test_no_name_leads_out_of_the_folder_and_each_is_unique() -> None:
     keys = ["p/a", "p/a/b", "p/../../etc/passwd", "p//x", "p/\\\\host\\c", "p/", "p/n\0ul", "p/_/x", "p/.hidden"]
-    found = named([Row(key) for key in keys], "p/", "p")
+    found = await named([Row(key) for key in keys], "p/", "p")
     assert [name for name, _ in found] == [
         "p/a~", "p/a/b", "p/__/__/etc/passwd", "p/_/x", "p/__host_c", "p/", "p/n_ul", "p/_/x~", "p/.hidden",
     ]  # fmt: skip
@@ -116,3 +116,17 @@ async def test_encrypted_objects_are_opened_and_those_of_customers_named(root: A
     _, found = await zip_of(root, f"zip?bucket={bucket}&prefix=e/")
     assert found.read("e/ours") == LONG
     assert b"e/theirs" in found.read("Missing files.txt")
+
+
+async def test_a_folder_with_too_many_bytes_of_names_is_refused(
+    root: Any, bucket: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "zip_name_bytes_max", 10)
+    answer = await root.get(f"zip?bucket={bucket}&prefix=trip/")
+    assert (answer.status, "too long for one zip file" in answer.text) == (400, True)
+
+
+async def test_names_that_become_equal_are_numbered() -> None:
+    rows = [Row(f"a{chr(one)}{chr(two)}") for one in range(32) for two in range(32)]
+    names = [name for name, _ in await named(rows, "", "f")]
+    assert (names[:3], names[-1], len(set(names))) == (["f/a__", "f/a__~", "f/a__~2"], "f/a__~1023", 1024)
