@@ -345,7 +345,7 @@ def _record(
         buckets=values.get("buckets", ()),
         cors_origins=values.get("cors_origins", ()),
         apply=sources.directory / values["apply"] if "apply" in values else None,
-        peers_bulk=values.get("peers_bulk", "tls"),
+        peers_bulk=values.get("peers_bulk", "records"),
         state=sources.directory / values["state"] if "state" in values else sources.state,
         is_data_named="data" in values or sources.data != Path(DATA_NAME),
         remembered={name: plain(values[name], sources.directory, data) for name in REMEMBERED if name in values},

@@ -110,7 +110,7 @@ class NodeConfig:
     buckets: tuple[tuple[str, str], ...] = ()  # created at start, each with what everyone may do there
     cors_origins: tuple[str, ...] = ()  # pages of these may use buckets that have no CORS rules
     apply: Path | None = None  # a file whose buckets, users and keys are added at each start; None: there is none
-    peers_bulk: str = "tls"  # "plain": blobs over 64 KiB go unencrypted to peers with the same setting
+    peers_bulk: str = "records"  # how blobs travel: in our encrypted records, in "tls", or "plain"
     state: Path | None = None  # where this machine notes which directories hold nodes; None: nowhere
     is_data_named: bool = True  # False: no directory was given, `data` is the default
     peer_hints: tuple[str, ...] = ()  # where other members may listen, when all have moved; host:port each

@@ -160,7 +160,7 @@ SETTINGS: Final = (
     Setting("kms_role_id", "kms.role_id", values.read_text, "the id of an AppRole", "the node does not log in"),
     Setting("kms_secret_id", "kms.secret_id", values.read_text, "a secret id", "the role needs none", is_secret=True),
     Setting("peers_port", "peers.port", values.read_port, _PORTS, "s3.port + 2"),
-    Setting("peers_bulk", "peers.bulk", values.read_bulk, "tls or plain", "tls"),
+    Setting("peers_bulk", "peers.bulk", values.read_bulk, "records, tls or plain", "records"),
     *(
         Setting(each.name, f"cluster.{each.name}", values.reader_of(each), each.expected, str(each.default))
         for each in CLUSTER_SETTINGS.values()

@@ -41,7 +41,7 @@ _UNITS: Final = {
 }  # fmt: skip
 LOG_LEVELS: Final = ("debug", "info", "warning", "error")
 LOG_FORMATS: Final = ("text", "json")
-BULKS: Final = ("tls", "plain")
+BULKS: Final = ("records", "tls", "plain")
 ACCESS: Final = ("none", "download", "upload", "public")  # the words of `mc anonymous set`; public: both
 
 

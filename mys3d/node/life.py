@@ -135,7 +135,7 @@ class Node:
 
         # Parts
         inbound, self.buffers, self.blobs = Inbound(), Buffers(), blobs
-        bulk = Bulk(self.buffers, entropy, has_plain=config.peers_bulk == "plain")
+        bulk = Bulk(self.buffers, entropy, has_plain=config.peers_bulk == "plain", keeps_tls=config.peers_bulk == "tls")
         self.network = PeerNetwork(identity, inbound, inbound, clock, entropy, config.peers_bind, bulk)
         self.network.look_at(config.peer_hints)
         self.consensus = Consensus(

@@ -93,6 +93,7 @@ class Bulk:
     buffers: Buffers
     entropy: Entropy
     has_plain: bool = False
+    keeps_tls: bool = False  # send no secret on a bulk lane: it then stays in TLS, whatever the peer prefers
 
     def new_secret(self) -> bytes:
         """Our secret for the keys of one connection."""

@@ -93,7 +93,7 @@ class PeerLink:
                 raise
 
         async def dial_bulk() -> Connection:
-            place, secret = places.first, bulk.new_secret()
+            place, secret = places.first, b"" if bulk.keeps_tls else bulk.new_secret()
             connection, welcome = await handshake.dial(me, node, place, messages.BULK, trust, bulk.buffers, secret)
             self._is_plain_wanted = welcome.has_plain and bulk.has_plain
             if self._is_plain_wanted:

@@ -315,7 +315,7 @@ class Server:
             await handshake.refuse(tls, Refused(str(error)))
             raise
         is_plain = hello.lane == messages.PLAIN
-        has_records = hello.lane == messages.BULK and bool(hello.secret)
+        has_records = hello.lane == messages.BULK and bool(hello.secret) and not self._bulk.keeps_tls
         secret = self._bulk.new_secret() if is_plain or has_records else b""
         me = self._me
         welcome = Welcome(messages.FORMAT, me.cluster_id, me.node, me.incarnation, self._bulk.has_plain, secret)

@@ -236,10 +236,11 @@ def test_a_certificate_without_its_key_is_refused(problems: Any) -> None:
 
 
 def test_bulk_is_encrypted_unless_it_is_said_otherwise(config: Any, problems: Any) -> None:
-    assert config().peers_bulk == "tls"
+    assert config().peers_bulk == "records"
+    assert config(environ={"MYS3D_PEERS_BULK": "tls"}).peers_bulk == "tls"
     assert config(toml='[peers]\nbulk = "plain"\n').peers_bulk == "plain"
     (problem,) = problems(toml='[peers]\nbulk = "none"\n')
-    assert 'peers.bulk must be tls or plain, found "none"' in str(problem)
+    assert 'peers.bulk must be records, tls or plain, found "none"' in str(problem)
 
 
 def test_files_of_the_operator_that_hold_a_secret_are_known(config: Any) -> None:

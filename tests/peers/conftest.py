@@ -178,7 +178,7 @@ class Cluster:
         peers.set_members(members)
         return peers
 
-    async def start(self, node, port=0, shown=None, has_plain=False, hints=()):
+    async def start(self, node, port=0, shown=None, has_plain=False, hints=(), keeps_tls=False):
         """Run a node, or restart it on its old port. `shown`: send another authority than its own."""
         if node not in self.identities:
             self.identities[node] = self.identity(node)
@@ -187,7 +187,7 @@ class Cluster:
         me = self.identities[node]
         if shown is not None:
             me = dataclasses.replace(me, authority=shown)
-        bulk = Bulk(Buffers(), FakeEntropy(node + "s"), has_plain)
+        bulk = Bulk(Buffers(), FakeEntropy(node + "s"), has_plain, keeps_tls)
         self.peers[node] = peers = PeerNetwork(
             me,
             self.services[node],

@@ -239,6 +239,17 @@ async def test_a_bulk_lane_between_two_nodes_of_this_release_has_large_records(c
     assert await one.fetch(room.B, digest_of(body), 0, len(body)) == body
 
 
+async def test_one_node_that_keeps_tls_keeps_it_in_both_directions(cluster, room):
+    one, other = await cluster.start(room.A, keeps_tls=True), await cluster.start(room.B, has_plain=True)
+    for peers in (one, other):
+        peers.set_members([cluster.member(room.A), cluster.member(room.B)])
+    await room.until(lambda: one.reachable(room.B) and other.reachable(room.A))
+    for link in (one._links[room.B], other._links[room.A]):
+        assert isinstance(link.bulk._session.connection.channel, channel.Channel)
+    body = await push(room, one, LARGE)
+    assert await one.fetch(room.B, digest_of(body), 0, len(body)) == body
+
+
 async def test_a_member_without_a_secret_gets_no_lane(member, cluster, room):
     await cluster.pair(room.A)
     tls, _ = await member.greets(secret=b"")

@@ -68,7 +68,7 @@ class DevPlan:
     domains: tuple[str, ...] = ()
     websites: tuple[str, ...] = ()
     certificate: tuple[Path, Path] | None = None  # of the S3 port of every node
-    peers_bulk: str = "tls"
+    peers_bulk: str = "records"
     signature_v2: bool = True
     guess_types: bool = True
     sandbox_pages: bool = False

@@ -75,7 +75,7 @@ def test_a_directory_without_a_supervisor_is_recognised(tmp_path: Path) -> None:
 
 
 def test_every_node_gets_the_bulk_setting(plan: DevPlan) -> None:
-    assert plan.environment({})["MYS3D_PEERS_BULK"] == "tls"
+    assert plan.environment({})["MYS3D_PEERS_BULK"] == "records"
     assert dataclasses.replace(plan, peers_bulk="plain").environment({})["MYS3D_PEERS_BULK"] == "plain"
 
 
