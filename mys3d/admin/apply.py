@@ -32,7 +32,7 @@ from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.accounts import AccountDocument
 from mys3d.registry.commands import CreateBucket, SetVersioning
-from mys3d.registry.documents import POLICY, BucketPolicy
+from mys3d.registry.documents import POLICY, BucketPolicy, put_bucket_policy
 from mys3d.registry.rights import of_group
 from mys3d.registry.transaction import Reader
 
@@ -286,9 +286,11 @@ async def _configure(ports: Ports, wanted: Bucket) -> None:
         return
     if wanted.versioning and bucket.versioning is Versioning.NEVER:
         await ports.registry.propose(SetVersioning(bucket.id, Versioning.ENABLED))
+    view = ports.registry.view()
     text = wanted.policy or access_text(wanted.name, wanted.public or "none")
     if text and POLICY.of(view, bucket.id) is None:
-        await ports.registry.propose(POLICY.put(bucket.id, BucketPolicy(text)))
+        ready_made = POLICY.put(bucket.id, BucketPolicy(text))  # not strict: `public` allows the tags of uploads
+        await ports.registry.propose(put_bucket_policy(view, bucket.id, text) if wanted.policy else ready_made)
 
 
 async def _attach(ports: Ports, thing: Group | User, policies: Sequence[tuple[str, tuple[str, ...]]]) -> None:

@@ -52,7 +52,7 @@ async def assume_role_with_web_identity(call: Call, request: AssumeRoleWithWebId
     marks, provider_arn = _marks(claims), f"arn:aws:iam::{account}:oidc-provider/{name}"
     said = {f"{name}:{claim}".lower(): values for claim, value in claims.items() if (values := _texts(value))}
     further = {"sts:rolesessionname": (request.role_session_name,), "aws:federatedprovider": (provider_arn,)}
-    check_federated(call, role, provider_arn, {**marks.said, **said, **further})
+    await check_federated(call, role, provider_arn, {**marks.said, **said, **further})
     kept = tuple((f"{name}:{claim}", value) for claim in _kept(call, role, claims) for value in _texts(claims[claim]))
     facts = (*marks.facts, *kept, ("aws:FederatedProvider", provider_arn))
     call.event.caller, answer = issue_for(call, role, request, request.role_session_name, facts)

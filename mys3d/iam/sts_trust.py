@@ -12,16 +12,17 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from mys3d.engine.identities import identified
+from mys3d.engine.decisions import in_slices, is_name_foreign
+from mys3d.engine.identities import without_policies
 from mys3d.errors import S3Error
 from mys3d.model.access import ROOT_ACCOUNT, Rights, account_number, bare, scoped
 from mys3d.model.names import AccessKey, UserId
 from mys3d.operations.answers import owner_element
 from mys3d.operations.call import Call
-from mys3d.policy.decide import Effect, Resource
-from mys3d.policy.facts import Principal, facts_of, names_of
+from mys3d.policy.decide import Resource
+from mys3d.policy.facts import Principal, facts_of, names_of, unclaimed
 from mys3d.policy.language import EVERYONE, Request
-from mys3d.policy.trust import parsed_trust
+from mys3d.policy.stored import Kind, stored
 from mys3d.registry import queries
 from mys3d.registry.rights import of_role
 from mys3d.registry.transaction import Reader
@@ -95,27 +96,27 @@ def _head_of(reader: Reader, number: str) -> UserId | None:
 
 async def check_trusted(call: Call, role: Role, said: Said) -> None:
     """Raise S3Error AccessDenied unless the caller may assume a role. `said`: of the request, for conditions."""
-    caller = identified(call.services.ports.registry.view(), call.caller)
+    caller = without_policies(call.services.ports.registry.view(), call.caller)
     shown = owner_element(call.services.ports.registry.view(), caller.user)
     own, account = names_of(caller, shown["ID"], shown["DisplayName"])
     own |= {EVERYONE}
     is_named = True
     for action in _needed(call.action, said):
-        if not _is_allowed(call, role, action, own | account, said):
+        if not await _is_allowed(call, role, action, own | account, said):
             raise refused(call, role.arn, f"its trust policy does not allow {action} to the caller")
-        is_named = is_named and _is_allowed(call, role, action, own, said)
+        is_named = is_named and await _is_allowed(call, role, action, own, said)
     context = replace(call.context, said={key: values[0] for key, values in said.items()})
     verdict = await replace(call, context=context).decide(Resource(arn=role.arn))
     is_near = caller.account == role.account and is_named
-    if not verdict.is_allowed and (not is_near or any(each.effect is Effect.DENY for each in verdict.trace)):
+    if not verdict.is_allowed and (not is_near or verdict.is_denied):
         call.event.refusal = verdict
         raise refused(call, role.arn, "no policy of the caller allows it, or one denies it")
 
 
-def check_federated(call: Call, role: Role, provider: str, said: Said) -> None:
+async def check_federated(call: Call, role: Role, provider: str, said: Said) -> None:
     """Raise S3Error AccessDenied unless a role trusts users of a provider, which is named by its ARN."""
     for action in _needed(call.action, said):
-        if not _is_allowed(call, role, action, frozenset((provider,)), said):
+        if not await _is_allowed(call, role, action, frozenset((provider,)), said):
             raise refused(call, role.arn, f"its trust policy does not allow {action} to this user of {provider}")
 
 
@@ -125,9 +126,9 @@ def _needed(action: str, said: Said) -> tuple[str, ...]:
     return (action, *tagging, *(("sts:SetSourceIdentity",) if "sts:sourceidentity" in said else ()))
 
 
-def _is_allowed(call: Call, role: Role, action: str, names: frozenset[str], said: Said) -> bool:
+async def _is_allowed(call: Call, role: Role, action: str, names: frozenset[str], said: Said) -> bool:
     """What the trust policy of a role says to someone with these names."""
-    caller = identified(call.services.ports.registry.view(), call.caller)
+    caller = without_policies(call.services.ports.registry.view(), call.caller)
     name = "" if caller.identity is None else caller.identity.name
     further = facts_of(caller, name, (), call.context, role.head)
     tags = {
@@ -139,7 +140,9 @@ def _is_allowed(call: Call, role: Role, action: str, names: frozenset[str], said
     def facts(key: str) -> tuple[str, ...] | None:
         return said.get(key) or tags.get(key) or further(key)
 
-    found = parsed_trust(role.rights.trust).effect(Request(names, action.lower(), role.arn, facts))
+    is_foreign = is_name_foreign(call.services.ports.registry.view(), caller, name, role.head)
+    request = Request(names, action.lower(), role.arn, facts, unclaimed(facts) if is_foreign else None)
+    found = await in_slices(stored(role.rights.trust, Kind.TRUST).deciding(request), call.event.budget)
     return found is not None and not found.is_deny
 
 

@@ -23,7 +23,7 @@ import msgspec
 from mys3d.admin.services import Services as Parts
 from mys3d.errors import S3Error
 from mys3d.operations.call import Call
-from mys3d.policy.decide import Effect, Resource
+from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
 
 PLACE: Final = Resource(arn="arn:minio:admin:::cluster")  # what every right of MinIO's administration is about
@@ -63,8 +63,7 @@ class Desk:
 
     async def _check(self, right: str, *, needs_grant: bool) -> None:
         verdict = await self.call.acting(right).decide(PLACE)
-        is_denied = any(finding.effect is Effect.DENY for finding in verdict.trace)
-        if is_denied or (needs_grant and not verdict.is_allowed):
+        if verdict.is_denied or (needs_grant and not verdict.is_allowed):
             self.call.event.refusal = verdict
             raise S3Error("AccessDenied", "Access Denied.")  # for these words `mc` lists only what is the caller's
 

@@ -32,7 +32,7 @@ class AccountInfo(Fields, frozen=True):
 @call("GET", "accountinfo", AccountInfo)
 async def account_info(desk: Desk, _: AccountInfo) -> object:
     await desk.check_own("admin:GetUser")  # a disabled user may not even ask
-    caller, view = desk.call.caller, desk.ports.registry.view()
+    caller = desk.call.caller
     shown: list[object] = []
     after = ""
     while found := queries.buckets(desk.ports.registry.view(), after, limits.buckets_counted_at_once):
@@ -42,6 +42,7 @@ async def account_info(desk: Desk, _: AccountInfo) -> object:
                 shown.append(_shown(desk, each, access, counters.held(desk.ports.registry.view(), each.id)))
         after = found[-1].name
         await trio.lowlevel.checkpoint()
+    view = desk.ports.registry.view()
     user = queries.user(view, UserId(caller.member[1:]))
     return {
         "AccountName": (caller.session or caller.user) if user is None else user.name,

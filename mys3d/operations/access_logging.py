@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.api.services import Services
 from mys3d.duties.access_logs import BY_EVENT, LOGGING, LogTarget
 from mys3d.duties.delivery import target_now
-from mys3d.engine.identities import identified
+from mys3d.engine.identities import without_policies
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.access import account_number
 from mys3d.model.acl import Grants
@@ -229,7 +229,7 @@ def _requester(reader: Reader, caller: Principal) -> str:
         return owner_element(reader, caller.user)["ID"]
     if caller.session:
         return caller.actor
-    identity = identified(reader, caller).identity
+    identity = without_policies(reader, caller).identity
     return arn_of(caller, "" if identity is None else identity.name) or ""
 
 

@@ -12,7 +12,6 @@ import msgspec
 
 from mys3d import limits
 from mys3d.api.services import Services
-from mys3d.engine.identities import identified
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.access import ROOT_ACCOUNT
 from mys3d.model.acl import Grants, Ownership, private_to
@@ -24,7 +23,7 @@ from mys3d.operations.answers import XML_TYPE, arn_of, header, owner_element, re
 from mys3d.operations.call import Call, bucket_for_write, bucket_name, bucket_now, propose_for
 from mys3d.operations.tagging import Tags, set_of
 from mys3d.policy import canned
-from mys3d.policy.decide import ANONYMOUS, Effect, Resource, user_policies
+from mys3d.policy.decide import ANONYMOUS, Resource
 from mys3d.registry import commands, queries
 from mys3d.registry.commands import SetVersioning
 from mys3d.registry.transaction import Reader
@@ -264,8 +263,9 @@ async def list_buckets(call: Call, request: ListBuckets) -> Response:
         location.check_region(request.bucket_region, call.services.region)
     after = tokens.read(request.continuation_token)
     await call.services.ports.registry.barrier()
+    sees_all = call.caller.account == ROOT_ACCOUNT or await _is_given_all(call)
     chosen, is_truncated = await call.services.ports.registry.scan(
-        lambda reader: _page(reader, call, request, after, limit)
+        lambda reader: _page(reader, call, request, after, limit, sees_all=sees_all)
     )
     rows = [
         xml.row(
@@ -288,7 +288,15 @@ async def list_buckets(call: Call, request: ListBuckets) -> Response:
     return Response(200, [XML_TYPE], document)
 
 
-def _page(reader: Reader, call: Call, request: ListBuckets, after: str, limit: int) -> tuple[list[Bucket], bool]:
+async def _is_given_all(call: Call) -> bool:
+    """True for the head of an account whom a policy allows to list buckets."""
+    own = None if call.caller.member else (await call.decide(Resource())).rulings.own
+    return own is not None and not own[1].is_deny
+
+
+def _page(
+    reader: Reader, call: Call, request: ListBuckets, after: str, limit: int, *, sees_all: bool
+) -> tuple[list[Bucket], bool]:
     """Return up to `limit` buckets after `after` that fit, and whether there are more.
 
     Root and those whom a policy allows to list them see all; others their own.
@@ -298,8 +306,6 @@ def _page(reader: Reader, call: Call, request: ListBuckets, after: str, limit: i
     caller = call.caller
     if caller == ANONYMOUS:
         return [], False
-    listing = user_policies(identified(reader, caller), call.action, Resource(), call.context)
-    sees_all = caller.account == ROOT_ACCOUNT or (listing.effect is Effect.ALLOW and not caller.member)
     found = queries.buckets(reader, after, most) if sees_all else queries.buckets_of(reader, caller.user, after, most)
     fitting = [
         bucket

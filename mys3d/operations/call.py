@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.api.services import Services
 from mys3d.engine.decisions import decide_now, policy_of
-from mys3d.engine.identities import identified
+from mys3d.engine.identities import identified_briefly
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.names import BucketName, ObjectKey, VersionId, parse_bucket_name
@@ -38,6 +38,7 @@ from mys3d.s3 import dates, version_ids
 from mys3d.s3.tags import TagSet
 
 Allowed = tuple[Bucket, Version | None]  # a bucket, or one object in it
+_OWNERS_ONLY: Final = "Only the account that owns a bucket may read or change its policy."
 
 
 class Call(msgspec.Struct, frozen=True):
@@ -73,28 +74,34 @@ class Call(msgspec.Struct, frozen=True):
 
     async def decide(self, resource: Resource) -> Verdict:
         """The decision, with its reasons."""
-        return await decide_now(self.services.ports, self.caller, self.action, resource, self.context)
+        return await decide_now(
+            self.services.ports, self.caller, self.action, resource, self.context, self.event.budget
+        )
 
     async def check(self, resource: Resource) -> None:
         """Raise S3Error AccessDenied unless the caller may do with `resource` what the request asks for."""
-        verdict = await decide_now(self.services.ports, self.caller, self.action, resource, self.context)
+        verdict = await decide_now(
+            self.services.ports, self.caller, self.action, resource, self.context, self.event.budget
+        )
         if not verdict.is_allowed:
             self.event.refusal = verdict
+            if verdict.is_for_owners_only:
+                raise S3Error("MethodNotAllowed", _OWNERS_ONLY, ResourceType="BUCKETPOLICY")
             raise S3Error("AccessDenied")
 
     async def check_tags(self, bucket: Bucket, tags: TagSet) -> None:
         """Raise S3Error AccessDenied unless the caller may give these tags to the object that it uploads or copies."""
         headers = {**self.context.headers, "x-amz-tagging": urlencode(tags)}
         query = {name: text for name, text in self.context.query.items() if name != "versionId"}  # the object is new
-        tagging = replace(self, context=replace(self.context, headers=headers, query=query))
-        await tagging.check_not_denied("s3:PutObjectTagging", Resource(bucket, self.key))
+        context = replace(self.context, headers=headers, query=query, implied_by="s3:putobject")
+        await replace(self.acting("s3:PutObjectTagging"), context=context).check(Resource(bucket, self.key))
 
     async def check_not_denied(self, action: str, resource: Resource) -> None:
         """Raise S3Error AccessDenied when a policy denies `action`, which the request does beside its own.
 
         S3 wants it to be allowed; ceph/s3-tests wants the right to upload to be enough.
         """
-        verdict = await decide_now(self.services.ports, self.caller, action, resource, self.context)
+        verdict = await decide_now(self.services.ports, self.caller, action, resource, self.context, self.event.budget)
         if verdict.is_denied:
             self.event.refusal = verdict
             raise S3Error("AccessDenied")
@@ -128,15 +135,18 @@ TAGS_KEPT: Final = frozenset(("s3:existingobjecttag",))
 
 
 def asks(call: Call, bucket: Bucket | None, keys: frozenset[str]) -> bool:
-    """True when some policy that decides on a request asks for one of these condition keys."""
+    """True when some policy that decides on a request may ask for one of these condition keys."""
     view = call.services.ports.registry.view()
     attached = None if bucket is None else policy_of(view, bucket)
-    if attached is not None and attached.asks(keys):
+    if attached is not None and attached.may_ask(keys):
         return True
     if call.caller.is_root and call.caller.via is None:
         return False  # nothing is attached to root
-    identity = identified(view, call.caller).identity
-    return identity is not None and any(policy.asks(keys) for _, policy in (*identity.rights, *identity.limits))
+    caller = identified_briefly(view, call.caller)
+    if caller is None:
+        return True
+    identity = caller.identity
+    return identity is not None and any(policy.may_ask(keys) for _, policy in (*identity.rights, *identity.limits))
 
 
 # What only the document of a request says.
@@ -170,7 +180,8 @@ def is_decided_by_key(call: Call, bucket: Bucket) -> bool:
     if call.action != "s3:DeleteObject" or call.key:
         return False
     view = call.services.ports.registry.view()
-    return policy_of(view, bucket) is not None or identified(view, call.caller).identity is not None
+    caller = identified_briefly(view, call.caller)
+    return policy_of(view, bucket) is not None or caller is None or caller.identity is not None
 
 
 def bucket_known(call: Call, name: str) -> Bucket:

@@ -21,6 +21,7 @@ from mys3d.model.changes import Change, Happened, Noted
 from mys3d.model.events import Selection
 from mys3d.operations.call import Call, bucket_now
 from mys3d.policy.decide import Resource
+from mys3d.policy.work import Exhausted
 from mys3d.registry import queries
 from mys3d.registry.codec import FORMAT
 from mys3d.registry.events import notice_of
@@ -82,6 +83,7 @@ async def _stream(call: Call, listener: Listener, bucket: Bucket | None, ping_se
             listener.woken = trio.Event()
             with trio.move_on_at(-math.inf if waiting else ping_at):
                 await listener.woken.wait()
+            call.event.budget.renew()
             is_due = trio.current_time() >= ping_at
             try:
                 if is_due:
@@ -92,7 +94,7 @@ async def _stream(call: Call, listener: Listener, bucket: Bucket | None, ping_se
                 if _has_ended(call, generation) or not await call.may(Resource(bucket)):
                     return
                 lines = await _lines(call, bucket, [waiting.popleft() for _ in range(min(len(waiting), _LINES_MAX))])
-            except Unavailable as error:
+            except (Unavailable, Exhausted) as error:
                 log.info("listener.ended", why=str(error))
                 return
             if lines or is_due:
@@ -110,11 +112,11 @@ def _has_ended(call: Call, generation: int) -> bool:
 
 async def _lines(call: Call, bucket: Bucket | None, changes: list[Happened]) -> bytes:
     """The changes in buckets that the caller may listen to."""
-    view, listening = call.services.ports.registry.view(), call.acting("s3:ListenBucketNotification")
-    found = (bucket or queries.bucket_by_id(view, each) for each in {change.bucket for change in changes})
+    registry, listening = call.services.ports.registry, call.acting("s3:ListenBucketNotification")
+    found = [bucket or queries.bucket_by_id(registry.view(), each) for each in {change.bucket for change in changes}]
     allowed = {each.id: each for each in found if each is not None and await listening.may(Resource(each))}
     noted = (_noted(allowed[each.bucket], each) for each in changes if each.bucket in allowed)
-    owners = {each.id: owner_element(view, each.owner)["ID"] for each in allowed.values()}
+    owners = {each.id: owner_element(registry.view(), each.owner)["ID"] for each in allowed.values()}
     return b"".join(line_of(each, call.services.region, owners[each.bucket]) for each in noted)
 
 

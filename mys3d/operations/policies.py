@@ -1,7 +1,7 @@
 """Policies of buckets.        Floor: operations. Called by: dispatch.
 
 Law: a policy is kept as its owner wrote it, and refused as a whole when any part of it would never have an effect. Who
-owns the bucket may always repair it.
+owns the bucket may always repair it, and no other account may read or change it.
 Source: S3 API, PutBucketPolicy, GetBucketPolicy, DeleteBucketPolicy, GetBucketPolicyStatus.
 """
 
@@ -10,16 +10,17 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
-from mys3d.engine.decisions import policy_of
+from mys3d.engine.decisions import in_slices, policy_of
 from mys3d.errors import S3Error
 from mys3d.model.acl import is_public
 from mys3d.model.buckets import Bucket
 from mys3d.operations.answers import XML_TYPE
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
 from mys3d.operations.principals import unknown_among
-from mys3d.policy.language import EVERYONE, Policy, PolicyFault, parse_policy
+from mys3d.policy.language import EVERYONE, Policy, PolicyFault, parsing
 from mys3d.policy.of_buckets import check_of_bucket
-from mys3d.registry.documents import POLICY, BucketPolicy
+from mys3d.registry import documents
+from mys3d.registry.documents import POLICY
 from mys3d.s3 import xml
 from mys3d.s3.message import Response
 from mys3d.s3.table import Header, TextBody, Uri, operation
@@ -37,14 +38,16 @@ class PutBucketPolicy(msgspec.Struct, frozen=True):
 async def put_bucket_policy(call: Call, request: PutBucketPolicy) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
     try:
-        policy = parse_policy(request.policy, has_principals=True)
+        policy = await in_slices(parsing(request.policy, has_principals=True), call.event.budget)
         check_of_bucket(policy, f"arn:aws:s3:::{bucket.name}")
     except PolicyFault as fault:
         raise S3Error("MalformedPolicy", str(fault)) from fault
     await _check_principals(call, policy)
     if bucket.public_access is not None and bucket.public_access.block_policy and policy.is_public:
         raise S3Error("AccessDenied", "The policy is public, and BlockPublicPolicy is set for this bucket.")
-    await propose_for(call, bucket, POLICY.put(bucket.id, BucketPolicy(request.policy)))
+    await propose_for(
+        call, bucket, documents.put_bucket_policy(call.services.ports.registry.view(), bucket.id, request.policy)
+    )
     return Response(204)
 
 
@@ -67,7 +70,8 @@ class GetBucketPolicy(msgspec.Struct, frozen=True):
 async def get_bucket_policy(call: Call, request: GetBucketPolicy) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
-    found = POLICY.of(registry.view(), (await bucket_now(call, request.bucket)).id)
+    bucket = await bucket_now(call, request.bucket)
+    found = POLICY.of(registry.view(), bucket.id)
     if found is None:
         raise S3Error("NoSuchBucketPolicy", BucketName=request.bucket)
     return Response(200, [_JSON], found.text.encode())

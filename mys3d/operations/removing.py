@@ -2,7 +2,8 @@
 
 Law: each key of DeleteObjects is decided and answered separately; a key without "Deleted" in the response may still
 exist. Conditions are decided inside apply, each for its own key. A command stays within its bytes, its keys and its
-rows, whatever the request lists; the order is that of the request.
+rows, whatever the request lists; the order is that of the request. All keys are decided before the first is removed,
+so a request that exhausts its budget removes nothing.
 Source: S3 API, DeleteObject, DeleteObjects.
 """
 
@@ -31,6 +32,7 @@ from mys3d.operations.locking import check_bypass
 from mys3d.operations.objects import object_key
 from mys3d.operations.storing import precondition_of
 from mys3d.policy.decide import Resource
+from mys3d.policy.work import Exhausted
 from mys3d.registry import commands
 from mys3d.registry.commands import Precondition, Wanted
 from mys3d.registry.outcomes import VersionRemoved, VersionsRemoved
@@ -155,6 +157,9 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
                 if removal.wanted.bypasses:
                     await check_bypass(msgspec.structs.replace(call, key=removal.key), bucket, bypasses=True)
             wanted.append(removal)
+        except Exhausted:
+            keys.clear()  # the request is refused as a whole
+            raise
         except S3Error as error:
             refused.append(_error_row(each.key, each.version_id, error))
             keys.append((each.key, each.version_id or "", error.code))

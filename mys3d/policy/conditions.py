@@ -7,6 +7,7 @@ values"; Service Authorization Reference, "Condition keys for Amazon S3".
 """
 
 import binascii
+import re
 from base64 import b64decode
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -16,16 +17,22 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_add
 from math import isfinite
 from typing import Final
 
-from mys3d.policy.wildcards import ARN_PARTS, Facts, Pattern, matches, matches_arn, parse_pattern
+import msgspec
+
+from mys3d.policy.wildcards import ARN_PARTS, Facts, Match, Pattern, match, match_arn, parse_pattern
+from mys3d.policy.work import Steps
 
 _SEVERAL: Final = frozenset(("s3:requestobjecttagkeys",))  # keys that may have several values
+# Keys whose values no caller chooses. Not the id of an encryption key, which is a header that anyone can send.
 _NARROW: Final = frozenset(
     (
         "aws:principalorgid", "aws:sourcearn", "aws:sourceaccount", "aws:sourceowner", "aws:sourcevpc",
         "aws:sourcevpce", "aws:userid", "aws:username", "s3:dataaccesspointaccount", "s3:dataaccesspointarn",
-        "s3:x-amz-server-side-encryption-aws-kms-key-id",
     )
 )  # fmt: skip
+_OF_ACCOUNTS: Final = frozenset(("aws:principalaccount", "aws:principalarn", "aws:userid"))
+_IN_ACCOUNT: Final = re.compile(r"arn:aws:(iam|sts)::[0-9]{12}:")
+_FOLDED_CHARS_MAX: Final = 3  # that `casefold` makes of one
 
 Value = Pattern | float | bool | bytes | IPv4Network | IPv6Network
 
@@ -36,12 +43,11 @@ class Operator:
     value of the request against it."""
 
     read: Callable[[str, bool], Value]
-    compare: Callable[[Value, str, Facts], bool]
+    compare: Callable[[Value, str, Facts], Match]
     is_negated: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Condition:
+class Condition(msgspec.Struct, frozen=True, gc=False):
     """One key of one operator."""
 
     key: str  # in lower case
@@ -50,9 +56,13 @@ class Condition:
     quantifier: str  # ForAllValues, ForAnyValue, or empty
     if_exists: bool
     words: str  # as people read it in a reason
+    is_narrow: bool = False  # it lets through few callers, whom its author knows. Source: as `Statement.is_public`
+    names_account: bool = False  # it lets through only callers of accounts that it names
 
-    def holds(self, facts: Facts) -> bool:
+    def holding(self, facts: Facts) -> Steps[bool]:
+        """Whether a request meets it."""
         found = facts(self.key) or ()
+        yield 2 + len(found) // 64
         is_null = not any(found)  # an empty text is null, as a missing key is
         if self.operator is None:
             return is_null in self.values
@@ -61,43 +71,57 @@ class Condition:
         if not found:
             return self.if_exists or self.operator.is_negated
         compare, is_negated = self.operator.compare, self.operator.is_negated
-        each = (any(compare(wanted, value, facts) for wanted in self.values) != is_negated for value in found)
         is_all = self.quantifier == "ForAllValues" or (is_negated and not self.quantifier)
-        return all(each) if is_all else any(each)
-
-    @property
-    def is_narrow(self) -> bool:
-        """True when it lets through few callers, whom its author knows. Source: as `Statement.is_public`."""
-        if self.operator is None or self.operator.is_negated or self.if_exists or self.quantifier == "ForAllValues":
-            return False
-        if self.key == "aws:sourceip":
-            return all(isinstance(each, IPv4Network | IPv6Network) and _is_small(each) for each in self.values)
-        return self.key in _NARROW and all(isinstance(each, Pattern) and each.is_fixed for each in self.values)
-
-
-def _is_small(network: IPv4Network | IPv6Network) -> bool:
-    return network.is_private or network.prefixlen >= (8 if isinstance(network, IPv4Network) else 32)
+        for value in found:
+            is_met, work = False, len(value) // 64
+            for wanted in self.values:
+                yield work + (wanted.work if isinstance(wanted, Pattern) else 1)
+                outcome = compare(wanted, value, facts)
+                if outcome if isinstance(outcome, bool) else (yield from outcome):
+                    is_met = True
+                    break
+            if (is_met != is_negated) != is_all:
+                return not is_all
+        return is_all
 
 
-def parse_condition(name: str, key: str, texts: tuple[str, ...], *, has_variables: bool) -> Condition:
+def parsing_condition(name: str, key: str, texts: tuple[str, ...], *, has_variables: bool) -> Steps[Condition]:
     """Read one key of an operator as the policy writes both. Raises ValueError."""
     quantifier, colon, operator_name = name.rpartition(":")
     if colon and quantifier not in ("ForAllValues", "ForAnyValue"):
         raise ValueError(f"expected ForAllValues: or ForAnyValue: before an operator, found {quantifier}:")
-    words = f"{name} {key} {', '.join(texts)}"
+    words, key = f"{name} {key} {', '.join(texts)}", key.lower()
+    yield 6 + len(texts) // 4
     if operator_name == "Null":
-        wanted = tuple(_truth(text, False) for text in texts)
-        return Condition(key.lower(), None, wanted, "", False, words)
+        return Condition(key, None, tuple({_truth(text, False): None for text in texts}), "", False, words)
     plain = operator_name.removesuffix("IfExists")
     operator = OPERATORS.get(plain)
     if operator is None:
         raise ValueError(f"expected a condition operator such as StringEquals, found {name}")
-    if not quantifier and key.lower() in _SEVERAL:
+    if not quantifier and key in _SEVERAL:
         raise ValueError(
             f"expected ForAllValues:{name} or ForAnyValue:{name}, as a request may have several, found {name}"
         )
-    values = tuple(operator.read(text, has_variables) for text in texts)
-    return Condition(key.lower(), operator, values, quantifier, plain != operator_name, words)
+    values: list[Value] = []
+    is_narrow = names_account = not (operator.is_negated or plain != operator_name or quantifier == "ForAllValues")
+    for text in texts:
+        value = operator.read(text, has_variables)
+        values.append(value)
+        is_narrow, names_account = is_narrow and _is_narrow(key, value), names_account and _is_account(key, value)
+        yield 2 + 2 * value.work if isinstance(value, Pattern) else 12
+    return Condition(key, operator, tuple(values), quantifier, plain != operator_name, words, is_narrow, names_account)
+
+
+def _is_narrow(key: str, value: Value) -> bool:
+    if key == "aws:sourceip" and isinstance(value, IPv4Network | IPv6Network):
+        return value.prefixlen >= (8 if isinstance(value, IPv4Network) else 32) or value.is_private
+    return key in _NARROW and isinstance(value, Pattern) and value.is_fixed
+
+
+def _is_account(key: str, value: Value) -> bool:
+    if key not in _OF_ACCOUNTS or not isinstance(value, Pattern):
+        return False
+    return value.is_fixed or _IN_ACCOUNT.match(value.widest) is not None
 
 
 # --- values -----------------------------------------------------------------------------------------------------
@@ -180,25 +204,25 @@ def _address(text: str) -> IPv4Address | IPv6Address | None:
 # --- comparisons ------------------------------------------------------------------------------------------------
 def _is_equal(wanted: Value, value: str, facts: Facts) -> bool:
     assert isinstance(wanted, Pattern)
-    return wanted.text(facts) == value
+    return wanted.text(facts, len(value)) == value
 
 
 def _is_equal_in_any_case(wanted: Value, value: str, facts: Facts) -> bool:
     assert isinstance(wanted, Pattern)
-    text = wanted.text(facts)
+    text = wanted.text(facts, _FOLDED_CHARS_MAX * len(value))
     return text is not None and text.casefold() == value.casefold()
 
 
-def _is_like(wanted: Value, value: str, facts: Facts) -> bool:
+def _is_like(wanted: Value, value: str, facts: Facts) -> Match:
     assert isinstance(wanted, Pattern)
-    text = wanted.text(facts)
-    return text is not None and matches(text, value)
+    text = wanted.text(facts, len(value))
+    return text is not None and match(text, value)
 
 
-def _is_like_arn(wanted: Value, value: str, facts: Facts) -> bool:
+def _is_like_arn(wanted: Value, value: str, facts: Facts) -> Match:
     assert isinstance(wanted, Pattern)
-    text = wanted.text(facts)
-    return text is not None and matches_arn(text, value)
+    text = wanted.text(facts, len(value))
+    return text is not None and match_arn(text, value)
 
 
 def _compared(read: Callable[[str], float | None], holds: Callable[[float, float], bool]) -> Callable[..., bool]:

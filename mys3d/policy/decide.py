@@ -2,8 +2,8 @@
 
 Law: a decision depends on its arguments alone. It is made once for each object and action that a request touches. Each
 source of rights allows, denies or says nothing: one that denies wins over all that allow, and what none allows is
-refused. The trace of a decision is what the same sources return when it is read, so it costs nothing until it
-is read and cannot differ from the decision.
+refused. Policies are evaluated once, in counted steps, and their rulings stay with the decision. Its trace is what the
+same sources return when it is read, so it costs nothing until it is read and cannot differ from the decision.
 Source: S3 User Guide, "Access control list (ACL) overview", "Mapping of ACL permissions and access policy permissions",
 "How Amazon S3 authorizes a request".
 """
@@ -18,8 +18,9 @@ from mys3d.model.access import ROOT_ACCOUNT
 from mys3d.model.acl import ALL_USERS, AUTHENTICATED_USERS, Acl, Grants, Ownership, Permission
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import AccessKey, UserId
-from mys3d.policy.facts import Context, Identity, Principal, facts_of
+from mys3d.policy.facts import Context, Identity, Principal, facts_of, unclaimed, work_of
 from mys3d.policy.language import Policy, Request, Statement
+from mys3d.policy.work import Steps, finish
 
 ANONYMOUS: Final = Principal(AccessKey(""), UserId(""), is_root=False)
 CLUSTER: Final = "arn:mys3d:admin:::cluster"  # what the rights to calls of the admin API are about
@@ -45,6 +46,19 @@ class Attached(msgspec.Struct, frozen=True):
     names: frozenset[str]
     name: str  # of the caller, as in `${aws:username}`
     accounts: frozenset[str] = frozenset()  # names of its whole account, which allow a member nothing by themselves
+    is_name_foreign: bool = False  # `name` may be that of someone else for the author of the policy
+
+
+class Rulings(msgspec.Struct, frozen=True):
+    """What the policies say about a request."""
+
+    of_bucket: Statement | None = None  # the statement that decides. None: none applies
+    is_restricted: bool = False  # that statement allows, and RestrictPublicBuckets keeps the policy to its owner
+    own: tuple[str, Statement] | None = None  # of the caller's policies: where it is from, and the statement
+    limit: str | None = None  # the first limit that the request is beyond
+
+
+_NO_RULINGS: Final = Rulings()
 
 
 class Effect(enum.Enum):
@@ -62,7 +76,7 @@ class Finding(msgspec.Struct, frozen=True):
     reason: str  # in a source: a text with names of `_names_in` in braces
 
 
-Source = Callable[[Principal, str, Resource, Context], Finding]
+Source = Callable[[Principal, str, Resource, Context, Rulings], Finding]
 
 
 class Verdict(msgspec.Struct, frozen=True):
@@ -73,11 +87,17 @@ class Verdict(msgspec.Struct, frozen=True):
     action: str
     resource: Resource
     context: Context
+    rulings: Rulings = _NO_RULINGS
 
     @property
     def is_denied(self) -> bool:
         """True when something denies it; what is only not allowed is not denied."""
-        return any(found.effect is Effect.DENY for found in self.trace)
+        return any(found.effect is Effect.DENY for found in self._findings())
+
+    @property
+    def is_for_owners_only(self) -> bool:
+        """True when it would be allowed, were the caller in the account of the bucket's owner."""
+        return not self.is_denied and any(found is _OUTSIDER for found in self._findings())
 
     @property
     def permission(self) -> str:
@@ -89,20 +109,50 @@ class Verdict(msgspec.Struct, frozen=True):
         """What each source of rights said."""
         return self.told({})
 
-    def told(self, users: Mapping[str, str]) -> tuple[Finding, ...]:
-        """What each source of rights said, with the names of users by their ids."""
-        names = _names_in(self, users)
-        found = [source(self.principal, self.action, self.resource, self.context) for source in SOURCES]
-        return tuple(Finding(each.effect, each.reason.format_map(names)) for each in found)
+    def told(self, users: Mapping[str, str], mismatches: str = "") -> tuple[Finding, ...]:
+        """What each source of rights said, with the names of users by their ids. Evaluates no policy.
+
+        `mismatches`: why each statement of the bucket's policy does not apply, as far as that is known.
+        """
+        names = _names_in(self, users) | {"mismatches": mismatches and f": {mismatches}"}
+        return tuple(Finding(each.effect, each.reason.format_map(names)) for each in self._findings())
+
+    def _findings(self) -> list[Finding]:
+        return [source(self.principal, self.action, self.resource, self.context, self.rulings) for source in SOURCES]
 
 
 def decide(principal: Principal, action: str, resource: Resource, context: Context) -> Verdict:
-    """Decide on an action as policies name it, such as `s3:GetObject`."""
+    """Decide on an action as policies name it, such as `s3:GetObject`. Without a pause or a budget: see `deciding`."""
+    if resource.attached is None and principal.identity is None:
+        return _concluded(principal, action, resource, context, _NO_RULINGS)
+    return finish(deciding(principal, action, resource, context))
+
+
+def deciding(principal: Principal, action: str, resource: Resource, context: Context) -> Steps[Verdict]:
+    """Evaluate the policies of the bucket and of the caller, and decide."""
+    bucket, attached, identity = resource.bucket, resource.attached, principal.identity
+    statement, is_restricted, own, limit = None, False, None, None
+    yield work_of(context)
+    if bucket is not None and attached is not None:
+        statement = yield from _statement_of(attached, request_of(principal, action, resource, context))
+        restricts = bucket.public_access is not None and bucket.public_access.restrict_buckets
+        if restricts and statement is not None and not statement.is_deny:
+            statements = yield from attached.policy.reading()
+            yield len(statements) + attached.policy.size // 128
+            is_restricted = any(each.is_public for each in statements)
+    if identity is not None:
+        request = own_request_of(principal, action, resource, context)
+        own = (yield from _own_statement(identity, request)) if identity.rights else None
+        limit = (yield from _limit(identity, request)) if identity.limits else None
+    return _concluded(principal, action, resource, context, Rulings(statement, is_restricted, own, limit))
+
+
+def _concluded(principal: Principal, action: str, resource: Resource, context: Context, rulings: Rulings) -> Verdict:
     assert action.startswith("s3:") or resource.arn, f"an action of S3 is s3:..., found {action}"
     is_allowed = False
-    has_policies = resource.attached is not None or principal.identity is not None or principal.member != ""
+    has_policies = rulings is not _NO_RULINGS or principal.member != ""
     for source in SOURCES:
-        effect = source(principal, action, resource, context).effect
+        effect = source(principal, action, resource, context, rulings).effect
         if effect is _ALLOW:
             is_allowed = True
             if not has_policies:  # only they deny something
@@ -110,7 +160,7 @@ def decide(principal: Principal, action: str, resource: Resource, context: Conte
         elif effect is not None:
             is_allowed = False
             break
-    return Verdict(is_allowed, principal, action, resource, context)
+    return Verdict(is_allowed, principal, action, resource, context, rulings)
 
 
 def is_owner_or_root(principal: Principal, bucket: Bucket) -> bool:
@@ -138,7 +188,7 @@ _FOREIGN: Final = Finding(Effect.DENY, "the cluster belongs to root, and {user} 
 _MEMBER: Final = Finding(None, "{user} is a member of an account, and may do what policies allow")
 
 
-def _ownership(principal: Principal, action: str, resource: Resource, _: Context) -> Finding:
+def _ownership(principal: Principal, action: str, resource: Resource, _: Context, __: Rulings) -> Finding:
     """What follows from who the caller is."""
     bucket = resource.bucket
     if bucket is None and principal == ANONYMOUS:
@@ -198,7 +248,7 @@ _NOT_PUBLIC: Final = Finding(
 )
 
 
-def _grants(principal: Principal, action: str, resource: Resource, _: Context) -> Finding:
+def _grants(principal: Principal, action: str, resource: Resource, _: Context, __: Rulings) -> Finding:
     """What the access control list of the bucket or of the object says."""
     bucket, acl = resource.bucket, resource.acl
     if bucket is None:
@@ -237,42 +287,55 @@ def _grantees(principal: Principal, bucket: Bucket) -> tuple[str, ...]:
 
 _NO_BUCKET: Final = Finding(None, "{action} concerns no existing bucket, so no policy of one counts")
 _NO_POLICY: Final = Finding(None, "the bucket {bucket} has no policy")
-_SILENT: Final = Finding(None, "no statement of the bucket's policy applies: {mismatches}")
+_SILENT: Final = Finding(None, "no statement of the bucket's policy applies{mismatches}")
 _ALLOWED: Final = Finding(Effect.ALLOW, "{statement} of the bucket's policy allows {action}")
 _DENIED: Final = Finding(Effect.DENY, "{statement} of the bucket's policy denies {action}")
 _REPAIR: Final = Finding(None, "who owns a bucket may always repair its policy, so no statement denies it")
 _RESTRICTED: Final = Finding(None, "the bucket's policy is public, and RestrictPublicBuckets keeps it to its owner")
+_OUTSIDER: Final = Finding(None, "{statement} of the bucket's policy allows {action}, but only its owner's account may")
 _OF_POLICIES: Final = frozenset(("s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3:DeleteBucketPolicy"))
 
 
-def _policy(principal: Principal, action: str, resource: Resource, context: Context) -> Finding:
+def _policy(principal: Principal, action: str, resource: Resource, _: Context, rulings: Rulings) -> Finding:
     """What the policy of the bucket says."""
-    bucket, attached = resource.bucket, resource.attached
-    if bucket is None or attached is None:
+    bucket, statement = resource.bucket, rulings.of_bucket
+    if bucket is None or resource.attached is None:
         return _NO_BUCKET if bucket is None else _NO_POLICY
-    statement = _statement_of(attached, request_of(principal, action, resource, context))
     if statement is None:
         return _SILENT
     if statement.is_deny:
         is_repair = action in _OF_POLICIES and is_owner_or_root(principal, bucket)
         return _REPAIR if is_repair else _DENIED
-    is_restricted = bucket.public_access is not None and bucket.public_access.restrict_buckets
-    return _RESTRICTED if is_restricted and attached.policy.is_public else _ALLOWED
+    if rulings.is_restricted:
+        return _RESTRICTED
+    # S3 API, PutBucketPolicy: an identity outside the bucket owner's account gets 405, whatever the policy allows.
+    if action in _OF_POLICIES and principal.user != bucket.owner and principal.account != ROOT_ACCOUNT:
+        return _OUTSIDER
+    return _ALLOWED
 
 
-def _statement_of(attached: Attached, request: Request) -> Statement | None:
+def _statement_of(attached: Attached, request: Request) -> Steps[Statement | None]:
     """The statement that decides. One that denies something to a whole account denies it to each member too."""
-    if attached.accounts and any(statement.is_deny for statement in attached.policy.statements):
-        denying = attached.policy.effect(request._replace(principals=request.principals | attached.accounts))
+    if attached.accounts and any(statement.is_deny for statement in (yield from attached.policy.reading())):
+        denying = yield from attached.policy.deciding(
+            request._replace(principals=request.principals | attached.accounts)
+        )
         if denying is not None and denying.is_deny:
             return denying
-    return attached.policy.effect(request)
+    return (yield from attached.policy.deciding(request))
 
 
 def request_of(principal: Principal, action: str, resource: Resource, context: Context) -> Request:
-    """A request in the words of policies."""
+    """A request in the words of the bucket's policy."""
     assert resource.attached is not None
-    return _request(principal, action, resource, context, resource.attached.names, resource.attached.name)
+    request = _request(principal, action, resource, context, resource.attached.names, resource.attached.name)
+    return request._replace(unclaimed=unclaimed(request.facts)) if resource.attached.is_name_foreign else request
+
+
+def own_request_of(principal: Principal, action: str, resource: Resource, context: Context) -> Request:
+    """A request in the words of the policies that its sender has."""
+    name = "" if principal.identity is None else principal.identity.name
+    return _request(principal, action, resource, context, frozenset(), name)
 
 
 def _request(
@@ -285,6 +348,8 @@ def _request(
         named_action(action, context).lower(),
         f"{place}/{resource.key}" if resource.key else place,
         facts_of(principal, name, resource.tags, context, None if bucket is None else bucket.owner),
+        None,
+        context.implied_by,
     )
 
 
@@ -299,25 +364,24 @@ _WITHIN: Final = Finding(None, "{action} is within what the user and its access 
 _BEYOND: Final = Finding(Effect.DENY, "{limit} does not allow {action}")
 
 
-def user_policies(principal: Principal, action: str, resource: Resource, context: Context) -> Finding:
+def _user_policies(principal: Principal, _: str, resource: Resource, __: Context, rulings: Rulings) -> Finding:
     """What the policies of the user and its groups say."""
     found = principal.identity
     is_guest = is_abroad(principal, resource.bucket)
     if found is None or not found.rights:
         return _KEPT_HOME if is_guest else _NOTHING_ATTACHED
-    decided = _deciding(found, _request(principal, action, resource, context, frozenset(), found.name))
-    if decided is None:
+    if rulings.own is None:
         return _KEPT_HOME if is_guest else _USER_SILENT
-    if decided[1].is_deny:
+    if rulings.own[1].is_deny:
         return _USER_DENIED
     return _ABROAD if is_guest else _USER_ALLOWED
 
 
-def _deciding(identity: Identity, request: Request) -> tuple[str, Statement] | None:
+def _own_statement(identity: Identity, request: Request) -> Steps[tuple[str, Statement] | None]:
     """The statement that decides, as within one policy, and where it is from."""
     allowed = None
     for place, policy in identity.rights:
-        statement = policy.effect(request)
+        statement = yield from policy.deciding(request)
         if statement is not None and statement.is_deny:
             return place, statement
         if statement is not None and allowed is None:
@@ -325,19 +389,18 @@ def _deciding(identity: Identity, request: Request) -> tuple[str, Statement] | N
     return allowed
 
 
-def _limits(principal: Principal, action: str, resource: Resource, context: Context) -> Finding:
+def _limits(principal: Principal, _: str, __: Resource, ___: Context, rulings: Rulings) -> Finding:
     """What the boundary of the user and the policy of its access key leave of all that."""
     found = principal.identity
     if found is None or not found.limits:
         return _UNLIMITED
-    request = _request(principal, action, resource, context, frozenset(), found.name)
-    return _WITHIN if _limit(found, request) is None else _BEYOND
+    return _WITHIN if rulings.limit is None else _BEYOND
 
 
-def _limit(identity: Identity, request: Request) -> str | None:
+def _limit(identity: Identity, request: Request) -> Steps[str | None]:
     """The first limit that a request is beyond."""
     for place, policy in identity.limits:
-        statement = policy.effect(request)
+        statement = yield from policy.deciding(request)
         if statement is None or statement.is_deny:
             return place
     return None
@@ -359,12 +422,13 @@ def named_action(action: str, context: Context) -> str:
     return OF_VERSIONS.get(action, action) if context.query.get("versionId") else action
 
 
-SOURCES: tuple[Source, ...] = (_ownership, _grants, _policy, user_policies, _limits)
+SOURCES: tuple[Source, ...] = (_ownership, _grants, _policy, _user_policies, _limits)
 
 
 def _names_in(verdict: Verdict, users: Mapping[str, str]) -> dict[str, str]:
     """What the texts of findings may name."""
     principal, action, resource = verdict.principal, verdict.action, verdict.resource
+    rulings = verdict.rulings
     needed = OF_OBJECTS.get(action) or _OF_BUCKETS.get(action)
     return {
         "action": action,
@@ -374,30 +438,7 @@ def _names_in(verdict: Verdict, users: Mapping[str, str]) -> dict[str, str]:
         "kind": "object" if action in OF_OBJECTS else "bucket",
         "permission": "" if needed is None else needed.value,
         "initiator": users.get(resource.initiator or "", resource.initiator or "an unsigned request"),
-        **_statements_in(verdict),
-        **_attached_in(verdict),
+        "statement": "" if rulings.of_bucket is None else rulings.of_bucket.name,
+        "own_statement": "" if rulings.own is None else f"{rulings.own[1].name} of {rulings.own[0]}",
+        "limit": rulings.limit or "",
     }
-
-
-def _attached_in(verdict: Verdict) -> dict[str, str]:
-    """The statement and the limit of the caller that decided."""
-    identity = verdict.principal.identity
-    if identity is None:
-        return {}
-    request = _request(verdict.principal, verdict.action, verdict.resource, verdict.context, frozenset(), identity.name)
-    found = _deciding(identity, request)
-    return {
-        "own_statement": "" if found is None else f"{found[1].name} of {found[0]}",
-        "limit": _limit(identity, request) or "",
-    }
-
-
-def _statements_in(verdict: Verdict) -> dict[str, str]:
-    """The statement that decided, or why none applies."""
-    attached = verdict.resource.attached
-    if attached is None:
-        return {}
-    request = request_of(verdict.principal, verdict.action, verdict.resource, verdict.context)
-    found = attached.policy.effect(request)
-    mismatches = (f"{each.name} by its {each.mismatch(request)}" for each in attached.policy.statements)
-    return {"statement": "" if found is None else found.name, "mismatches": ", ".join(mismatches)}

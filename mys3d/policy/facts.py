@@ -9,6 +9,7 @@ keys"; S3 User Guide, "Bucket policy examples using condition keys".
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
+from functools import lru_cache
 from typing import Final
 from urllib.parse import parse_qsl
 
@@ -17,7 +18,7 @@ import msgspec
 from mys3d.model.access import ROOT_ACCOUNT, account_number, bare, member_id
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.model.sessions import Session
-from mys3d.policy.language import Policy
+from mys3d.policy.language import CLAIMED, Policy
 from mys3d.policy.wildcards import Facts
 
 
@@ -72,6 +73,7 @@ class Context(msgspec.Struct, frozen=True):
     now: Callable[[], Instant] = _beginning
     tls_version: str = ""  # such as 1.3; empty: sent without TLS, or not known
     said: Mapping[str, str] = {}  # condition keys that neither headers nor query answer
+    implied_by: str = ""  # as in `language.Request`
 
 
 def facts_of(
@@ -81,6 +83,12 @@ def facts_of(
 
     `name` is that of the caller, `tags` are those of the object as it is. `owner`: of the bucket; None: the caller.
     """
+    known: dict[str, tuple[str, ...] | None] = {}  # a policy may ask thousands of times
+
+    def remembered(key: str) -> tuple[str, ...] | None:
+        if key not in known:
+            known[key] = values(key)
+        return known[key]
 
     def values(key: str) -> tuple[str, ...] | None:
         if key in context.said:
@@ -96,8 +104,10 @@ def facts_of(
         said = _said(principal, key)
         if said is not None:
             return said
+        if start == "s3:requestobjecttag" and slash:
+            return _one(_tags_sent(context.headers.get(_TAGGING, ""))[1].get(rest))
         if slash:
-            return _tag(tags if start == "s3:existingobjecttag" else _TAGS_SENT.get(start, _none)(context), rest)
+            return _tag(tags, rest) if start == "s3:existingobjecttag" else None
         match key:
             case "aws:username":
                 return None if principal.is_root or principal.session else _one(name or None)
@@ -112,10 +122,20 @@ def facts_of(
             case "aws:principaltype":
                 return (_kind(principal),)
             case "s3:requestobjecttagkeys":
-                return tuple(tag for tag, _ in _tags_sent(context)) or None
+                return _tags_sent(context.headers.get(_TAGGING, ""))[0] or None
         return None
 
-    return values
+    return remembered
+
+
+def unclaimed(facts: Facts) -> Facts:
+    """The same facts without the name and the tags that the caller's own account has given it."""
+    return lambda key: None if key.partition("/")[0] in CLAIMED else facts(key)
+
+
+def work_of(context: Context) -> int:
+    """The work of finding the facts of one request, which grows with what its client has sent."""
+    return 10 + sum(map(len, context.headers.values())) // 16 + len(context.headers.get(_TAGGING, "")) // 4
 
 
 def _said(principal: Principal, key: str) -> tuple[str, ...] | None:
@@ -189,13 +209,14 @@ def _tag(tags: tuple[tuple[str, str], ...], name: str) -> tuple[str, ...] | None
     return next(((value,) for tag, value in tags if tag.lower() == name), None)
 
 
-def _tags_sent(context: Context) -> tuple[tuple[str, str], ...]:
-    """The tags that a request wants an object to have. Those of a document or a form are put into this header."""
-    return tuple(parse_qsl(context.headers.get("x-amz-tagging", ""), keep_blank_values=True))
+@lru_cache(maxsize=16)  # each key of a condition asks again
+def _tags_sent(header: str) -> tuple[tuple[str, ...], Mapping[str, str]]:
+    """The names of the tags that a request wants an object to have, and the first value for each in lower case.
 
-
-def _none(_: Context) -> tuple[tuple[str, str], ...]:
-    return ()
+    Those of a document or a form are put into the header.
+    """
+    tags = parse_qsl(header, keep_blank_values=True)
+    return tuple(name for name, _ in tags), {name.lower(): value for name, value in reversed(tags)}
 
 
 def _date(context: Context) -> str:
@@ -264,9 +285,7 @@ def _digest(context: Context) -> str | None:
     return None if is_hoisted else context.headers.get(_DIGEST)
 
 
-_TAGS_SENT: Final[Mapping[str, Callable[[Context], tuple[tuple[str, str], ...]]]] = {
-    "s3:requestobjecttag": _tags_sent,
-}
+_TAGGING: Final = "x-amz-tagging"
 _LATEST: Final = datetime(9999, 1, 1, tzinfo=UTC)
 _PRINCIPAL_TAG: Final = "aws:principaltag/"
 _V4: Final = "AWS4-HMAC-SHA256"

@@ -1,19 +1,21 @@
 """Policies: what a document says about a request.        Floor: policy (pure). Called by: decide, operations.
 
-Law: a document is read as a whole or refused with the place of its fault; nothing in it is ignored. Reading bounds what
-a request costs: texts are at most `limits.policy_bytes_max` without their spaces, and no pattern is slow.
+Law: a document is read as a whole or refused with the place of its fault; nothing in it is ignored. Texts are at most
+`limits.policy_bytes_max` without their spaces, and both parsing and evaluating count their work (`policy.work`).
 Source: IAM User Guide, "Grammar of the IAM JSON policy language"; S3 User Guide, "Bucket policies".
 """
 
 import json
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import Final, NamedTuple, TypeGuard, TypeVar
 
 from mys3d import limits
-from mys3d.policy.conditions import Condition, parse_condition
-from mys3d.policy.wildcards import ARN_PARTS, Facts, Pattern, Variable, matches, matches_arn, parse_pattern
+from mys3d.policy.conditions import Condition, parsing_condition
+from mys3d.policy.wildcards import ARN_PARTS, MANY, ONE, Facts, Pattern, Variable, match, match_arn, parse_pattern
+from mys3d.policy.work import Steps, finish
 
 T = TypeVar("T")
 VERSIONS: Final = ("2012-10-17", "2008-10-17")  # variables exist since the first of them
@@ -22,8 +24,13 @@ _PRINCIPALS: Final = ("AWS", "CanonicalUser", "Federated", "Service")
 _OF_STATEMENTS: Final = (
     "Sid", "Effect", "Principal", "NotPrincipal", "Action", "NotAction", "Resource", "NotResource", "Condition",
 )  # fmt: skip
+_UNCOUNTED_MAX: Final = 3  # of the work on the resources of a statement: a step costs as much as a usual match
 _SHOWN_CHARS: Final = 60
 _WORDS: Final = re.compile(r'"(?:[^"\\]|\\.)*"|[ \t\r\n]+')  # texts keep their own spaces
+_SURROGATE: Final = re.compile("[\ud800-\udfff]")
+CLAIMED: Final = frozenset(
+    ("aws:username", "aws:principaltag")
+)  # keys whose values each account chooses for its members
 
 
 class PolicyFault(Exception):
@@ -37,6 +44,8 @@ class Request(NamedTuple):
     action: str  # in lower case
     resource: str  # its ARN
     facts: Facts
+    unclaimed: Facts | None = None  # for a member of another account: `facts` without the keys in `CLAIMED`
+    implied_by: str = ""  # for the tags of an upload: the action that allows them too, if a policy `implies_tags`
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,19 +63,39 @@ class Statement:
     conditions: tuple[Condition, ...]
     keys: frozenset[str]  # condition keys that it asks for, without the names of tags
 
-    def applies(self, request: Request) -> bool:
-        return self.mismatch(request) is None
-
-    def mismatch(self, request: Request) -> str | None:
+    def mismatching(self, request: Request) -> Steps[str | None]:
         """Which part of the statement does not fit a request. None: it applies."""
         if self.principals is not None and self.principals.isdisjoint(request.principals) != self.is_not_principals:
+            yield 1
             return "Principal"
-        if self._acts(request.action) == self.is_not_actions:
+        is_found = request.action in self.actions
+        yield 2 + len(self.actions) // 16
+        for action in () if is_found else self.actions:
+            if MANY in action or ONE in action:
+                yield 1 + len(action) // 32
+                outcome = match(action, request.action)
+                if outcome is True or (outcome is not False and (yield from outcome)):
+                    is_found = True
+                    break
+        if is_found == self.is_not_actions:
             return "Action"
-        if self._names(request) == self.is_not_resources:
+        is_found, arn, work = False, request.resource, 0
+        for resource in self.resources:
+            work += resource.work + len(arn) // 256
+            if work > _UNCOUNTED_MAX:
+                yield work
+                work = 0
+            if resource.mark not in arn:
+                continue
+            text = resource.plain or resource.text(request.facts, len(arn))
+            outcome = text is not None and match_arn(text, arn)
+            if outcome is True or (outcome is not False and (yield from outcome)):
+                is_found = True
+                break
+        if is_found == self.is_not_resources:
             return "Resource"
         for condition in self.conditions:
-            if not condition.holds(request.facts):
+            if not (yield from condition.holding(request.facts)):
                 return f"Condition {condition.words}"
         return None
 
@@ -76,47 +105,123 @@ class Statement:
         is_open = self.principals is not None and (EVERYONE in self.principals or self.is_not_principals)
         return is_open and not self.is_deny and not any(condition.is_narrow for condition in self.conditions)
 
-    def _acts(self, action: str) -> bool:
-        for each in self.actions:  # noqa: SIM110 (a generator takes a sixth of a decision)
-            if matches(each, action):
-                return True
-        return False
 
-    def _names(self, request: Request) -> bool:
-        for resource in self.resources:
-            text = resource.text(request.facts)
-            if text is not None and matches_arn(text, request.resource):
-                return True
-        return False
-
-
-@dataclass(frozen=True, slots=True)
 class Policy:
     """All statements of a document, in its order."""
 
-    statements: tuple[Statement, ...]
-    text: str = field(default="", compare=False, repr=False)  # as it was written; empty: it is a part of others
+    __slots__ = ("implies_tags", "parsed", "text")
+
+    def __init__(self, statements: tuple[Statement, ...] | None, text: str = "", *, implies_tags: bool = False) -> None:
+        """`statements`: None for a subclass that finds them in `reading`.
+
+        `implies_tags`: what allows an upload allows its tags too, as in ready-made policies and those of release 0.2.
+        """
+        self.parsed = statements
+        self.text: Final = text  # as it was written; empty: it is a part of others
+        self.implies_tags: Final = implies_tags
+
+    def reading(self) -> Steps[tuple[Statement, ...]]:
+        """Its statements, which may have to be parsed first."""
+        assert self.parsed is not None, "a policy that is parsed later knows how"
+        yield 0
+        return self.parsed
+
+    @property
+    def statements(self) -> tuple[Statement, ...]:
+        """As `reading`, without a pause."""
+        return finish(self.reading()) if self.parsed is None else self.parsed
+
+    @property
+    def size(self) -> int:
+        """The characters of its text."""
+        return len(self.text)
 
     @property
     def is_public(self) -> bool:
         return any(statement.is_public for statement in self.statements)
 
-    def asks(self, keys: frozenset[str]) -> bool:
-        """True when its answer may depend on one of these condition keys."""
-        return not all(keys.isdisjoint(statement.keys) for statement in self.statements)
+    def may_ask(self, keys: frozenset[str]) -> bool:
+        """False when its answer is known not to depend on these condition keys. Parses nothing."""
+        return self.parsed is None or not all(keys.isdisjoint(statement.keys) for statement in self.parsed)
 
     def effect(self, request: Request) -> Statement | None:
+        """As `deciding`, without a pause or a budget: for one policy, and a request that no client has chosen."""
+        return finish(self.deciding(request))
+
+    def deciding(self, request: Request) -> Steps[Statement | None]:
         """The statement that decides: the first that denies, else the first that allows. None: none applies."""
-        allowed = None
-        for statement in self.statements:
-            if (allowed is None or statement.is_deny) and statement.applies(request):
-                if statement.is_deny:
-                    return statement
-                allowed = statement
+        statements = (yield from self.reading()) if self.parsed is None else self.parsed
+        is_plain, allowed = request.unclaimed is None and not request.implied_by, None
+        yield 1 + len(statements) // 32
+        for each in statements:
+            if allowed is None or each.is_deny:
+                steps = each.mismatching(request) if is_plain else self.mismatching(each, request)
+                if (yield from steps) is None:
+                    if each.is_deny:
+                        return each
+                    allowed = each
         return allowed
+
+    def mismatching(self, statement: Statement, request: Request) -> Steps[str | None]:
+        """As `Statement.mismatching` for one of its statements, with the rules for tags and for claimed names."""
+        part = yield from statement.mismatching(request)
+        if part == "Action" and request.implied_by and self.implies_tags and not statement.is_deny:
+            request = request._replace(action=request.implied_by)
+            part = yield from statement.mismatching(request)
+        is_gain = (part is None) != statement.is_deny
+        if request.unclaimed is None or not is_gain or CLAIMED.isdisjoint(statement.keys):
+            return part
+        # A name that another account chose gains nothing, unless the policy says that it means that account.
+        names = request.principals - {EVERYONE}
+        for each in (yield from self.reading()) if statement.is_deny else (statement,):
+            yield 1 + len(each.conditions) // 16
+            if not names.isdisjoint(each.principals or ()):
+                return part
+            for condition in each.conditions:
+                if condition.names_account and (yield from condition.holding(request.facts)):
+                    return part
+        return (yield from statement.mismatching(request._replace(facts=request.unclaimed)))
+
+
+class Combined(Policy):
+    """Several policies as one, or only their statements that deny. They are evaluated one after the other."""
+
+    __slots__ = ("_only_denies", "_parts")
+
+    def __init__(self, parts: tuple[Policy, ...], *, only_denies: bool = False) -> None:
+        super().__init__(None)
+        self._parts: Final = parts
+        self._only_denies: Final = only_denies
+
+    def reading(self) -> Steps[tuple[Statement, ...]]:
+        statements: list[Statement] = []
+        for part in self._parts:
+            statements += (each for each in (yield from part.reading()) if each.is_deny or not self._only_denies)
+        return tuple(statements)
+
+    @property
+    def size(self) -> int:
+        return sum(part.size for part in self._parts)
+
+    def may_ask(self, keys: frozenset[str]) -> bool:
+        return any(part.may_ask(keys) for part in self._parts)
+
+    def deciding(self, request: Request) -> Steps[Statement | None]:
+        allowed = None
+        for part in self._parts:
+            statement = yield from part.deciding(request)
+            if statement is not None and statement.is_deny:
+                return statement
+            allowed = allowed or statement
+        return None if self._only_denies else allowed
 
 
 def parse_policy(text: str, *, has_principals: bool, has_resources: bool = True) -> Policy:
+    """As `parsing`, without a pause."""
+    return finish(parsing(text, has_principals=has_principals, has_resources=has_resources))
+
+
+def parsing(text: str, *, has_principals: bool, has_resources: bool = True) -> Steps[Policy]:
     """Read a document. Raises PolicyFault.
 
     `has_principals`: it is attached to a resource, and not to users. `has_resources`: False for the trust policy of a
@@ -125,8 +230,10 @@ def parse_policy(text: str, *, has_principals: bool, has_resources: bool = True)
     size = len(text.encode())
     _check_size(size, limits.policy_text_bytes_max if has_principals else limits.policy_bytes_max)
     document = _fields(_parsed(text), "the policy", ("Version", "Id", "Statement"))
+    yield 10 + size // 32
     if size > limits.policy_bytes_max:
         _check_size(size - _spaces_count(text), limits.policy_bytes_max)
+        yield size // 16
     version = document.get("Version", VERSIONS[1])
     if version not in VERSIONS:
         raise PolicyFault(f"Version: expected {VERSIONS[0]}, found {_shown(version)}")
@@ -137,9 +244,10 @@ def parse_policy(text: str, *, has_principals: bool, has_resources: bool = True)
     if not statements:
         raise PolicyFault("Statement: expected at least one, found an empty list")
     reader = _Reader(has_principals, has_resources, has_variables=version == VERSIONS[0])
-    read = tuple(reader.statement(each, f"Statement[{index}]") for index, each in enumerate(statements))
-    names = [each.name for each in read]
-    twice = frozenset(name for name in names if names.count(name) > 1)
+    read: list[Statement] = []
+    for index, each in enumerate(statements):
+        read.append((yield from reader.statement(each, f"Statement[{index}]")))
+    twice = frozenset(name for name, count in Counter(each.name for each in read).items() if count > 1)
     if twice and not has_principals:  # S3 takes these in policies of buckets, and IAM does not in those of users
         raise PolicyFault(f"Sid: expected a name of its own for each statement, found {min(twice)} twice")
     return Policy(
@@ -168,7 +276,7 @@ class _Reader:
         self._has_principals, self._has_resources = has_principals, has_resources
         self._has_variables = has_variables
 
-    def statement(self, found: object, place: str) -> Statement:
+    def statement(self, found: object, place: str) -> Steps[Statement]:
         fields = _fields(found, place, _OF_STATEMENTS)
         effect = fields.get("Effect")
         if effect not in ("Allow", "Deny"):
@@ -178,14 +286,15 @@ class _Reader:
         if "NotResource" not in fields and _is_of_minio(actions):
             fields = {"Resource": "*", **fields}
         resource, resources = self._resources(fields, place)
-        patterns = tuple(self._resource(each, where) for each, where in _texts(resources, f"{place}.{resource}"))
-        conditions = tuple(self._conditions(fields.get("Condition", {}), f"{place}.Condition"))
+        yield 15 + len(principals or ())
+        patterns = yield from _each(self._resource, resources, f"{place}.{resource}")
+        conditions = yield from self._conditions(fields.get("Condition", {}), f"{place}.Condition")
         return Statement(
             name=_name(fields.get("Sid"), place),
             is_deny=effect == "Deny",
             principals=principals,
             is_not_principals=is_not_principals,
-            actions=tuple(_action(each, where) for each, where in _texts(actions, f"{place}.{action}")),
+            actions=(yield from _each(_action, actions, f"{place}.{action}")),
             is_not_actions=action == "NotAction",
             resources=patterns,
             is_not_resources=resource == "NotResource",
@@ -225,12 +334,28 @@ class _Reader:
             raise PolicyFault(f"{place}: expected an ARN such as arn:aws:s3:::bucket/*, found {text}")
         return found
 
-    def _conditions(self, found: object, place: str) -> Iterator[Condition]:
+    def _conditions(self, found: object, place: str) -> Steps[tuple[Condition, ...]]:
+        read: list[Condition] = []
         for operator, keys in _fields(found, place, None).items():
             for key, values in _fields(keys, f"{place}.{operator}", None).items():
                 where = f"{place}.{operator}.{key}"
-                texts = tuple(each for each, _ in _texts(values, where, is_condition=True))
-                yield _condition(operator, key, texts, where, self._has_variables)
+                texts = yield from _each(lambda text, _: text, values, where, is_condition=True)
+                try:
+                    read.append((yield from parsing_condition(operator, key, texts, has_variables=self._has_variables)))
+                except ValueError as error:
+                    raise PolicyFault(f"{where}: {error}") from error
+        return tuple(read)
+
+
+def _each(
+    read: Callable[[str, str], T], found: object, place: str, *, is_condition: bool = False
+) -> Steps[tuple[T, ...]]:
+    """Read each of `_texts` with its place."""
+    values: list[T] = []
+    for text, where in _texts(found, place, is_condition=is_condition):
+        values.append(read(text, where))
+        yield 3 + len(text) // 16
+    return tuple(values)
 
 
 def _keys_in(patterns: Iterable[Pattern], conditions: Iterable[Condition]) -> frozenset[str]:
@@ -239,10 +364,6 @@ def _keys_in(patterns: Iterable[Pattern], conditions: Iterable[Condition]) -> fr
     pieces = (piece for pattern in (*patterns, *values) for piece in pattern.pieces)
     found = [piece.key for piece in pieces if isinstance(piece, Variable)] + [each.key for each in conditions]
     return frozenset(key.partition("/")[0] for key in found)
-
-
-def _condition(operator: str, key: str, texts: tuple[str, ...], place: str, has_variables: bool) -> Condition:
-    return _at(place, lambda: parse_condition(operator, key, texts, has_variables=has_variables))
 
 
 def _at(place: str, read: Callable[[], T]) -> T:
@@ -290,25 +411,23 @@ def _either(fields: dict[str, object], name: str, place: str) -> tuple[str, obje
     return found[0], fields[found[0]]
 
 
-def _texts(found: object, place: str, *, is_condition: bool = False) -> list[tuple[str, str]]:
+def _texts(found: object, place: str, *, is_condition: bool = False) -> Iterator[tuple[str, str]]:
     """A text, or a list of at least one, each with its place. Conditions take numbers and truths as well."""
     values = found if isinstance(found, list) else [found]
     if not values:
         raise PolicyFault(f"{place}: expected at least one value, found an empty list")
-    read: list[tuple[str, str]] = []
     for index, value in enumerate(values):
         where = f"{place}[{index}]" if isinstance(found, list) else place
         if is_condition and isinstance(value, bool | int | float):
             value = json.dumps(value)
         if not _is_text(value):
             raise PolicyFault(f"{where}: expected a text, found {_shown(value)}")
-        read.append((value, where))
-    return read
+        yield value, where
 
 
 def _is_text(value: object) -> TypeGuard[str]:
     """JSON may also write half a surrogate pair, which no answer and no log could repeat."""
-    return isinstance(value, str) and not any("\ud800" <= character <= "\udfff" for character in value)
+    return isinstance(value, str) and _SURROGATE.search(value) is None
 
 
 def _named(text: str, kind: str, place: str) -> str:

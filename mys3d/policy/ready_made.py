@@ -4,11 +4,10 @@ Law: a ready-made policy keeps its meaning: users have it by its name. What a la
 """
 
 import json
+import re
 from collections.abc import Mapping, Sequence
-from functools import lru_cache
 from typing import Final
 
-from mys3d import limits
 from mys3d.model.access import ReadyMade
 from mys3d.policy.language import VERSIONS, Policy, parse_policy
 
@@ -16,6 +15,7 @@ _READ: Final = ("s3:Get*", "s3:List*")
 _READ_IAM: Final = ("iam:Get*", "iam:List*", "iam:Simulate*")
 _WRITE: Final = ("s3:PutObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts")
 _CHANGE: Final = ("s3:PutObjectTagging", "s3:PutObjectVersionTagging", "s3:DeleteObject*")
+_TITLE: Final = re.compile(r'\{"Version": "[0-9-]+", "Id": "([\w-]+)(?: in ([^"]+))?"')
 
 ACTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     ReadyMade.READ_ONLY: _READ,
@@ -60,7 +60,15 @@ def origin_of(text: str) -> tuple[ReadyMade, tuple[str, ...]] | None:
     """What `text_of` made a policy of: a name, and buckets. None: someone else wrote it."""
     name, _, places = str(json.loads(text).get("Id")).partition(" in ")
     buckets = tuple(places.split(", ")) if places else ()
-    return (ReadyMade(name), buckets) if name in ACTIONS and text_of(name, buckets) == text else None
+    return (ReadyMade(name), buckets) if name in list(ReadyMade) and text_of(name, buckets) == text else None
+
+
+def is_ready_made(text: str) -> bool:
+    """True for a text that `text_of` makes. Looks no further than the beginning of most others."""
+    found = _TITLE.match(text)
+    if found is None or found[1] not in ACTIONS:
+        return False
+    return text == text_of(found[1], found[2].split(", ") if found[2] else ())
 
 
 def title_of(text: str) -> str:
@@ -68,7 +76,6 @@ def title_of(text: str) -> str:
     return str(json.loads(text).get("Id") or "a policy of its own").removeprefix(f"{ReadyMade.ADMINISTRATOR} ")
 
 
-@lru_cache(maxsize=limits.policies_kept)
 def parsed(text: str) -> Policy:
-    """A policy that is attached to a user, group or access key. Raises PolicyFault."""
+    """Parse a policy for a user, group or access key. `policy.stored` caches stored ones. Raises PolicyFault."""
     return parse_policy(text, has_principals=False)

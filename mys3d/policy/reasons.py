@@ -1,7 +1,7 @@
 """Why a decision is what it is, and the smallest change to it.        Floor: policy (pure). Called by: audit, admin.
 
 Law: a change is only proposed after the same sources of rights have allowed the request with it. What nothing can
-allow is said to be so.
+allow is said to be so. An explanation has a budget: beyond it, only what decided is told.
 """
 
 import json
@@ -15,17 +15,29 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.model.access import ReadyMade
-from mys3d.policy.decide import ANONYMOUS, Attached, Effect, Resource, Verdict, decide, is_abroad, request_of
-from mys3d.policy.facts import Context, Identity, Principal, arn_of
-from mys3d.policy.language import EVERYONE, Policy, PolicyFault, Request, Statement, parse_policy
+from mys3d.policy.decide import (
+    ANONYMOUS,
+    Attached,
+    Effect,
+    Verdict,
+    deciding,
+    is_abroad,
+    own_request_of,
+    request_of,
+)
+from mys3d.policy.facts import Identity, arn_of
+from mys3d.policy.language import EVERYONE, Policy, PolicyFault, Request, parse_policy
 from mys3d.policy.of_buckets import check_of_bucket
-from mys3d.policy.ready_made import parsed, text_of
+from mys3d.policy.ready_made import text_of
 from mys3d.policy.remedies import attaching, opening, rewriting, taking
+from mys3d.policy.stored import stored
+from mys3d.policy.work import Budget, Exhausted
 
 _VERSION: Final = "2012-10-17"
 _ESCAPES: Final = str.maketrans({"*": "${*}", "?": "${?}", "$": "${$}"})  # a key means itself
 _EFFECTS: Final = {Effect.ALLOW: "allows", Effect.DENY: "denies", None: "does not allow"}
 _NONE: Final = Policy(())
+_TOO_LARGE: Final = "the policies are too large to search for a change that would allow it"
 _READY: Final = (ReadyMade.READ_ONLY, ReadyMade.WRITE_ONLY, ReadyMade.READ_WRITE)  # the least first
 
 
@@ -75,52 +87,67 @@ def explain(verdict: Verdict, users: Mapping[str, str]) -> Reasons:
     bucket, key = verdict.resource.bucket, verdict.resource.key
     place = verdict.resource.name if bucket is None else bucket.name
     where = f"arn:aws:s3:::{place}" + (f"/{key}" if key else "") if place else verdict.resource.arn or "*"
-    change, document, commands = ("", None, ()) if verdict.is_allowed else _change(verdict, name, where)
+    budget = Budget(limits.reasons_work_max)
+    statements: list[tuple[Said, str]] = []
+    own: list[tuple[Said, str]] = []
+    try:
+        statements += islice(_statements(verdict, budget), limits.audit_statements_max)
+        own += islice(_own_statements(verdict, budget), limits.audit_statements_max)
+        change, document, commands = ("", None, ()) if verdict.is_allowed else _change(verdict, name, where, budget)
+    except Exhausted:
+        change, document, commands = "" if verdict.is_allowed else _TOO_LARGE, None, ()
+    told = verdict.told(users, ", ".join(mismatch for _, mismatch in statements))
     return Reasons(
         verdict.is_allowed,
         verdict.permission,
         where,
-        tuple(Said(_EFFECTS[found.effect], found.reason) for found in verdict.told(users)),
-        tuple(islice(_statements(verdict), limits.audit_statements_max)),
+        tuple(Said(_EFFECTS[found.effect], found.reason) for found in told),
+        tuple(said for said, _ in statements),
         change,
         document,
-        tuple(islice(_own_statements(verdict), limits.audit_statements_max)),
+        tuple(said for said, _ in own),
         commands,
     )
 
 
-def _statements(verdict: Verdict) -> Iterator[Said]:
+def _statements(verdict: Verdict, budget: Budget) -> Iterator[tuple[Said, str]]:
     attached = verdict.resource.attached
     if attached is not None:
         request = request_of(verdict.principal, verdict.action, verdict.resource, verdict.context)
-        yield from (_said(each, request, "") for each in attached.policy.statements)
+        yield from _said(attached.policy, request, "", budget)
 
 
-def _own_statements(verdict: Verdict) -> Iterator[Said]:
+def _own_statements(verdict: Verdict, budget: Budget) -> Iterator[tuple[Said, str]]:
     """First of what limits the caller, then of what gives it rights."""
     identity = verdict.principal.identity
     if identity is not None:
-        request = _own_request(verdict.principal, verdict.action, verdict.resource, verdict.context)
+        request = own_request_of(verdict.principal, verdict.action, verdict.resource, verdict.context)
         for place, policy in (*identity.limits, *identity.rights):
-            yield from (_said(each, request, f" of {place}") for each in policy.statements)
+            yield from _said(policy, request, f" of {place}", budget)
 
 
-def _said(statement: Statement, request: Request, place: str) -> Said:
-    part = statement.mismatch(request)
-    if part is None:
-        return Said("denies" if statement.is_deny else "allows", f"{statement.name}{place}")
-    shown = part[: limits.audit_text_chars_max]
-    return Said("does not apply", f"{statement.name}{place}: its {shown} does not fit the request")
+def _said(policy: Policy, request: Request, place: str, budget: Budget) -> Iterator[tuple[Said, str]]:
+    """Of each statement: what it says, and in short why it does not apply."""
+    for statement in budget.finish(policy.reading()):
+        part = budget.finish(policy.mismatching(statement, request))
+        if part is None:
+            yield Said("denies" if statement.is_deny else "allows", f"{statement.name}{place}"), ""
+        else:
+            shown = part[: limits.audit_text_chars_max]
+            said = Said("does not apply", f"{statement.name}{place}: its {shown} does not fit the request")
+            yield said, f"{statement.name} by its {shown}"
 
 
-def _change(verdict: Verdict, name: str, where: str) -> tuple[str, dict[str, Any] | None, tuple[str, ...]]:
+def _change(
+    verdict: Verdict, name: str, where: str, budget: Budget
+) -> tuple[str, dict[str, Any] | None, tuple[str, ...]]:
     """The smallest change that would allow a refused request: in words, as a document, and as commands."""
     if verdict.resource.bucket is None and verdict.principal == ANONYMOUS:
         return "sign the request with an access key: mys3d key create USER", None, ()
-    freed = _freed(verdict, name)
+    freed = _freed(verdict, name, budget)
     if freed.verdict.is_allowed:
         return ", and ".join(freed.obstacles), None, _commands(verdict, freed, None)
-    additions = list(_additions(freed.verdict, name, where))
+    additions = list(_additions(freed.verdict, name, where, budget))
     found = next((each for each in additions if each.verdict.is_allowed), None)
     if found is not None:
         return ", and ".join([*freed.obstacles, found.words]), found.document, _commands(verdict, freed, found)
@@ -143,86 +170,91 @@ def _commands(verdict: Verdict, freed: _Freed, change: _Change | None) -> tuple[
     return tuple(found)
 
 
-def _freed(verdict: Verdict, name: str) -> _Freed:
+def _freed(verdict: Verdict, name: str, budget: Budget) -> _Freed:
     """The same decision without all that denies it. What a command takes away, it takes away as a whole."""
     principal, resource, obstacles, commands = verdict.principal, verdict.resource, [], []
     removed: tuple[int, ...] = ()
     if resource.bucket is not None and resource.attached is not None:
         request = request_of(principal, verdict.action, resource, verdict.context)
         policy = resource.attached.policy
-        removed = _denying(policy, request)
+        removed = _denying(policy, request, budget)
         if removed:
             obstacles.append(f"remove or narrow {_named(policy, removed)} in the policy of {resource.bucket.name}")
             resource = replace(resource, attached=replace(resource.attached, policy=_without(policy, removed)))
     if principal.identity is not None:
-        request = _own_request(principal, verdict.action, resource, verdict.context)
+        request = own_request_of(principal, verdict.action, resource, verdict.context)
         rights: list[tuple[str, Policy]] = []
         for place, policy in principal.identity.rights:
-            denying = _denying(policy, request)
+            denying = _denying(policy, request, budget)
             if denying:
                 obstacles.append(f"remove or narrow {_named(policy, denying)} in {place}")
                 commands.append(taking(place, verdict, name))
             if not denying or not commands[-1]:
-                rights.append((place, _without(policy, denying)))
-        beyond = [place for place, policy in principal.identity.limits if not _allows(policy, request)]
+                rights.append((place, _without(policy, denying) if denying else policy))
+        beyond = [place for place, policy in principal.identity.limits if not _allows(policy, request, budget)]
         obstacles += [f"let {place} allow {verdict.permission}" for place in beyond]
         commands += [taking(place, verdict, name) for place in beyond]
         within = tuple(each for each in principal.identity.limits if each[0] not in beyond)
         principal = replace(principal, identity=replace(principal.identity, rights=tuple(rights), limits=within))
-    after = decide(principal, verdict.action, resource, verdict.context)
+    after = budget.finish(deciding(principal, verdict.action, resource, verdict.context))
     return _Freed(after, tuple(obstacles), tuple(dict.fromkeys(filter(None, commands))), removed)
 
 
-def _denying(policy: Policy, request: Request) -> tuple[int, ...]:
+def _denying(policy: Policy, request: Request, budget: Budget) -> tuple[int, ...]:
     """The places of the statements that deny a request."""
-    return tuple(at for at, each in enumerate(policy.statements) if each.is_deny and each.applies(request))
+    denies = ((at, each) for at, each in enumerate(budget.finish(policy.reading())) if each.is_deny)
+    return tuple(at for at, each in denies if budget.finish(policy.mismatching(each, request)) is None)
 
 
 def _named(policy: Policy, places: tuple[int, ...]) -> str:
-    return ", ".join(policy.statements[at].name for at in places)
+    statements = policy.statements
+    return ", ".join(statements[at].name for at in places)
 
 
 def _without(policy: Policy, places: tuple[int, ...]) -> Policy:
-    return Policy(tuple(each for at, each in enumerate(policy.statements) if at not in places))
+    kept = dict(enumerate(policy.statements))
+    for at in places:
+        del kept[at]
+    return Policy(tuple(kept.values()), implies_tags=policy.implies_tags)
 
 
-def _allows(policy: Policy, request: Request) -> bool:
-    statement = policy.effect(request)
+def _allows(policy: Policy, request: Request, budget: Budget) -> bool:
+    statement = budget.finish(policy.deciding(request))
     return statement is not None and not statement.is_deny
 
 
-def _additions(verdict: Verdict, name: str, where: str) -> Iterator[_Change]:
+def _additions(verdict: Verdict, name: str, where: str, budget: Budget) -> Iterator[_Change]:
     """What may allow a request that nothing denies, the smallest first."""
     bucket = verdict.resource.bucket
     is_user = name != "" and not verdict.principal.session
-    fitting = [*_fitting(verdict, name, bucket.name)] if bucket is not None and is_user else []
+    fitting = [*_fitting(verdict, name, bucket.name, budget)] if bucket is not None and is_user else []
     yield from fitting
     if bucket is not None:
-        yield from _by_bucket(verdict, name, where)
+        yield from _by_bucket(verdict, name, where, budget)
     if verdict.principal.session:
         policy, role = policy_of(_statement(verdict, where)), _own_name(verdict, name).partition("/")[0]
-        after, text = _with_own(verdict, name, json.dumps(policy)), shlex.quote(json.dumps(policy))
+        after, text = _with_own(verdict, name, json.dumps(policy), budget), shlex.quote(json.dumps(policy))
         command = f"aws iam put-role-policy --role-name {role} --policy-name own --policy-document {text}"
         yield _Change(f"give the role {role} this policy", policy, after, (command,))
     if is_user:
         policy = policy_of(_statement(verdict, where))
-        after = _with_own(verdict, name, json.dumps(policy))
+        after = _with_own(verdict, name, json.dumps(policy), budget)
         own = _Change(f"give {name} this policy", policy, after, (attaching(name, policy),))
         yield own
         for first in (*fitting, own) if is_abroad(verdict.principal, bucket) else ():  # both accounts have to allow it
-            for then in _by_bucket(first.verdict, name, where):
+            for then in _by_bucket(first.verdict, name, where, budget):
                 words, commands = f"{first.words}, and {then.words}", (*first.commands, *then.commands)
                 yield _Change(words, then.document, then.verdict, commands, then.added)
 
 
-def _fitting(verdict: Verdict, name: str, bucket: str) -> Iterator[_Change]:
+def _fitting(verdict: Verdict, name: str, bucket: str, budget: Budget) -> Iterator[_Change]:
     """Ready-made policies, the least first."""
     for ready in _READY:
         command = f"mys3d user attach {shlex.quote(name)} {ready} --bucket {bucket}"
-        yield _Change(command, None, _with_own(verdict, name, text_of(ready, [bucket])), (command,))
+        yield _Change(command, None, _with_own(verdict, name, text_of(ready, [bucket]), budget), (command,))
 
 
-def _by_bucket(verdict: Verdict, name: str, where: str) -> Iterator[_Change]:
+def _by_bucket(verdict: Verdict, name: str, where: str, budget: Budget) -> Iterator[_Change]:
     """One more statement in the policy of the bucket, unless no such policy speaks of this action."""
     bucket, attached = verdict.resource.bucket, verdict.resource.attached
     assert bucket is not None
@@ -240,23 +272,18 @@ def _by_bucket(verdict: Verdict, name: str, where: str) -> Iterator[_Change]:
     before = attached or Attached(_NONE, frozenset(names), name)
     after = replace(before, policy=Policy(before.policy.statements + added.statements))
     resource = replace(verdict.resource, attached=after)
-    decided = decide(verdict.principal, verdict.action, resource, verdict.context)
+    decided = budget.finish(deciding(verdict.principal, verdict.action, resource, verdict.context))
     yield _Change(
         words, statement if attached else policy_of(statement), decided, (opened,) if opened else (), statement
     )
 
 
-def _with_own(verdict: Verdict, name: str, text: str) -> Verdict:
+def _with_own(verdict: Verdict, name: str, text: str, budget: Budget) -> Verdict:
     """Decide again with one more policy of the user."""
     identity = verdict.principal.identity or Identity(name)
-    more = replace(identity, rights=(*identity.rights, ("", parsed(text))))
-    return decide(replace(verdict.principal, identity=more), verdict.action, verdict.resource, verdict.context)
-
-
-def _own_request(principal: Principal, action: str, resource: Resource, context: Context) -> Request:
-    """A request in the words of the policies that its sender has."""
-    name = "" if principal.identity is None else principal.identity.name
-    return request_of(principal, action, replace(resource, attached=Attached(_NONE, frozenset(), name)), context)
+    more = replace(identity, rights=(*identity.rights, ("", stored(text))))
+    principal = replace(verdict.principal, identity=more)
+    return budget.finish(deciding(principal, verdict.action, verdict.resource, verdict.context))
 
 
 def _own_name(verdict: Verdict, name: str) -> str:

@@ -4,13 +4,9 @@ Law: a trust policy is read before it is stored, and speaks of the role that has
 Source: IAM User Guide, "Update a role trust policy", "Grammar of the IAM JSON policy language".
 """
 
-from functools import lru_cache
-
-from mys3d import limits
 from mys3d.policy.language import Policy, PolicyFault, parse_policy
 
 
-@lru_cache(maxsize=limits.policies_kept)
 def parsed_trust(text: str) -> Policy:
     """Read the trust policy of a role. Raises PolicyFault."""
     policy = parse_policy(text, has_principals=True, has_resources=False)

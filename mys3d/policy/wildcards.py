@@ -1,36 +1,44 @@
 """Texts with wildcards and variables, as policies write them.        Floor: policy (pure). Called by: the language.
 
-Law: matching takes time in proportion to the text, whatever the pattern: anyone who owns a bucket writes patterns that
-every request to it is compared with. What a variable stands for is taken literally, also where it holds a wildcard.
+Law: a match takes a few microseconds, or is made in counted steps: anyone who owns a bucket writes patterns that every
+request to it is compared with. What a variable stands for is taken literally, also where it holds a wildcard.
 Source: IAM User Guide, "IAM policy elements: Variables and tags".
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Final
+
+import msgspec
+
+from mys3d.policy.work import Steps, finish
 
 # Half a surrogate pair is in no text that was UTF-8, so neither is in a request or a document.
 MANY: Final = "\ud800"
 ONE: Final = "\ud801"
 _ESCAPED: Final = ("*", "?", "$")
 ARN_PARTS: Final = 6  # the last has all further colons
+_OF_S3: Final = "arn:aws:s3:::"
+_MARK_CHARS: Final = 8
+_AT_ONCE_MAX: Final = 16_384  # the length of a pattern times that of a text, for a search without steps
 
 Facts = Callable[[str], tuple[str, ...] | None]  # the values of a condition key in lower case. None: it has none
+Match = bool | Steps[bool]  # the answer, or the steps that lead to it
 
 
-@dataclass(frozen=True, slots=True)
-class Variable:
+class Variable(msgspec.Struct, frozen=True, gc=False):
     """A condition key whose value stands here."""
 
     key: str
     default: str | None  # None: without a value nothing matches
 
 
-@dataclass(frozen=True, slots=True)
-class Pattern:
+class Pattern(msgspec.Struct, frozen=True, gc=False):
     """A text of a policy. `pieces` has one text unless there are variables."""
 
     pieces: tuple[str | Variable, ...]
+    work: int = 1  # of making its text, and of a match without steps
+    plain: str = ""  # its text, if it has no variables
+    mark: str = ""  # a few characters that every text has which it describes: most others are known by that
 
     def __str__(self) -> str:
         words = (piece if isinstance(piece, str) else f"${{{piece.key}}}" for piece in self.pieces)
@@ -42,8 +50,11 @@ class Pattern:
         first = self.pieces[0]
         return len(self.pieces) == 1 and isinstance(first, str) and MANY not in first and ONE not in first
 
-    def text(self, facts: Facts) -> str | None:
-        """The text for one request, wildcards marked. None: a variable has no value, an empty one, or several."""
+    def text(self, facts: Facts, chars_max: int) -> str | None:
+        """The text for one request, wildcards marked.
+
+        None: a variable has no value, an empty one, or several; or the values are longer than `chars_max` together.
+        """
         first = self.pieces[0]
         if len(self.pieces) == 1 and isinstance(first, str):
             return first
@@ -52,8 +63,9 @@ class Pattern:
             if isinstance(piece, Variable):
                 values = facts(piece.key)
                 value = values[0] if values and len(values) == 1 and values[0] else piece.default
-                if value is None:
+                if value is None or len(value) > chars_max:
                     return None
+                chars_max -= len(value)
                 found.append(value)
             else:
                 found.append(piece)
@@ -82,7 +94,14 @@ def parse_pattern(text: str, *, has_wildcards: bool, has_variables: bool) -> Pat
             joined[-1] += piece
         else:
             joined.append(piece)
-    return Pattern(tuple(joined))
+    mark = _mark_of(joined[-1]) if isinstance(joined[-1], str) else ""
+    plain = joined[0] if len(joined) == 1 and isinstance(joined[0], str) else ""
+    return Pattern(tuple(joined), len(joined) + text.count("*") // 4 + len(text) // 256, plain, mark)
+
+
+def _mark_of(text: str) -> str:
+    """The end of the last run without wildcards."""
+    return text.replace(ONE, MANY).rstrip(MANY).rpartition(MANY)[2][-_MARK_CHARS:]
 
 
 def _marked(text: str) -> str:
@@ -102,15 +121,30 @@ def _variable(name: str) -> str | Variable:
 
 
 def matches(pattern: str, text: str) -> bool:
-    """True when `text` is what `pattern` describes; its wildcards are marked."""
+    """True when `text` is what `pattern` describes; its wildcards are marked. For short texts: nothing is counted."""
+    found = match(pattern, text)
+    return found if isinstance(found, bool) else finish(found)
+
+
+def matches_arn(pattern: str, arn: str) -> bool:
+    """As `matches`, by the rules of `match_arn`."""
+    found = match_arn(pattern, arn)
+    return found if isinstance(found, bool) else finish(found)
+
+
+def match(pattern: str, text: str) -> Match:
+    """Whether `text` is what `pattern` describes. Usual patterns are answered at once, which costs less than steps."""
     if ONE in pattern:
-        return _matches_slowly(pattern, text)
+        return text.startswith(pattern.partition(ONE)[0].partition(MANY)[0]) and _matching(pattern, text)
     if MANY not in pattern:
         return pattern == text
-    first, *others = pattern.split(MANY)
+    others = pattern.split(MANY)
+    first, last = others.pop(0), others.pop()
     if not text.startswith(first):
         return False
-    at, last = len(first), others.pop()
+    at = len(first)
+    if others and (len(pattern) - at) * len(text) > _AT_ONCE_MAX:
+        return _matching(pattern, text)
     for piece in others:
         found = text.find(piece, at)
         if found < 0:
@@ -119,33 +153,60 @@ def matches(pattern: str, text: str) -> bool:
     return len(text) - len(last) >= at and text.endswith(last)
 
 
-def matches_arn(pattern: str, arn: str) -> bool:
-    """As `matches`, for each of the six parts by itself: a wildcard does not reach over a colon between them."""
-    if pattern == MANY or not matches(pattern, arn):  # most do not, and this is soon known
-        return pattern == MANY
-    parts, found = pattern.split(":", ARN_PARTS - 1), arn.split(":", ARN_PARTS - 1)
-    return len(parts) == len(found) and all(matches(part, other) for part, other in zip(parts, found, strict=True))
+def match_arn(pattern: str, arn: str) -> Match:
+    """As `match`, for each of the six parts by itself: a wildcard does not reach over a colon between them."""
+    if pattern.startswith(_OF_S3) or pattern == MANY:  # then only the last part has wildcards
+        return match(pattern, arn)
+    return match(pattern, arn) is not False and _matching_parts(pattern, arn)
 
 
-def _matches_slowly(pattern: str, text: str) -> bool:
-    """All places in the pattern at once: bit n is set while its first n characters describe the text so far."""
-    length = len(pattern) - pattern.count(MANY)
-    if length > len(text):
+def _matching_parts(pattern: str, arn: str) -> Steps[bool]:
+    parts, others = pattern.split(":", ARN_PARTS - 1), arn.split(":", ARN_PARTS - 1)
+    yield ARN_PARTS
+    if len(parts) != len(others):
         return False
-    steps: dict[str, int] = {}
-    place, anything, stays = 1, 0, 0
-    for character in pattern:
-        if character == MANY:
-            stays |= place
-            continue
-        if character == ONE:
-            anything |= place
-        else:
-            steps[character] = steps.get(character, 0) | place
-        place <<= 1
-    reached = 1
-    for character in text:
-        reached = (reached & (steps.get(character, 0) | anything)) << 1 | reached & stays
-        if not reached:
+    for part, other in zip(parts, others, strict=True):
+        found = match(part, other)
+        if not (found if isinstance(found, bool) else (yield from found)):
             return False
-    return reached & place != 0
+    return True
+
+
+def _matching(pattern: str, text: str) -> Steps[bool]:
+    """The first and the last piece between stars have their places. Each other one takes the first place that fits."""
+    first, *others = pattern.split(MANY)
+    if not others:
+        return len(first) == len(text) and (yield from _finding(first, text, 0, len(text))) == 0
+    last = others.pop()
+    at, stop = len(first), len(text) - len(last)
+    if stop < at or (yield from _finding(first, text, 0, at)) < 0:
+        return False
+    if (yield from _finding(last, text, stop, len(text))) < 0:
+        return False
+    for piece in others:
+        found = yield from _finding(piece, text, at, stop)
+        if found < 0:
+            return False
+        at = found + len(piece)
+    return True
+
+
+def _finding(piece: str, text: str, start: int, stop: int) -> Steps[int]:
+    """The first place in [start, stop) that a pattern without stars describes. -1: there is none."""
+    runs = piece.split(ONE)
+    yield 1 + len(runs) // 64
+    while start + len(piece) <= stop:
+        at = start
+        for run in runs:
+            found = text.find(run, at, stop)
+            # At worst `find` compares a run of up to 100 characters at each place; longer ones it finds in linear time.
+            yield 1 + ((stop if found < 0 else found) - at) * min(len(run), 100) // 1000
+            if found < 0:
+                return -1
+            if found > at:
+                start += found - at
+                break
+            at += len(run) + 1
+        else:
+            return start
+    return -1

@@ -25,6 +25,7 @@ from mys3d.model.names import GcEpoch, Instant, LogIndex, NodeId, Partition, Ter
 from mys3d.model.scrub import ScrubAction, ScrubReport
 from mys3d.policy.decide import ANONYMOUS, Verdict
 from mys3d.policy.facts import Principal
+from mys3d.policy.work import Budget
 from mys3d.ports.outside import Http as Http
 from mys3d.ports.outside import HttpAnswer as HttpAnswer
 from mys3d.ports.outside import HttpRequest as HttpRequest
@@ -497,6 +498,7 @@ class Event(msgspec.Struct):
     claimed_key: str = ""  # the access key of a request that no caller could be found for
     place: Bucket | None = None  # the row of its bucket; None: it was not looked up, or is not there
     is_charged: bool = False  # the bucket is Requester Pays, and the caller agreed
+    budget: Budget = msgspec.field(default_factory=Budget)  # of all its access decisions
 
 
 class Spent(msgspec.Struct):

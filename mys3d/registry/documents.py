@@ -16,6 +16,7 @@ from mys3d.model.names import BucketId
 from mys3d.registry import buckets
 from mys3d.registry.buckets import PutDocument
 from mys3d.registry.codec import RowDamaged
+from mys3d.registry.rights import are_policies_strict
 from mys3d.registry.transaction import Reader
 
 T = TypeVar("T")
@@ -87,6 +88,14 @@ class BucketPolicy(msgspec.Struct, frozen=True, array_like=True):
     """The policy of a bucket, as its owner wrote it."""
 
     text: str
+    is_strict: bool = False  # as in `NamedPolicy`
 
 
 POLICY: Final = Document("policy", BucketPolicy)
+
+
+def put_bucket_policy(reader: Reader, bucket: BucketId, text: str) -> PutDocument:
+    """The command that gives a bucket a policy. One that release 0.2 has stored keeps its meaning until it changes."""
+    before = POLICY.of(reader, bucket)
+    is_strict = before.is_strict if before is not None and before.text == text else are_policies_strict(reader)
+    return POLICY.put(bucket, BucketPolicy(text, is_strict))

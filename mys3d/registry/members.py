@@ -23,6 +23,7 @@ COPIES: Final = 2  # from this level on, a node reads its copies again when anot
 CHECKED_LISTS: Final = 2  # from this level on, lists of grants are checked against their bucket when they take effect
 KEYS_OF_UPLOADS: Final = 2  # from this level on, an upload remembers what its key held when it was begun
 TIMES_OF_RENAMES: Final = 2  # from this level on, a version says when it was renamed
+STRICT_POLICIES: Final = 3  # from this level on, a new policy allows the tags of an upload only if it says so
 LARGE_OBJECTS: Final = 2  # from this level on, objects have up to 48.8 TiB and not 5
 UNIQUE_NAMES: Final = 2  # from this level on, a node that joins has a name of its own
 ROTATION: Final = 2  # from this level on, the cluster's own keys can be rotated

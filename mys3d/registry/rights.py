@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.access import NamedPolicy, Rights
 from mys3d.model.names import Instant, UserId
-from mys3d.registry import keys
+from mys3d.registry import keys, members
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
@@ -55,6 +55,11 @@ def of_group(name: str) -> str:
 def of_role(name: str) -> str:
     """The holder that a role is."""
     return _ROLE + name.lower()
+
+
+def are_policies_strict(reader: Reader) -> bool:
+    """True when policies that are stored now are strict. Until all members are upgraded, they mean what they did."""
+    return members.lowest_level(reader) >= members.STRICT_POLICIES
 
 
 def is_name(text: str) -> bool:
@@ -137,6 +142,8 @@ class PutPolicy(msgspec.Struct, frozen=True, array_like=True, tag="policy"):
             made = NamedPolicy(FORMAT, self.name, self.text, at.now, created_at=at.now) if before is None else before
             fields = () if self.revision is None else _OF_POLICIES
             chosen = {name: getattr(self, name) for name in fields} | {"text": self.text}
+            if before is None or before.text != self.text:
+                chosen["is_strict"] = are_policies_strict(tx)
             after = msgspec.structs.replace(made, revision=at.index, changed_at=at.now, **chosen)
             tx.put(keys.policy(self.name), encode(after))
             return Applied(at.index)
@@ -199,10 +206,17 @@ class SetRights(msgspec.Struct, frozen=True, array_like=True, tag="rights"):
         if refusal is not None:
             return refusal
         after = Rights(FORMAT, at.index, *(getattr(self, name) for name in _WANTED))
+        if self.inline and are_policies_strict(tx):
+            after = msgspec.structs.replace(after, strict=self._strict(before))
         if self.holder[0] in KINDS and not self.name:
             after = msgspec.structs.replace(after, name=self.holder[1:])
         _replace(tx, self.holder, before, None if self.is_gone else after)
         return Applied(at.index)
+
+    def _strict(self, before: Rights | None) -> tuple[str, ...]:
+        """A policy that release 0.2 has stored keeps its meaning until its text changes."""
+        earlier = () if before is None else [each for each in before.inline if each[0] not in before.strict]
+        return tuple(name for name, text in self.inline if (name, text) not in earlier)
 
     def _refusal(self, tx: Transaction) -> Rejected | None:
         """Why the rows do not allow it."""
@@ -219,7 +233,7 @@ class SetRights(msgspec.Struct, frozen=True, array_like=True, tag="rights"):
         return None
 
 
-_WANTED: Final = Rights.__struct_fields__[2:]  # a command has the same ones
+_WANTED: Final = SetRights.__struct_fields__[2:-1]  # a row has the same ones
 
 
 def changed(holder: str, before: Rights | None, **changes: Any) -> SetRights:
@@ -239,16 +253,16 @@ class RenameGroup(msgspec.Struct, frozen=True, array_like=True, tag="rngroup"):
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         old, new = of_group(self.before), of_group(self.after)
-        found, members = rights(tx, old), members_of(tx, self.before)
+        found, users = rights(tx, old), members_of(tx, self.before)
         if found is None:
             return Rejected(Reason.NO_SUCH_GROUP, self.before)
         if old != new and rights(tx, new) is not None:
             return Rejected(Reason.NAME_TAKEN, self.after)
-        if len(members) > limits.members_renamed_max:
+        if len(users) > limits.members_renamed_max:
             return Rejected(Reason.TOO_LARGE, f"a group of more than {limits.members_renamed_max} keeps its name")
         _replace(tx, old, found, None)
         _replace(tx, new, None, msgspec.structs.replace(found, revision=at.index, name=self.after))
-        for holder in map(of_user, members):
+        for holder in map(of_user, users):
             has = rights(tx, holder)
             assert has is not None, "who is in a group has rights"
             groups = tuple(self.after if of_group(each) == old else each for each in has.groups)

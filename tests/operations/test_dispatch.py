@@ -371,7 +371,7 @@ async def test_a_decision_knows_the_object_and_the_facts_of_the_request(
 ) -> None:
     seen: list[tuple[str, str, str, str | None, str | None]] = []
 
-    def listen(_principal: Principal, action: str, resource: Resource, context: Context) -> Finding:
+    def listen(_principal: Principal, action: str, resource: Resource, context: Context, _: object) -> Finding:
         headers, query = context.headers, context.query
         seen.append((action, resource.key, context.address, headers.get("x-amz-meta-a"), query.get("x-id")))
         assert context.now() == bucket.services.ports.clock.now()

@@ -2,12 +2,17 @@
 
 import pytest
 
-from mys3d.policy.conditions import OPERATORS, parse_condition
+from mys3d.policy.conditions import OPERATORS, parsing_condition
+from mys3d.policy.work import finish
+
+
+def parse_condition(*arguments, has_variables):
+    return finish(parsing_condition(*arguments, has_variables=has_variables))
 
 
 def holds(name, wanted, *found):
     condition = parse_condition(name, "aws:Key", wanted if isinstance(wanted, tuple) else (wanted,), has_variables=True)
-    return condition.holds({"aws:key": found or None}.get)
+    return finish(condition.holding({"aws:key": found or None}.get))
 
 
 @pytest.mark.parametrize(

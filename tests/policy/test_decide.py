@@ -161,7 +161,9 @@ def test_a_grant_does_not_reach_the_uploads_of_others() -> None:
 
 
 def test_a_source_that_denies_wins_over_all_that_allow(monkeypatch: pytest.MonkeyPatch) -> None:
-    def only_encrypted(_principal: Principal, _action: str, _resource: Resource, context: Context) -> Finding:
+    def only_encrypted(
+        _principal: Principal, _action: str, _resource: Resource, context: Context, __: object
+    ) -> Finding:
         return Finding(None if context.is_encrypted else Effect.DENY, "{bucket} is used over TLS only")
 
     ann = msgspec.structs.replace(ANN, identity=Identity("ann"))

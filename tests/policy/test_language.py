@@ -6,6 +6,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.policy.language import PolicyFault, Request, parse_policy
+from mys3d.policy.work import finish
 
 ALL = {"Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": "*"}
 
@@ -46,11 +47,11 @@ def test_every_part_of_a_statement_has_to_fit():
     fitting = {"resource": "arn:aws:s3:::b/public/k", "who": (ann,), "s3_signatureversion": "4"}
     good = request(**fitting, aws_securetransport="true")
     statement = found.statements[0]
-    assert statement.mismatch(good) is None
-    assert statement.mismatch(good._replace(principals=frozenset("*"))) == "Principal"
-    assert statement.mismatch(good._replace(action="s3:putobject")) == "Action"
-    assert statement.mismatch(good._replace(resource="arn:aws:s3:::b/private")) == "Resource"
-    assert statement.mismatch(request(**fitting)) == "Condition Bool aws:SecureTransport true"
+    assert finish(statement.mismatching(good)) is None
+    assert finish(statement.mismatching(good._replace(principals=frozenset("*")))) == "Principal"
+    assert finish(statement.mismatching(good._replace(action="s3:putobject"))) == "Action"
+    assert finish(statement.mismatching(good._replace(resource="arn:aws:s3:::b/private"))) == "Resource"
+    assert finish(statement.mismatching(request(**fitting))) == "Condition Bool aws:SecureTransport true"
 
 
 def test_the_opposites_name_what_is_left_out():

@@ -12,7 +12,7 @@ FACTS = {"aws:username": ("ann",), "aws:tagkeys": ("a", "b"), "s3:prefix": ("*",
 
 
 def is_like(pattern, text):
-    read = parse_pattern(pattern, has_wildcards=True, has_variables=True).text(FACTS.get)
+    read = parse_pattern(pattern, has_wildcards=True, has_variables=True).text(FACTS.get, len(text))
     return read is not None and matches(read, text)
 
 
@@ -55,6 +55,6 @@ def test_a_variable_that_is_none_is_refused(pattern, fault):
 
 
 def test_without_variables_a_dollar_is_a_dollar():
-    assert parse_pattern("${aws:username}", has_wildcards=True, has_variables=False).text(FACTS.get) == (
+    assert parse_pattern("${aws:username}", has_wildcards=True, has_variables=False).text(FACTS.get, 0) == (
         "${aws:username}"
     )
