@@ -3,7 +3,7 @@
 Floor: duties. Called by: operations, node.
 Law: a request waits for no log. Lines wait in a bounded space; when it is full, the bucket with most of them loses its
 newest. Those, and lines that their target refuses, are counted. An orderly stop writes what is left; a node that dies
-loses what it had not written (Amazon promises no more).
+loses what it had not written (Amazon promises no more). Lines that their author may not write wait in the same space.
 Source: S3 User Guide, "Logging requests with server access logging", "Best-effort server log delivery".
 """
 
@@ -12,20 +12,27 @@ from typing import Final
 import msgspec
 import structlog
 import trio
+from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.duties.delivery import deliver, each, target_now
+from mys3d.duties.delivery import deliver, each, needs_to_deliver, target_now
 from mys3d.duties.duty import Duty
+from mys3d.engine import authors
 from mys3d.engine.budget import BufferBudget
+from mys3d.engine.needs import Need
 from mys3d.engine.vault import Vault
-from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
 from mys3d.meters import Counter
-from mys3d.model.acl import Grants
+from mys3d.model.acl import Acl, Grants
+from mys3d.model.authors import Author
 from mys3d.model.names import BucketName, Instant
 from mys3d.model.shares import shed
+from mys3d.policy.decide import Resource
 from mys3d.policy.delivery import Origin, Service
 from mys3d.ports import Ports
+from mys3d.registry import queries
 from mys3d.registry.documents import Document
+from mys3d.registry.transaction import Reader
 from mys3d.s3 import access_log
 
 LOST: Final = Counter("mys3d_access_log_lost_lines_total", "Lines of access logs that were not stored.", "why")
@@ -41,9 +48,21 @@ class LogTarget(msgspec.Struct, frozen=True, array_like=True):
     prefix: str
     dates: str = ""  # whose date is in keys, as S3 calls it; empty: keys have no folders by date
     grants: Grants = ()  # beside those of the target's owner
+    author: Author | None = None  # None: release 0.2 stored it
 
 
 LOGGING: Final = Document("logging", LogTarget, is_heeded=True)
+
+
+def needs_of(reader: Reader, origin: Origin, target: LogTarget, key: str) -> list[Need]:
+    """What the author needs for one object: to have the requests of its source told, to write, and to grant."""
+    source = queries.bucket(reader, origin.name)  # None: it was deleted, and these are its last lines
+    told = [] if source is None else [Need("s3:PutBucketLogging", Resource(source))]
+    written = needs_to_deliver(reader, Service.LOGS, origin, target.author, target.bucket, key)
+    destination = queries.bucket(reader, target.bucket)
+    if written and target.grants and target.author is not None:
+        written.append(Need("s3:PutObjectAcl", Resource(destination, key, Acl(target.author.user, target.grants))))
+    return [*told, *written]
 
 
 class Batch(msgspec.Struct, frozen=True):
@@ -61,6 +80,7 @@ class AccessLogs:
     def __init__(self) -> None:
         self._waiting: Final[dict[Batch, list[bytes]]] = {}
         self._size = 0
+        self._held_size = 0  # of lines that wait for the permission of their author: they wake no one
         self._writing: Final = trio.Lock()  # who writes at the end waits for the duty, and loses nothing of it
         self._duty: Duty | None = None
 
@@ -71,7 +91,7 @@ class AccessLogs:
         self._size += len(line)
         if self._size > limits.access_log_bytes_max:
             self._shed()
-        if self._size > limits.access_log_bytes_max // 4 and self._duty is not None:
+        if self._size - self._held_size > limits.access_log_bytes_max // 4 and self._duty is not None:
             self._duty.wake()
 
     def _shed(self) -> None:
@@ -93,6 +113,7 @@ class AccessLogs:
             await self._write(ports, budget, vault)
 
     async def _write(self, ports: Ports, budget: BufferBudget, vault: Vault) -> None:
+        self._held_size = 0
         for batch in list(self._waiting):
             lines = self._waiting.pop(batch)
             self._size -= sum(map(len, lines))  # a slow write of one bucket's lines leaves the others their room
@@ -102,14 +123,35 @@ class AccessLogs:
             except Rejected as refusal:
                 LOST.add(len(lines), "refused")
                 log.warning("access_logs.refused", bucket=batch.origin.name, why=str(refusal))
+            except S3Error as refusal:
+                self._held_size += self._put_back(batch, lines)
+                log.warning("access_logs.held", bucket=batch.origin.name, why=refusal.message)
             except (Unavailable, OutcomeUnknown):
-                self._waiting[batch] = lines + self._waiting.get(batch, [])
-                self._size += sum(map(len, lines))
+                self._put_back(batch, lines)
                 raise
+
+    def _put_back(self, batch: Batch, lines: list[bytes]) -> int:
+        """Returns their bytes."""
+        size = sum(map(len, lines))
+        self._waiting[batch] = lines + self._waiting.get(batch, [])
+        self._size += size
+        return size
 
 
 async def _write_one(ports: Ports, budget: BufferBudget, vault: Vault, batch: Batch, lines: list[bytes]) -> None:
-    target = target_now(ports, Service.LOGS, batch.origin, batch.target.bucket, batch.target.prefix)
+    """Raises Rejected: the lines are given up. S3Error AccessDenied: they wait for a permission or another author."""
     unique = ports.entropy.token(8).hex().upper()
     key = access_log.key_of(batch.target.prefix, batch.folder, batch.day or ports.clock.now(), unique)
+    view = ports.registry.view()
+    source = queries.bucket(view, batch.origin.name)
+    present = None if source is None or source.owner != batch.origin.owner else LOGGING.of(view, source.id)
+    is_wanted = present is not None and replace(present, author=batch.target.author) == batch.target
+    wanted = present if is_wanted and present is not None else batch.target  # who saves it again takes it over
+    target = target_now(ports, Service.LOGS, batch.origin, wanted.bucket, key)
+    try:
+        await authors.check(ports, wanted.author, needs_of(view, batch.origin, wanted, key))
+    except S3Error as refusal:
+        if is_wanted:
+            raise
+        raise Rejected(Reason.LOCKED, refusal.message) from refusal
     await deliver(ports, budget, vault, target, key, each(lines), "text/plain", batch.target.grants)

@@ -5,7 +5,7 @@ version is sent only after the older ones of its key, and never after a newer on
 origin. Another store knows it by the id that it gave, or, if it keeps no versions, has only the newest.
 """
 
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from typing import Final
 
 import msgspec
@@ -13,17 +13,22 @@ from msgspec.structs import replace
 
 from mys3d.duties.remote_bucket import Refused, RemoteBucket, version_in
 from mys3d.duties.uploading import Upload, has_customer_key, retained_until
-from mys3d.engine import encryption
+from mys3d.engine import authors, encryption, needs
+from mys3d.engine.needs import Need
 from mys3d.engine.sealing import DataKey
 from mys3d.engine.vault import Vault
-from mys3d.errors import Unavailable
+from mys3d.errors import S3Error, Unavailable
+from mys3d.model.authors import Author
+from mys3d.model.buckets import Bucket
 from mys3d.model.locks import Lock
 from mys3d.model.names import BucketId, VersionId
 from mys3d.model.objects import Edits, Replica, Version
 from mys3d.model.replication import Replication, ReplicationRule, origin_of
+from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
-from mys3d.registry import replication, targets, versions
+from mys3d.registry import buckets, members, replication, targets, versions
 from mys3d.registry.replication import Copy, Job, Link, Remote, State
+from mys3d.registry.transaction import Reader
 from mys3d.s3 import replicas, xml
 from mys3d.s3.replicas import ReplicaChange
 
@@ -32,6 +37,38 @@ _GONE: Final = ("NoSuchKey", "NoSuchVersion", "NoSuchUpload")
 
 class Blocked(Unavailable):
     """A job cannot run, for a reason that has nothing to do with the state of the target."""
+
+
+def needs_of(bucket: Bucket, rules: Iterable[ReplicationRule]) -> Iterator[Need]:
+    """What the author of these rules needs, as far as it is known before the objects are."""
+    for rule in (each for each in rules if each.is_enabled):
+        place = Resource(bucket, rule.prefix + needs.ANY, tags=rule.tags)
+        yield from (Need("s3:GetObject", place), Need("s3:GetObjectVersion", place))
+        if rule.copies_markers:
+            yield Need("s3:DeleteObject", place)
+        if rule.copies_deletes:
+            yield Need("s3:DeleteObjectVersion", place)
+
+
+def with_authors(reader: Reader, rules: Replication, by_target: Mapping[str, Author | None]) -> Replication:
+    """LIMIT: a node of release 0.2 would read over them, so while one is a member the rules are stored without."""
+    if members.lowest_level(reader) < members.AUTHORS:
+        return rules
+    return replace(rules, authors=tuple((name, author) for name in rules.targets() if (author := by_target.get(name))))
+
+
+def _needs_to_send(bucket: Bucket, key: str, version: Version | None) -> Iterator[Need]:
+    """`version`: None for the deletion of one."""
+    if version is None or version.is_marker:
+        yield Need("s3:DeleteObjectVersion" if version is None else "s3:DeleteObject", Resource(bucket, key))
+        return
+    place, lock = needs.place_of(bucket, key, version), version.lock or Lock()
+    yield from needs.to_read(bucket, key, version)
+    yield Need("s3:GetObjectVersion", place)
+    if lock.mode is not None:
+        yield Need("s3:GetObjectRetention", place)
+    if lock.is_held:
+        yield Need("s3:GetObjectLegalHold", place)
 
 
 class Route(msgspec.Struct, frozen=True):
@@ -69,12 +106,14 @@ class Copying:
         if self._copy.is_deleted:
             await self._abort()
             if route.rules.copies_deletes(route.link.target, job.key):
+                await self._check_allowed(None)
                 await self._delete()
             return None
         version = self._version(job.version)
         if version is None:
             raise Blocked("it was deleted, and that change is not read yet")
         if self.known.state is not State.ABSENT:
+            await self._check_allowed(version)
             await self._edit(version)
             return replace(self.known, edits=version.edits)
         rule = self._rule(version)
@@ -82,6 +121,18 @@ class Copying:
             await self._abort()
             return None
         return await self._create(version, rule)
+
+    async def _check_allowed(self, version: Version | None) -> None:
+        """Raise Blocked unless the author of the rules may send this version; None: its deletion."""
+        route = self._route
+        bucket = buckets.bucket_by_id(self._registry.view(), route.bucket)
+        if bucket is None:
+            raise Blocked("its bucket was deleted")
+        needed = _needs_to_send(bucket, self._job.key, version)
+        try:
+            await authors.check(route.ports, route.rules.author_for(route.link.target), needed)
+        except S3Error as refusal:
+            raise Blocked(refusal.message) from refusal
 
     def _version(self, version: VersionId) -> Version | None:
         return versions.made_at(self._registry.view(), self._route.bucket, self._job.key, version)
@@ -135,6 +186,7 @@ class Copying:
 
     async def _store(self, version: Version, rule: ReplicationRule, edits: Edits) -> str:
         """Return the id of the copy."""
+        await self._check_allowed(version)
         route, key = self._route, self._job.key
         newest = versions.newest(self._registry.view(), route.bucket, key) or version
         replica = Replica(self._copy.origin, edits, origin_of("", newest).site)
@@ -149,6 +201,7 @@ class Copying:
                 await self._save(self.known)
             if self._version(version.id) is None or not route.is_current():
                 raise Blocked("the version or the rules have changed")
+            await self._check_allowed(version)
 
         upload = Upload(route.ports, self._remote, key, version, replica, rule, await self._data_key(version))
         return await upload.send(self.known.upload, before_part)

@@ -9,21 +9,25 @@ from collections.abc import AsyncIterator, Iterable
 from msgspec.structs import replace
 
 from mys3d.engine.budget import BufferBudget
+from mys3d.engine.decisions import policy_of
 from mys3d.engine.encryption import KeyRefused, etag_of, new_key
+from mys3d.engine.needs import Need
 from mys3d.engine.put import StoredBody, put_object
 from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected
 from mys3d.model.acl import Acl, Grants, Ownership, private_to
+from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketName, ObjectKey
 from mys3d.model.objects import Content, Sealing
-from mys3d.policy.delivery import Origin, Service, may_deliver
-from mys3d.policy.language import parse_policy
+from mys3d.policy.decide import Resource
+from mys3d.policy.delivery import Origin, Service, may_deliver, policy_says
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import PutObject
-from mys3d.registry.documents import POLICY
 from mys3d.registry.encryption import default_of
+from mys3d.registry.owners import owner_element
+from mys3d.registry.transaction import Reader
 
 
 class Pieces:
@@ -45,17 +49,30 @@ async def each(pieces: Iterable[bytes]) -> AsyncIterator[bytes]:
         yield piece
 
 
-def target_now(ports: Ports, service: Service, origin: Origin, name: BucketName, prefix: str) -> Bucket:
+def target_now(ports: Ports, service: Service, origin: Origin, name: BucketName, key: str) -> Bucket:
     """The bucket to write to. Raises Rejected: NO_SUCH_BUCKET, LOCKED (its owner does not allow it)."""
     view = ports.registry.view()
     found = queries.bucket(view, name)
     if found is None:
         raise Rejected(Reason.NO_SUCH_BUCKET, name)
-    policy = POLICY.of(view, found.id)
-    parsed = None if policy is None else parse_policy(policy.text, has_principals=True)
-    if not may_deliver(service, origin, found, parsed, prefix):
-        raise Rejected(Reason.LOCKED, f"{name} does not let {service.value} write below {prefix or 'its root'}")
+    if not may_deliver(service, origin, found, policy_of(view, found), key):
+        raise Rejected(Reason.LOCKED, f"{name} does not let {service.value} write {key}")
     return found
+
+
+def origin_of(reader: Reader, bucket: Bucket) -> Origin:
+    return Origin(bucket.name, bucket.owner, owner_element(reader, bucket.owner)["ID"])
+
+
+def needs_to_deliver(
+    reader: Reader, service: Service, origin: Origin, author: Author | None, name: BucketName, key: str
+) -> list[Need]:
+    """What an author needs for one object: nothing where the policy of another account invites the service."""
+    target = queries.bucket(reader, name)
+    is_foreign = author is not None and target is not None and target.owner not in (origin.owner, author.user)
+    if is_foreign and target is not None and policy_says(service, origin, target, policy_of(reader, target), key):
+        return []
+    return [Need("s3:PutObject", Resource(target, key, name=name), {"x-amz-acl": "bucket-owner-full-control"})]
 
 
 async def deliver(

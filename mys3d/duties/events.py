@@ -17,11 +17,12 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty
+from mys3d.duties.held_events import Holds
 from mys3d.engine.targets import secret_of
 from mys3d.engine.vault import Vault
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.meters import Counter, Gauge
-from mys3d.model.changes import Backlog, Stream
+from mys3d.model.changes import Backlog, Noted, Stream
 from mys3d.model.events import Message
 from mys3d.model.names import BucketId
 from mys3d.model.targets import Kind, Target
@@ -183,16 +184,17 @@ class _Courier:
         self._publisher: Final = publisher
         self._again_at: dict[str, float] = {}  # of keys in the page, on the clock of trio
         self._pause_seconds = 0.0
+        self._holds: Final = Holds(ports, target.name)
 
     async def round(self) -> float:
         """Send what is due of the oldest events. Return when more is due. Raises as `Registry.propose`."""
         registry, queue, done = self._ports.registry, queue_of(self._target), _Round()
-        page = await registry.scan(partial(_page, queue=queue))
+        page, has_more = await self._allowed()
         if self._target.kind is Kind.WEBHOOK:
             await self._send_by_key(page, done)
             is_down = len(done.troubles) >= limits.event_posts_max or len(page) == limits.changes_dropped_max
         else:
-            is_down = not await self._send(page, done)  # one connection keeps their order
+            is_down = bool(page) and not await self._send(page, done)  # one connection keeps their order
         if done.accepted:
             await registry.propose(DropChanges(Stream.EVENTS, queue, tuple(done.accepted)))
         if done.troubles:
@@ -200,13 +202,26 @@ class _Courier:
             await self._report(done.troubles[0][: outbox.TROUBLE_CHARS_MAX])
         elif not self._again_at:
             self._pause_seconds = 0.0
-            await self._report("")
-        if done.accepted:
+            await self._report(self._holds.trouble[: outbox.TROUBLE_CHARS_MAX])
+        if done.accepted or has_more:
             return 0.0
         if is_down:
             await trio.sleep(self._pause_seconds)
             return 0.0
-        return min(self._again_at.values(), default=0.0)
+        return min(self._again_at.values(), default=self._holds.review_at if self._holds.trouble else 0.0)
+
+    async def _allowed(self) -> tuple[Page, bool]:
+        """The oldest events that may be sent, and whether others were passed, so that the next page is another one."""
+        registry, queue, holds = self._ports.registry, queue_of(self._target), self._holds
+        await holds.review()
+        after = holds.passed
+        events = await registry.scan(partial(_events, queue=queue, after=after))
+        allowed, unwanted = await holds.sort([event for event, _ in events])
+        if unwanted:
+            await registry.propose(DropChanges(Stream.EVENTS, queue, tuple(sorted(unwanted))))
+            DISCARDED.add(len(unwanted))
+        page = [(event.sequence, message) for event, message in events if event.sequence in allowed]
+        return page, bool(unwanted) or holds.passed > after
 
     def _next_pause(self) -> float:
         return min(2 * self._pause_seconds or 10 * _PACE_SECONDS, limits.event_pause_seconds_max)
@@ -266,13 +281,13 @@ def _queues(reader: Reader) -> tuple[dict[BucketId, Target], dict[BucketId, Back
     return receivers, {each.bucket: each for each in backlogs}
 
 
-def _page(reader: Reader, queue: BucketId) -> Page:
+def _events(reader: Reader, queue: BucketId, after: int = 0) -> list[tuple[Noted, Message]]:
     cluster = queries.cluster(reader)
     assert cluster is not None, "a cluster with targets was initialised"
-    found = outbox.noted(reader, Stream.EVENTS, queue, 0, limits.changes_dropped_max)
+    found = outbox.noted(reader, Stream.EVENTS, queue, after, limits.changes_dropped_max)
     events = [(each, each.notice.owner) for each in found if each.notice is not None]
     ids = {owner: owner_element(reader, owner)["ID"] for owner in {owner for _, owner in events}}
-    return [(each.sequence, message_of(each, cluster.region, ids[owner])) for each, owner in events]
+    return [(each, message_of(each, cluster.region, ids[owner])) for each, owner in events]
 
 
 async def _discard(ports: Ports, queue: BucketId) -> None:
@@ -283,8 +298,8 @@ async def _discard(ports: Ports, queue: BucketId) -> None:
 
 async def discard_oldest(ports: Ports, queue: BucketId, count: int) -> list[Message]:
     """Remove at most one page of events without sending them, and return them. Raises as `Registry.propose`."""
-    page = (await ports.registry.scan(partial(_page, queue=queue)))[:count]
+    page = (await ports.registry.scan(partial(_events, queue=queue)))[:count]
     if page:
-        await ports.registry.propose(DropChanges(Stream.EVENTS, queue, tuple(sequence for sequence, _ in page)))
+        await ports.registry.propose(DropChanges(Stream.EVENTS, queue, tuple(event.sequence for event, _ in page)))
         DISCARDED.add(len(page))
     return [message for _, message in page]

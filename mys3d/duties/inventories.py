@@ -2,13 +2,14 @@
 operations.
 
 Law: a list is made file by file, and how far it has come is stored after each, so another leader continues there. Rows
-are read a page at a time with rests between, and no list is held in memory. A list that the target refuses is tried
-again after an hour, and the log says why.
+are read a page at a time with rests between, and no list is held in memory. A list that the target refuses, or that
+its author may no longer make, is tried again after an hour, and the log says why.
 Source: S3 User Guide, "Cataloging and analyzing your data with S3 Inventory".
 """
 
 import zlib
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Any, Final, NamedTuple
 
@@ -18,14 +19,18 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.duties.delivery import deliver, each, target_now
+from mys3d.duties.delivery import deliver, each, needs_to_deliver, origin_of, target_now
 from mys3d.duties.duty import Duty
+from mys3d.engine import authors, needs
 from mys3d.engine.budget import BufferBudget
+from mys3d.engine.needs import Need
 from mys3d.engine.vault import Vault
-from mys3d.errors import Rejected, Unavailable
+from mys3d.errors import Rejected, S3Error, Unavailable
+from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketId, Instant, UserId, VersionId
-from mys3d.policy.delivery import Origin, Service
+from mys3d.policy.decide import Resource
+from mys3d.policy.delivery import Service
 from mys3d.ports import Ports
 from mys3d.registry import listing, queries, replication
 from mys3d.registry.documents import Document
@@ -58,8 +63,22 @@ class Run(msgspec.Struct, frozen=True, array_like=True):
     files: tuple[Made, ...] = ()
 
 
-INVENTORIES: Final = Document("inventory", InventoryConfiguration)
+@dataclass(frozen=True, slots=True)
+class Inventory(InventoryConfiguration):
+    """A configuration as it is stored."""
+
+    author: Author | None = None  # None: release 0.2 stored it
+
+
+INVENTORIES: Final = Document("inventory", Inventory)
 RUNS: Final = Document("inventory-run", Run)
+# Columns that tell more than a listing does, and the permissions for them.
+_OF_COLUMNS: Final = {
+    "ObjectAccessControlList": "s3:GetObjectAcl",
+    "ObjectLockMode": "s3:GetObjectRetention",
+    "ObjectLockRetainUntilDate": "s3:GetObjectRetention",
+    "ObjectLockLegalHoldStatus": "s3:GetObjectLegalHold",
+}
 
 
 Write = Callable[[str, AsyncIterator[bytes], str], Awaitable[tuple[int, bytes]]]  # key, body, type: size and MD5
@@ -69,8 +88,26 @@ class Due(NamedTuple):
     """A list that is to be made, or continued."""
 
     bucket: Bucket
-    configuration: InventoryConfiguration
+    configuration: Inventory
     run: Run
+
+
+def needs_of(reader: Reader, bucket: Bucket, wanted: Inventory, at: Instant) -> Iterator[Need]:
+    """What the author needs for a list that begins at this time: to list its source, and to write each of its files."""
+    prefix, folder = _prefix(wanted), inventory.folder_of(wanted, bucket.name)
+    yield needs.to_list(bucket, prefix, has_versions=wanted.has_versions)
+    yield from (Need(action, Resource(bucket, prefix + needs.ANY)) for action in _actions(wanted))
+    origin, name = origin_of(reader, bucket), wanted.destination.bucket.name
+    for key in (_data(folder, needs.ANY), *_descriptions(folder, at)):
+        yield from needs_to_deliver(reader, Service.INVENTORIES, origin, wanted.author, name, key)
+
+
+def _prefix(wanted: Inventory) -> str:
+    return "" if wanted.filter is None else wanted.filter.prefix
+
+
+def _actions(wanted: Inventory) -> list[str]:
+    return sorted({_OF_COLUMNS[name] for name in inventory.columns(wanted) if name in _OF_COLUMNS})
 
 
 def inventories(ports: Ports, budget: BufferBudget, vault: Vault) -> Duty:
@@ -114,8 +151,7 @@ def _is_due(wanted: InventoryConfiguration, run: Run | None, now: Instant) -> bo
 async def _make(ports: Ports, budget: BufferBudget, vault: Vault, due: Due) -> None:
     """Make one list, or the rest of it."""
     bucket, wanted, run = due
-    origin = Origin(bucket.name, bucket.owner, owner_element(ports.registry.view(), bucket.owner)["ID"])
-    write = partial(_write, ports, budget, vault, origin, wanted)
+    write = partial(_write, ports, budget, vault, due)
     folder = inventory.folder_of(wanted, bucket.name)
     trouble = ""
     try:
@@ -128,7 +164,7 @@ async def _make(ports: Ports, budget: BufferBudget, vault: Vault, due: Due) -> N
             if run.key and not await _note(ports, due, run):
                 return
         await _describe(write, due, run, folder)
-    except Rejected as refusal:
+    except (Rejected, S3Error) as refusal:
         log.warning("inventory.refused", bucket=bucket.name, inventory=wanted.id, why=str(refusal))
         trouble = str(refusal)[: limits.audit_text_chars_max]
     await _note(ports, due, Run(run.began_at, ports.clock.now(), trouble))
@@ -153,31 +189,40 @@ def _data(folder: str, name: str) -> str:
     return f"{folder}data/{name}.csv.gz"
 
 
+def _descriptions(folder: str, at: Instant) -> tuple[str, str, str]:
+    """The keys of the links for Hive, the manifest and its checksum."""
+    day = inventory.date_of(at)
+    hive = day.replace("T", "-").removesuffix("Z")
+    return f"{folder}hive/dt={hive}/symlink.txt", f"{folder}{day}/manifest.json", f"{folder}{day}/manifest.checksum"
+
+
 async def _describe(write: Write, due: Due, run: Run, folder: str) -> None:
     """Write what leads to the files of a list. The checksum comes last: with it the list is complete."""
     files = [DataFile(_data(folder, made.name), made.size, made.md5.hex()) for made in run.files]
-    day = inventory.date_of(run.began_at)
+    of_links, of_manifest, of_checksum = _descriptions(folder, run.began_at)
     links = "".join(f"s3://{due.configuration.destination.bucket.name}/{file.key}\n" for file in files)
-    hive = day.replace("T", "-").removesuffix("Z")
-    await write(f"{folder}hive/dt={hive}/symlink.txt", each([links.encode()]), "text/plain")
+    await write(of_links, each([links.encode()]), "text/plain")
     document = inventory.manifest(due.configuration, due.bucket.name, run.began_at, files)
-    _, md5 = await write(f"{folder}{day}/manifest.json", each([document]), "application/json")
-    await write(f"{folder}{day}/manifest.checksum", each([md5.hex().encode()]), "text/plain")
+    _, md5 = await write(of_manifest, each([document]), "application/json")
+    await write(of_checksum, each([md5.hex().encode()]), "text/plain")
 
 
 async def _write(
     ports: Ports,
     budget: BufferBudget,
     vault: Vault,
-    origin: Origin,
-    wanted: InventoryConfiguration,
+    due: Due,
     key: str,
     body: AsyncIterator[bytes],
     content_type: str,
 ) -> tuple[int, bytes]:
-    """Store one object. Returns its size and MD5. Raises Rejected, Unavailable, OutcomeUnknown."""
-    place = wanted.destination.bucket
-    target = target_now(ports, Service.INVENTORIES, origin, place.name, place.prefix or "")
+    """Store one object. Returns its size and MD5. Raises Rejected, S3Error, Unavailable, OutcomeUnknown."""
+    view, wanted = ports.registry.view(), due.configuration
+    bucket = queries.bucket_by_id(view, due.bucket.id) or due.bucket
+    origin, place = origin_of(view, bucket), wanted.destination.bucket
+    own = needs_to_deliver(view, Service.INVENTORIES, origin, wanted.author, place.name, key)
+    await authors.check(ports, wanted.author, [*needs_of(view, bucket, wanted, due.run.began_at), *own])
+    target = target_now(ports, Service.INVENTORIES, origin, place.name, key)
     stored = await deliver(ports, budget, vault, target, key, body, content_type, encryption=place.sealing)
     return stored.size, stored.md5
 
@@ -191,27 +236,33 @@ class _List:
         self._due: Final = due
         self._is_last: Final = len(run.files) + 1 >= limits.inventory_files_max
         self._fills: Final = tuple(inventory.columns(due.configuration).values())
+        self._actions: Final = _actions(due.configuration)
         self._packer: Final[Any] = zlib.compressobj(wbits=31)  # gzip
 
     async def pieces(self) -> AsyncIterator[bytes]:
-        """Raises Unavailable: also when another node leads now, and continues."""
+        """Raises S3Error AccessDenied; Unavailable: also when another node leads now, and continues."""
         rows_count = 0
         while rows_count < limits.inventory_rows_max or self._is_last:
             if not self._ports.registry.status().is_leader:
                 raise Unavailable("another node leads, and makes the inventory")
             began = trio.current_time()
-            packed, count = await self._ports.registry.scan(self._page)
-            rows_count += count
+            packed, rows = await self._ports.registry.scan(self._page)
+            await authors.check(self._ports, self._due.configuration.author, self._needs(rows))
+            rows_count += len(rows)
             yield packed
             if not self.place.key:
                 break
             await trio.sleep(limits.usage_rest_factor * (trio.current_time() - began))
         yield self._packer.flush()
 
-    def _page(self, reader: Reader) -> tuple[bytes, int]:
-        """The next rows, packed in the thread that reads them, and how many they are."""
+    def _needs(self, rows: list[inventory.Row]) -> Iterator[Need]:
+        for action in self._actions:
+            yield from (Need(action, Resource(row.bucket, row.key, tags=row.version.content.tags)) for row in rows)
+
+    def _page(self, reader: Reader) -> tuple[bytes, list[inventory.Row]]:
+        """The next rows, packed in the thread that reads them, and as they are."""
         bucket, wanted, _ = self._due
-        prefix = "" if wanted.filter is None else wanted.filter.prefix
+        prefix = _prefix(wanted)
         count = limits.inventory_page_rows
         if wanted.has_versions:
             page = listing.list_versions(reader, bucket.id, prefix, "", self.place, count)
@@ -232,4 +283,4 @@ class _List:
             for each in page.entries
         ]
         self.place = Start(page.next_after, page.next_version)
-        return self._packer.compress(inventory.lines(self._fills, rows)), len(rows)
+        return self._packer.compress(inventory.lines(self._fills, rows)), rows

@@ -21,9 +21,10 @@ from mys3d import limits
 from mys3d.duties.copying import Blocked, Copying, Route
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.remote_bucket import Refused, RemoteBucket, printable
+from mys3d.engine import authors
 from mys3d.engine.targets import secret_of
 from mys3d.engine.vault import Vault
-from mys3d.errors import Damaged, OutcomeUnknown, Rejected, Unavailable
+from mys3d.errors import Damaged, OutcomeUnknown, Rejected, S3Error, Unavailable
 from mys3d.meters import Counter, Gauge
 from mys3d.model.names import BucketId, Instant, ObjectKey
 from mys3d.model.replication import Replication, site_of
@@ -159,10 +160,13 @@ class Replicator:
         try:
             if bucket is None or due.target is None or not replication.may_use(view, bucket, due.target):
                 raise Unavailable(f"the target {link.target} was removed, or is no longer for this bucket")
+            await authors.check(self._ports, due.rules.author_for(link.target), ())
             remote = RemoteBucket(self._ports, due.target, secret_of(self._vault, due.target), site_of(bucket))
             await remote.probe()
         except Unavailable as error:
             trouble = printable(str(error))
+        except S3Error as refusal:
+            trouble = printable(refusal.message)
         if trouble != link.trouble:
             if trouble:
                 log.warning("replication.stopped", target=link.target, why=trouble)

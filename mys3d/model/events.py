@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from mys3d.model.authors import Author
 from mys3d.model.changes import What
 
 
@@ -44,7 +45,10 @@ class Rule(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Rules(msgspec.Struct, frozen=True, array_like=True):
+    """The document of a bucket."""
+
     rules: tuple[Rule, ...]
+    author: Author | None = None  # None: release 0.2 stored it
 
 
 class Message(NamedTuple):

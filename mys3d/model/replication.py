@@ -9,6 +9,7 @@ import hashlib
 
 import msgspec
 
+from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.encryption import Method
 from mys3d.model.objects import Origin, Version
@@ -42,6 +43,10 @@ class Replication(msgspec.Struct, frozen=True, array_like=True):
 
     rules: tuple[ReplicationRule, ...] = ()  # the highest priority first
     xml: bytes = b""  # for GetBucketReplication
+    authors: tuple[tuple[str, Author], ...] = ()  # by target. One without: an operator, or release 0.2, set it up
+
+    def author_for(self, target: str) -> Author | None:
+        return dict(self.authors).get(target)
 
     def targets(self) -> list[str]:
         return list(dict.fromkeys(rule.target for rule in self.rules))

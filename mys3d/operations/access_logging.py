@@ -14,9 +14,10 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.api.services import Services
-from mys3d.duties.access_logs import BY_EVENT, LOGGING, LogTarget
-from mys3d.duties.delivery import target_now
+from mys3d.duties.access_logs import BY_EVENT, LOGGING, LogTarget, needs_of
+from mys3d.duties.delivery import origin_of, target_now
 from mys3d.engine.identities import without_policies
+from mys3d.engine.needs import ANY
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.access import account_number
 from mys3d.model.acl import Grants
@@ -24,9 +25,10 @@ from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketName
 from mys3d.operations.acls import AccessControlList, grant_element, resolved, wanted_of
 from mys3d.operations.answers import XML_TYPE, owner_element, region_of
+from mys3d.operations.authoring import author_of, check_author
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
 from mys3d.policy.decide import ANONYMOUS
-from mys3d.policy.delivery import Origin, Service
+from mys3d.policy.delivery import Service
 from mys3d.policy.facts import Principal, arn_of
 from mys3d.ports import Event
 from mys3d.registry import queries
@@ -86,10 +88,18 @@ async def put_bucket_logging(call: Call, request: PutBucketLogging) -> Response:
     if len(wanted.prefix.encode()) > limits.access_log_prefix_bytes_max:
         why = f"TargetPrefix has at most {limits.access_log_prefix_bytes_max} bytes."
         raise S3Error("InvalidArgument", why, ArgumentName="TargetPrefix", ArgumentValue=wanted.prefix)
-    target = await _target(call, bucket, wanted)
-    grants = await _grants(call, target, wanted.grants)
-    await propose_for(call, bucket, LOGGING.put(bucket.id, LogTarget(target.name, wanted.prefix, dates, grants)))
+    ports = call.services.ports
+    key = access_log.key_of(wanted.prefix, _folder(call.services, bucket, dates), ports.clock.now(), ANY)
+    target, author = await _target(call, bucket, wanted, key), author_of(call)
+    stored = LogTarget(target.name, wanted.prefix, dates, await _grants(call, target, wanted.grants), author)
+    view = ports.registry.view()
+    await check_author(call, author, needs_of(view, origin_of(view, bucket), stored, key))
+    await propose_for(call, bucket, LOGGING.put(bucket.id, stored))
     return Response(200)
+
+
+def _folder(services: Services, bucket: Bucket, dates: str) -> str:
+    return access_log.folder_of(account_number(bucket.owner), region_of(services, bucket), bucket.name) if dates else ""
 
 
 def _dates_of(keys: TargetObjectKeyFormat) -> str:
@@ -101,13 +111,13 @@ def _dates_of(keys: TargetObjectKeyFormat) -> str:
     return keys.partitioned.source
 
 
-async def _target(call: Call, bucket: Bucket, wanted: LoggingEnabled) -> Bucket:
+async def _target(call: Call, bucket: Bucket, wanted: LoggingEnabled, key: str) -> Bucket:
     """The bucket that the log goes to. Raises S3Error: NoSuchKey, AccessDenied, InvalidArgument; Unavailable."""
     ports = call.services.ports
     await ports.registry.barrier()
-    origin = _origin(ports.registry.view(), bucket)
+    origin = origin_of(ports.registry.view(), bucket)
     try:
-        target = target_now(ports, Service.LOGS, origin, BucketName(wanted.bucket), wanted.prefix)
+        target = target_now(ports, Service.LOGS, origin, BucketName(wanted.bucket), key)
     except Rejected as refusal:
         if refusal.reason is Reason.NO_SUCH_BUCKET:
             raise S3Error("NoSuchKey", "The target bucket for logging does not exist.", Key=wanted.bucket) from refusal
@@ -182,10 +192,8 @@ def _noting(
     services: Services, view: Reader, request: Request, event: Event, bucket: Bucket, target: LogTarget
 ) -> Callable[[Sent], None]:
     """What notes the request once it is known how its answer was sent."""
-    origin, headers, at = _origin(view, bucket), dict(event.headers), services.ports.clock.now()
-    folder = ""
-    if target.dates:
-        folder = access_log.folder_of(account_number(bucket.owner), region_of(services, bucket), bucket.name)
+    origin, headers, at = origin_of(view, bucket), dict(event.headers), services.ports.clock.now()
+    folder = _folder(services, bucket, target.dates)
     entry = access_log.Entry(
         owner=origin.owner_id,
         bucket=bucket.name,
@@ -215,10 +223,6 @@ def _noting(
 def _status_of(code: str) -> int:
     """Of one key of DeleteObjects, as if it had been a request of its own."""
     return errors.status_of(S3Error(code)) if code else 204
-
-
-def _origin(reader: Reader, bucket: Bucket) -> Origin:
-    return Origin(bucket.name, bucket.owner, owner_element(reader, bucket.owner)["ID"])
 
 
 def _requester(reader: Reader, caller: Principal) -> str:

@@ -9,9 +9,11 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
+from mys3d.duties.held_events import needs_of
 from mys3d.errors import S3Error
 from mys3d.model.events import Rules
 from mys3d.operations.answers import XML_TYPE
+from mys3d.operations.authoring import author_of, check_author
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
 from mys3d.registry.events import NOTIFICATION, receiver
 from mys3d.s3 import notification, xml
@@ -38,7 +40,9 @@ async def put_bucket_notification_configuration(call: Call, request: PutBucketNo
         if receiver(ports.registry.view(), rule.target, bucket) is None:
             why = f"This bucket has no target {rule.target} for events. An operator adds one with: mys3d target add"
             raise S3Error("InvalidArgument", why, ArgumentName=rule.element, ArgumentValue=rule.arn)
-    command = NOTIFICATION.put(bucket.id, Rules(rules)) if rules else NOTIFICATION.drop(bucket.id)
+    author = author_of(call)
+    await check_author(call, author, needs_of(bucket, rules))
+    command = NOTIFICATION.put(bucket.id, Rules(rules, author)) if rules else NOTIFICATION.drop(bucket.id)
     await propose_for(call, bucket, command)
     return Response(200)
 

@@ -10,6 +10,7 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
+from mys3d.duties.copying import needs_of, with_authors
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.buckets import Bucket
 from mys3d.model.locks import Lock
@@ -17,6 +18,7 @@ from mys3d.model.names import NULL_VERSION, ObjectKey
 from mys3d.model.objects import Version
 from mys3d.model.replication import Replication
 from mys3d.operations.answers import XML_TYPE, header
+from mys3d.operations.authoring import author_of, check_author
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for, tags_kept
 from mys3d.operations.locking import with_lock
 from mys3d.operations.objects import object_key
@@ -51,6 +53,9 @@ async def put_bucket_replication(call: Call, request: PutBucketReplication) -> R
     for rule in found.rules:
         if rule.storage_class and rule.storage_class not in STORAGE_CLASSES:
             raise S3Error("InvalidStorageClass", StorageClassRequested=rule.storage_class)
+    author = author_of(call)
+    await check_author(call, author, needs_of(bucket, found.rules))
+    found = with_authors(registry.view(), found, dict.fromkeys(found.targets(), author))
     try:
         await propose_for(call, bucket, SetReplication(bucket.id, found))
     except Rejected as refusal:

@@ -31,8 +31,21 @@ class Origin(msgspec.Struct, frozen=True):
     owner_id: str  # the canonical id of its owner
 
 
-def may_deliver(service: Service, origin: Origin, target: Bucket, policy: Policy | None, prefix: str) -> bool:
-    """Decide on objects below `prefix` in `target`, whose policy is `policy`."""
+def may_deliver(service: Service, origin: Origin, target: Bucket, policy: Policy | None, key: str) -> bool:
+    """Decide on one object in `target`, whose policy is `policy`."""
+    said = policy_says(service, origin, target, policy, key)
+    if said is not None:
+        return said
+    if service is Service.INVENTORIES:
+        return origin.owner == target.owner
+    return target.ownership is not Ownership.BUCKET_OWNER_ENFORCED and any(
+        grant.grantee == LOG_DELIVERY and grant.permission in (Permission.WRITE, Permission.FULL_CONTROL)
+        for grant in target.grants or ()
+    )
+
+
+def policy_says(service: Service, origin: Origin, target: Bucket, policy: Policy | None, key: str) -> bool | None:
+    """Whether the policy of `target` allows or denies the object to a service. None: it does neither."""
     facts = {
         "aws:sourcearn": (f"arn:aws:s3:::{origin.name}",),
         "aws:sourceaccount": (account_number(origin.owner), origin.owner_id),
@@ -41,16 +54,11 @@ def may_deliver(service: Service, origin: Origin, target: Bucket, policy: Policy
         "aws:securetransport": ("true",),
         "s3:x-amz-acl": ("bucket-owner-full-control",),
     }
-    names, place = frozenset((service.value,)), f"arn:aws:s3:::{target.name}/{prefix}"
+    names, place = frozenset((service.value,)), f"arn:aws:s3:::{target.name}/{key}"
     if policy is not None:
         denying = policy.effect(Request(names | {EVERYONE}, "s3:putobject", place, facts.get))
         if denying is not None and denying.is_deny:
             return False
         if policy.effect(Request(names, "s3:putobject", place, facts.get)) is not None:
             return True
-    if service is Service.INVENTORIES:
-        return origin.owner == target.owner
-    return target.ownership is not Ownership.BUCKET_OWNER_ENFORCED and any(
-        grant.grantee == LOG_DELIVERY and grant.permission in (Permission.WRITE, Permission.FULL_CONTROL)
-        for grant in target.grants or ()
-    )
+    return None

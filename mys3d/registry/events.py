@@ -9,7 +9,7 @@ from typing import Final
 from mys3d import limits
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.changes import Notice, What
-from mys3d.model.events import Rule, Rules
+from mys3d.model.events import Rules
 from mys3d.model.names import BucketId
 from mys3d.model.objects import Version
 from mys3d.model.targets import Kind, Target
@@ -37,7 +37,7 @@ def notices(reader: Reader, bucket_id: BucketId, key: str, what: What, version: 
     bucket = buckets.bucket_by_id(reader, bucket_id)
     assert bucket is not None, f"bucket {bucket_id} is there"
     found: dict[BucketId, Notice] = {}
-    for rule in _rules(reader, bucket_id):
+    for rule in rules_of(reader, bucket_id).rules:
         if rule.selection.has(what, key) and (target := receiver(reader, rule.target, bucket)) is not None:
             found[queue_of(target)] = notice_of(bucket, version, rule.id, is_minio=rule.is_minio)
             if len(found) == limits.event_targets_max:
@@ -51,10 +51,10 @@ def notice_of(bucket: Bucket, version: Version, rule: str, *, is_minio: bool) ->
     return Notice(bucket.name, bucket.owner, has_versions, rule, is_minio, content_type, metadata)
 
 
-def _rules(reader: Reader, bucket: BucketId) -> tuple[Rule, ...]:
+def rules_of(reader: Reader, bucket: BucketId) -> Rules:
     try:
         found = NOTIFICATION.of(reader, bucket)
     except RowDamaged:  # PutDocument takes any bytes, and an entry that raises would stop every node
         buckets.document(reader, bucket, NOTIFICATION.kind)  # raises if the row itself is damaged
-        return ()
-    return () if found is None else found.rules
+        return Rules(())
+    return found or Rules(())

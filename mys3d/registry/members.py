@@ -29,6 +29,7 @@ UNIQUE_NAMES: Final = 2  # from this level on, a node that joins has a name of i
 ROTATION: Final = 2  # from this level on, the cluster's own keys can be rotated
 KEY_USES: Final = 2  # from this level on, the last use of an access key is recorded
 FORM_EVENTS: Final = 2  # from this level on, an upload by a form is an event of its own kind
+AUTHORS: Final = 3  # from this level on, rules of replication remember who configured them
 LOCKS_OF_RENAMES: Final = 3  # from this level on, a renamed object gets the default retention of its bucket
 
 
