@@ -11,11 +11,13 @@ from typing import Annotated, Final
 import msgspec
 from msgspec.structs import replace
 
-from mys3d.engine import copy, put
+from mys3d.engine import copy, needs, put
 from mys3d.engine.copy import Again, Description, Known, Place, Reread, hash_body, store_range
+from mys3d.engine.needs import Need
 from mys3d.engine.put import StoredBody
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.buckets import Bucket
+from mys3d.model.locks import Lock
 from mys3d.model.names import Instant, ObjectKey, VersionId
 from mys3d.model.objects import Checksum, Content, Version
 from mys3d.operations import quotas
@@ -46,10 +48,11 @@ from mys3d.operations.encryption import (
     source_key,
 )
 from mys3d.operations.lifecycle import expiry_headers
-from mys3d.operations.locking import lock_of
+from mys3d.operations.locking import lock_of, with_lock
 from mys3d.operations.objects import check_part_number, object_key
 from mys3d.operations.storing import REDIRECT, Described, content_of, named_headers, precondition_of
 from mys3d.operations.uploads import OpenUpload, kept_algorithm, kept_checksum, open_upload, part_of
+from mys3d.policy.decide import Resource
 from mys3d.registry import queries
 from mys3d.registry.commands import PutPart
 from mys3d.registry.outcomes import PartPut, VersionPut
@@ -269,6 +272,7 @@ async def rename_object(call: Call, request: RenameObject) -> Response:
     async def check(source: Version, replaced: Version | None) -> None:
         await check_allowed(of_source, bucket, source)  # a rename reads the object and removes its key
         await check_allowed(of_source.acting("s3:DeleteObject"), bucket, source)
+        await _check_carried(call, bucket, source_key, source, now)
         _check_rename(request, now, source, replaced)
 
     try:
@@ -277,8 +281,29 @@ async def rename_object(call: Call, request: RenameObject) -> Response:
     except Rejected as refusal:
         if refusal.reason is Reason.SOURCE_CHANGED:
             raise await unseen(of_source, bucket, S3Error("NoSuchKey", Key=source_key)) from refusal
+        if refusal.reason is Reason.LOCKED:
+            raise S3Error("InvalidRequest", f"The object cannot be renamed: {refusal.detail}.") from refusal
         raise
     return Response(200)
+
+
+async def _check_carried(call: Call, bucket: Bucket, source_key: str, source: Version, now: Instant) -> None:
+    """Raise S3Error AccessDenied unless the caller could upload the tags, grants and lock that a rename keeps."""
+    if source.content.tags:
+        await check_allowed(_at_source(call, source_key).acting("s3:GetObjectTagging"), bucket, source)
+    lock, place = source.lock or Lock(), Resource(bucket, call.key)
+    said: dict[str, str] = {}
+    needed = list(needs.to_write(bucket, call.key, source, call.caller.user))
+    now = max(now, queries.now(call.services.ports.registry.view()))  # its default retention began by that clock
+    if needs.outlasts_default(bucket, source, now):
+        said |= {"mode": str(lock.mode), "retain-until-date": dates.iso_date(lock.until)}
+        needed.append(Need("s3:PutObjectRetention", place))
+    if lock.is_held:
+        said |= {"legal-hold": "ON"}
+        needed.append(Need("s3:PutObjectLegalHold", place))
+    context = with_lock(call, said).context
+    for need in needed:
+        await replace(call.acting(need.action), context=need.within(context)).check(need.resource)
 
 
 def _source_key(call: Call, bucket: Bucket, path: str) -> ObjectKey:
