@@ -1,11 +1,12 @@
 """Buckets: list, create, count and empty them.        Floor: admin. Called by: the table of calls.
 
 Law: only what an operator was shown is deleted: what was there when it was counted. Every step goes by the rules of the
-registry, and each call does a bounded part, so that it can be interrupted and repeated at any moment.
+registry, and each call does a bounded part, so that it can be interrupted and repeated at any moment. A visitor of
+the console (`caller`) also needs the S3 permissions for the same work, or gets S3Error AccessDenied.
 """
 
 import base64
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Final, TypeVar
 
@@ -18,9 +19,13 @@ from mys3d.admin import calls
 from mys3d.admin.rights import find_user, name_of
 from mys3d.duties.trends import Trend
 from mys3d.duties.usage import Usage
+from mys3d.engine import authors, needs
+from mys3d.engine.needs import Need
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket, BucketConfiguration
-from mys3d.model.names import BucketName, LogIndex, UserId, parse_bucket_name
+from mys3d.model.names import NULL_VERSION, BucketName, LogIndex, UserId, parse_bucket_name
+from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
 from mys3d.registry import contents, counters, queries
 from mys3d.registry.commands import AbortUpload, Command, CreateBucket, DeleteBucket, DeleteObjects
@@ -152,11 +157,12 @@ class _Emptying(msgspec.Struct, array_like=True):
 State = TypeVar("State", _Counting, _Emptying)
 
 
-async def count_contents(ports: Ports, request: calls.CountContents) -> Contents:
+async def count_contents(ports: Ports, request: calls.CountContents, caller: Author | None = None) -> Contents:
     """Count for about a second. Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable."""
     until_seconds = ports.clock.monotonic() + limits.contents_call_seconds
     await ports.registry.barrier()
     bucket = bucket_of(ports.registry.view(), request.bucket)
+    await authors.check(ports, caller, [needs.to_list(bucket, request.prefix)])
     until, _ = queries.applied(ports.registry.view())
     state = _Counting(until, b"", Tally())
     if request.after:
@@ -186,7 +192,7 @@ async def count_contents(ports: Ports, request: calls.CountContents) -> Contents
     )
 
 
-async def empty_bucket(ports: Ports, request: calls.EmptyBucket) -> Emptied:
+async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author | None = None) -> Emptied:
     """Delete for about a second. Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable, OutcomeUnknown: what
     was deleted is deleted, and the same call goes on."""
     if request.with_bucket and request.prefix:
@@ -195,9 +201,11 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket) -> Emptied:
     await ports.registry.barrier()
     bucket = bucket_of(ports.registry.view(), request.bucket)
     state = _opened(request.confirm, _Emptying, bucket, request.prefix)
+    whole = [Need("s3:DeleteBucket", Resource(bucket))] if request.with_bucket else []
+    await authors.check(ports, caller, [needs.to_list(bucket, request.prefix), *whole])
     removed_count, why = 0, ""
     while True:
-        count, refusal = await _remove_page(ports, bucket, request.prefix, state)
+        count, refusal = await _remove_page(ports, bucket, request.prefix, state, caller)
         removed_count, why = removed_count + count, refusal or why
         is_done = not state.after and state.removed_count == 0
         if not state.after and not is_done:  # what was replaced meanwhile may lie where this round has been
@@ -218,11 +226,14 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket) -> Emptied:
     return Emptied(removed_count, state.kept_count, "", why, is_deleted)
 
 
-async def _remove_page(ports: Ports, bucket: Bucket, prefix: str, state: _Emptying) -> tuple[int, str]:
+async def _remove_page(
+    ports: Ports, bucket: Bucket, prefix: str, state: _Emptying, caller: Author | None
+) -> tuple[int, str]:
     """Remove what the next rows say. Returns how much was there, and why something stays."""
     place = Place(bucket.id, prefix, state.until)
     step = partial(contents.removable, place=place, after=state.after, limit=limits.removed_rows_max)
     page = await ports.registry.scan(step)
+    await authors.check(ports, caller, _needs_to_remove(ports, bucket, page))
     rows_counts = await ports.registry.scan(partial(rows_of, bucket=bucket, removals=page.removals))
     commands: list[Command] = [
         DeleteObjects(bucket.id, tuple(each.key for each in batch), tuple(each.wanted for each in batch))
@@ -243,6 +254,13 @@ async def _remove_page(ports: Ports, bucket: Bucket, prefix: str, state: _Emptyi
     state.removed_count += removed_count
     state.left_count = max(0, state.left_count - removed_count)
     return removed_count, why
+
+
+def _needs_to_remove(ports: Ports, bucket: Bucket, page: contents.Page) -> Iterator[Need]:
+    for each in page.removals:
+        version = queries.version(ports.registry.view(), bucket.id, each.key, each.wanted.version or NULL_VERSION)
+        yield needs.to_destroy(bucket, each.key, () if version is None else version.content.tags)
+    yield from (Need("s3:AbortMultipartUpload", Resource(bucket, upload.key)) for upload in page.uploads)
 
 
 async def _propose_all(ports: Ports, commands: Sequence[Command]) -> list[Applied | None]:

@@ -3,19 +3,22 @@
 Law: nothing is changed here before the other store has accepted the credentials. Adding can be repeated.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Final, TypedDict
 
 from mys3d.admin import calls
 from mys3d.admin.targets import target_of
+from mys3d.duties.copying import needs_of, with_authors
 from mys3d.duties.remote_bucket import Refused, RemoteBucket, document, printable
 from mys3d.duties.rotation import check_software
+from mys3d.engine import authors
 from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.names import BucketName, Instant
-from mys3d.model.replication import Replication, site_of
+from mys3d.model.replication import Replication, ReplicationRule, site_of
 from mys3d.model.targets import Kind, Target
 from mys3d.ports import Ports
 from mys3d.registry import buckets, replication, targets, versions
@@ -59,9 +62,12 @@ class Progress(Named):
     failures: list[Failure]
 
 
-async def add(ports: Ports, vault: Vault, request: calls.AddReplication) -> Added:
-    """Raises Rejected, Unavailable, OutcomeUnknown."""
+async def add(ports: Ports, vault: Vault, request: calls.AddReplication, caller: Author | None = None) -> Added:
+    """Raises Rejected, S3Error AccessDenied, Unavailable, OutcomeUnknown."""
     bucket = await bucket_named(ports, request.bucket)
+    name, before = request.name or bucket.name, REPLICATION.of(ports.registry.view(), bucket.id) or Replication()
+    added = ReplicationRule(name, prefix=request.prefix, copies_deletes=request.deletes)
+    await authors.check(ports, caller, needs_of(bucket, [added, *(old for old in before.rules if old.target == name)]))
     target, notes = await connect(ports, vault, bucket, request)
     if bucket.versioning is not Versioning.ENABLED:
         await ports.registry.propose(SetVersioning(bucket.id, Versioning.ENABLED))
@@ -79,7 +85,7 @@ async def add(ports: Ports, vault: Vault, request: calls.AddReplication) -> Adde
         markers=Switch(ENABLED),
         deletes=Switch(ENABLED if request.deletes else DISABLED),
     )
-    await _store(ports, bucket, [*others, (target.name, rule)])
+    await _store(ports, bucket, [*others, (target.name, rule)], {target.name: caller})
     return {"bucket": bucket.name, "target": target.name, "notes": notes}
 
 
@@ -161,7 +167,10 @@ def _rules(ports: Ports, bucket: Bucket) -> list[tuple[str, Rule]]:
     return [(parsed.target, rule) for parsed, rule in zip(found.rules, written, strict=True)]
 
 
-async def _store(ports: Ports, bucket: Bucket, rules: Sequence[tuple[str, Rule]]) -> None:
+async def _store(
+    ports: Ports, bucket: Bucket, rules: Sequence[tuple[str, Rule]], new: Mapping[str, Author | None]
+) -> None:
+    """`new`: targets that get another author. The others keep theirs."""
     names = {rule.destination.bucket: name for name, rule in rules}
     try:
         found = syntax.parse(
@@ -169,7 +178,9 @@ async def _store(ports: Ports, bucket: Bucket, rules: Sequence[tuple[str, Rule]]
         )
     except S3Error as error:
         raise Rejected(Reason.INVALID_COMMAND, error.message) from error
-    await ports.registry.propose(SetReplication(bucket.id, found))
+    view = ports.registry.view()
+    before = REPLICATION.of(view, bucket.id) or Replication()
+    await ports.registry.propose(SetReplication(bucket.id, with_authors(view, found, {**dict(before.authors), **new})))
 
 
 async def _replicated(ports: Ports, name: str, target: str) -> tuple[Bucket, Replication]:
@@ -192,7 +203,7 @@ async def resync(ports: Ports, request: calls.ResyncReplication) -> Named:
 async def remove(ports: Ports, request: calls.RemoveReplication) -> Named:
     """Raises Rejected, Unavailable, OutcomeUnknown."""
     bucket, _ = await _replicated(ports, request.bucket, request.name)
-    await _store(ports, bucket, [each for each in _rules(ports, bucket) if each[0] != request.name])
+    await _store(ports, bucket, [each for each in _rules(ports, bucket) if each[0] != request.name], {})
     return {"bucket": bucket.name, "target": request.name}
 
 

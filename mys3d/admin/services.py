@@ -20,10 +20,12 @@ from mys3d.duties.usage import Usage
 from mys3d.engine.keychain import Keychain
 from mys3d.engine.vault import Vault
 from mys3d.model.access import Authority
+from mys3d.model.authors import Author
 from mys3d.ports import Ports, WireListener
 from mys3d.registry.codec import RowDamaged
 
 REQUEST: Final = "request"
+CALLER: Final = "caller"
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,10 +51,14 @@ class Services:
     def vault(self) -> Vault:
         return self.keys.vault
 
-    async def answer(self, request: Request) -> object:
-        """Run a call. Raises Rejected, Unavailable, OutcomeUnknown."""
+    async def answer(self, request: Request, caller: Author | None = None) -> object:
+        """Run a call. `caller`: a visitor of the console, whose S3 permissions count too; None: an operator.
+
+        Raises Rejected, Unavailable, OutcomeUnknown; for a visitor S3Error AccessDenied.
+        """
         function, names = FUNCTIONS[type(request)]
-        given = {name: request if name == REQUEST else getattr(self, name) for name in names}
+        own = {REQUEST: request, CALLER: caller}
+        given = {name: own[name] if name in own else getattr(self, name) for name in names}
         try:
             return await function(**given)
         except RowDamaged as error:

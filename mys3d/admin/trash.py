@@ -1,7 +1,8 @@
 """The trash: turn it on, list it, empty it, restore from it.        Floor: admin. Called by: the table of calls.
 
 Law: each call does a bounded part and says where the next one continues, so that it can be interrupted and repeated.
-Emptying removes nothing that was deleted after the operator looked.
+Emptying removes nothing that was deleted after the operator looked. A visitor of the console (`caller`) also needs the
+S3 permissions for the objects concerned; each function raises S3Error AccessDenied without them.
 """
 
 from functools import partial
@@ -15,9 +16,13 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.contents import bucket_of
 from mys3d.admin.usage import Used, used_by
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.engine import authors, needs
+from mys3d.engine.needs import Need
+from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
+from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketName, Instant, ObjectKey, UserId, VersionId, parse_bucket_name
+from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
 from mys3d.registry import deleted_buckets, queries, trash, undo
 from mys3d.registry.commands import PurgeBucket, SetTrash, UndoBucket, UndoObject
@@ -80,7 +85,7 @@ async def set_trash(ports: Ports, request: calls.SetTrash) -> Used:
     return used_by(ports.registry.view(), bucket_of(ports.registry.view(), request.bucket))
 
 
-async def list_trash(ports: Ports, request: calls.ListTrash) -> TrashPage:
+async def list_trash(ports: Ports, request: calls.ListTrash, caller: Author | None = None) -> TrashPage:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable."""
 
     def look(reader: Reader) -> TrashPage:
@@ -92,6 +97,7 @@ async def list_trash(ports: Ports, request: calls.ListTrash) -> TrashPage:
         return TrashPage(name, is_deleted, *figures, [_shown(each) for each in found], after)
 
     await ports.registry.barrier()
+    await _check_listing(ports, caller, request.bucket, request.prefix)
     return await ports.registry.scan(look)
 
 
@@ -109,23 +115,28 @@ async def list_deleted(ports: Ports) -> list[Deleted]:
     return await ports.registry.scan(look)
 
 
-async def empty_trash(ports: Ports, request: calls.EmptyTrash) -> Purged:
+async def empty_trash(ports: Ports, request: calls.EmptyTrash, caller: Author | None = None) -> Purged:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     bucket = await ports.registry.scan(partial(_named, words=request.bucket))
     look = partial(_page, scope=Scope(bucket.id, request.prefix), after=request.after, limit=limits.trash_listed_max)
     found, after = await ports.registry.scan(look)
-    items = [each.item for each in found if each.kept.deleted_at <= request.until]
+    due = [each for each in found if each.kept.deleted_at <= request.until]
+    needed = (needs.to_destroy(bucket, item.key, kept.version.content.tags) for item, kept in due)
+    await _check_listing(ports, caller, request.bucket, request.prefix)  # a refusal names a key
+    await authors.check(ports, caller, needed)
+    items = [each.item for each in due]
     for command in trash.purges(items, only_due=False):
         await ports.registry.propose(command)
     deleted = deleted_buckets.find(ports.registry.view(), bucket.id)
     if after or request.prefix or deleted is None or deleted.deleted_at > request.until:
         return Purged(len(items), after)
+    await authors.check(ports, caller, [Need("s3:DeleteBucket", Resource(bucket))])
     await ports.registry.propose(PurgeBucket(bucket.id, only_due=False))
     return Purged(len(items), "", is_bucket_removed=True)
 
 
-async def undo_object(ports: Ports, request: calls.UndoObject) -> Undone:
+async def undo_object(ports: Ports, request: calls.UndoObject, caller: Author | None = None) -> Undone:
     """Raises Rejected (NO_SUCH_BUCKET, NOT_IN_TRASH, KEY_CHANGED, STILL_NEEDED), Unavailable, OutcomeUnknown."""
 
     def look(reader: Reader) -> tuple[Entry, UndoObject]:
@@ -139,13 +150,15 @@ async def undo_object(ports: Ports, request: calls.UndoObject) -> Undone:
         return found, undo.undo_of(reader, found.item)
 
     await ports.registry.barrier()
+    bucket = await _check_listing(ports, caller, request.bucket, request.key)
     found, command = await ports.registry.scan(look)
+    await _check_undo(ports, caller, bucket, found)
     if not request.only_list:
         await ports.registry.propose(command)
     return Undone([_shown(found)], [])
 
 
-async def undo_objects(ports: Ports, request: calls.UndoObjects) -> Undone:
+async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author | None = None) -> Undone:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable, OutcomeUnknown: what was restored stays."""
 
     def look(reader: Reader) -> tuple[list[tuple[Entry, UndoObject]], bytes]:
@@ -157,9 +170,31 @@ async def undo_objects(ports: Ports, request: calls.UndoObjects) -> Undone:
         return [(each, undo.undo_of(reader, each.item)) for each in chosen], start
 
     await ports.registry.barrier()
+    bucket = await _check_listing(ports, caller, request.bucket, request.prefix)
     found, start = await ports.registry.scan(look)
-    refused = {} if request.only_list else await _propose_undos(ports, [command for _, command in found])
+    refused: dict[Item, str] = {}
+    for entry, _ in found:
+        try:
+            await _check_undo(ports, caller, bucket, entry)
+        except S3Error as refusal:
+            refused[entry.item] = refusal.message
+    if not request.only_list:
+        refused |= await _propose_undos(ports, [command for each, command in found if each.item not in refused])
     return Undone([_shown(each) for each, _ in found if each.item not in refused], list(refused.values()), start.hex())
+
+
+async def _check_listing(ports: Ports, caller: Author | None, words: str, prefix: str) -> Bucket:
+    """Return a bucket whose names below `prefix` the caller may learn. Raises Rejected NO_SUCH_BUCKET, S3Error."""
+    bucket = await ports.registry.scan(partial(_named, words=words))
+    await authors.check(ports, caller, [needs.to_list(bucket, prefix)])
+    return bucket
+
+
+async def _check_undo(ports: Ports, caller: Author | None, bucket: Bucket, entry: Entry) -> None:
+    """An undo is a copy from the trash. Raises S3Error AccessDenied."""
+    if caller is not None:
+        place = (bucket, entry.item.key, entry.kept.version)
+        await authors.check(ports, caller, [*needs.to_read(*place), *needs.to_write(*place, caller.user)])
 
 
 async def _propose_undos(ports: Ports, commands: list[UndoObject]) -> dict[Item, str]:
@@ -185,7 +220,7 @@ async def _propose_undos(ports: Ports, commands: list[UndoObject]) -> dict[Item,
     return refused
 
 
-async def undo_bucket(ports: Ports, request: calls.UndoBucket) -> Used:
+async def undo_bucket(ports: Ports, request: calls.UndoBucket, caller: Author | None = None) -> Used:
     """Raises Rejected (NO_SUCH_BUCKET, BUCKET_EXISTS, NOT_IN_TRASH, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     bucket = await ports.registry.scan(partial(_deleted, words=request.bucket))
@@ -195,6 +230,8 @@ async def undo_bucket(ports: Ports, request: calls.UndoBucket) -> Used:
         name = parse_bucket_name(request.name) if request.name else bucket.name
     except ValueError as error:
         raise Rejected(Reason.INVALID_COMMAND, str(error)) from error
+    needed = [needs.to_list(bucket, ""), Need("s3:CreateBucket", Resource(name=name))]
+    await authors.check(ports, caller, needed)
     root = await ports.registry.scan(queries.root_credential)
     await ports.registry.propose(UndoBucket(bucket.id, name, UserId("" if root is None else root.access_key)))
     return used_by(ports.registry.view(), bucket_of(ports.registry.view(), name))

@@ -7,7 +7,7 @@ import pytest
 
 from mys3d.admin import calls, services
 from mys3d.admin.calls import CALLS
-from mys3d.admin.services import FUNCTIONS, REQUEST, Services
+from mys3d.admin.services import CALLER, FUNCTIONS, REQUEST, Services
 from mys3d.duties.usage import Usage
 from mys3d.errors import Unavailable
 from mys3d.registry.codec import RowDamaged
@@ -17,7 +17,7 @@ from mys3d.registry.codec import RowDamaged
 def test_a_function_names_only_what_there_is_and_takes_the_record_of_its_call(name: str) -> None:
     record = CALLS[name].record
     function, names = FUNCTIONS[record]
-    assert set(names) <= {REQUEST, "vault", *(field.name for field in fields(Services))}
+    assert set(names) <= {REQUEST, CALLER, "vault", *(field.name for field in fields(Services))}
     hints = get_type_hints(function)
     assert issubclass(record, hints.get(REQUEST, record))
     assert "return" in hints

@@ -52,10 +52,11 @@ async def undo_objects(visit: Visit) -> Response:
     done = await visit.visitor.ask(calls.UndoObjects(name, prefix, after=after))
     count = _number(visit, "count") + len(done.objects)
     said = visit.t("Objects restored: {count}.", count=count)
-    if done.refused:
-        raise S3Error("OperationAborted", f"{said} {done.refused[0]}")
+    refused = visit.given.get("refused", "") or next(iter(done.refused), "")  # it keeps no later object from its turn
     if done.after:
-        return _go_on(visit, "undo-objects", said, done.after, count)
+        return _go_on(visit, "undo-objects", said, done.after, count, refused)
+    if refused:
+        raise S3Error("OperationAborted", f"{said} {refused}")
     return visit.go("trash", said, name=name, prefix=prefix)
 
 
@@ -70,9 +71,9 @@ async def empty(visit: Visit) -> Response:
     return visit.go("buckets", said) if done.is_bucket_removed else visit.go("trash", said, name=name)
 
 
-def _go_on(visit: Visit, action: str, sentence: str, after: str, count: int) -> Response:
+def _go_on(visit: Visit, action: str, sentence: str, after: str, count: int, refused: str = "") -> Response:
     """A form that sends itself."""
-    fields = {name: visit.given.get(name, "") for name in ("name", "prefix", "until")}
+    fields = {name: visit.given.get(name, "") for name in ("name", "prefix", "until")} | {"refused": refused}
     return visit.show(
         "trash_progress.html", action=action, sentence=sentence, fields={**fields, "after": after, "count": count}
     )

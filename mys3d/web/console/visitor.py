@@ -18,6 +18,7 @@ from mys3d.admin.calls import Forecast, History, RecentRequests, Right, Status, 
 from mys3d.admin.calls import Request as Record
 from mys3d.admin.fields import refusal
 from mys3d.engine import sessions
+from mys3d.engine.authors import author_of
 from mys3d.engine.decisions import decide_at_once
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.access import bare
@@ -130,7 +131,8 @@ class Visitor:
             self._check(record, event)
             if is_kept and call.gives_access:
                 self._check_key()
-            answer = await self.parts.calls.answer(_checked(type(record), said))
+            caller = author_of(self.ports.registry.view(), self.principal, self._context())
+            answer = await self.parts.calls.answer(_checked(type(record), said), caller)
             event.status = HTTPStatus.OK
         except S3Error as error:
             event.status, event.code, event.message = errors.status_of(error), error.code, error.message
@@ -189,8 +191,10 @@ class Visitor:
         return Resource(bucket, key, name=name)
 
     def _decided(self, action: str, resource: Resource) -> Verdict:
-        context = Context(self.remote, self.scheme == "https", {"user-agent": _AGENT}, now=self.ports.clock.now)
-        return decide_at_once(self.ports, self.principal, action, resource, context)
+        return decide_at_once(self.ports, self.principal, action, resource, self._context())
+
+    def _context(self) -> Context:
+        return Context(self.remote, self.scheme == "https", {"user-agent": _AGENT}, now=self.ports.clock.now)
 
 
 def _checked(kind: type[Record], said: object) -> Record:

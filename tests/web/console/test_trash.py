@@ -1,9 +1,17 @@
 """The trash in the console."""
 
+import json
+from dataclasses import replace
 from typing import Any
 
+import msgspec
+import pytest
+
 from mys3d import limits
+from mys3d.admin import calls
 from mys3d.admin.calls import CreateUser
+from mys3d.engine.sessions import principal_of
+from mys3d.errors import S3Error
 
 
 async def test_a_bucket_and_its_objects_come_back(root: Any, visitor: Any, monkeypatch: Any) -> None:
@@ -32,3 +40,52 @@ async def test_the_trash_needs_rights_of_its_own(root: Any, visitor: Any) -> Non
     await root.sign_in(*await root.new_key("ann"))
     assert (await root.get("trash?name=pictures")).status == 403
     assert "mys3d:EmptyTrash" in (await root.post("empty-trash", name="pictures", count="0", until="1")).text
+
+
+@pytest.mark.parametrize(
+    ("record", "action"),
+    [
+        (calls.ListTrash("pictures"), "s3:ListBucket"),
+        (calls.UndoObject("pictures", "gone"), "s3:GetObject"),
+        (calls.UndoObject("pictures", "gone"), "s3:PutObject"),
+        (calls.UndoObject("pictures", "gone"), "s3:PutObjectAcl"),
+        (calls.EmptyTrash("pictures", 10**15), "s3:DeleteObject"),
+        (calls.UndoBucket("old"), "s3:CreateBucket"),
+        (calls.CountContents("pictures"), "s3:ListBucket"),
+        (calls.AddReplication("pictures", "http://127.0.0.1:1/far", "K", "s"), "s3:GetObject"),
+    ],
+)
+async def test_a_call_on_objects_needs_the_s3_permissions_of_its_visitor(
+    visitor: Any, record: Any, action: str
+) -> None:
+    await visitor.s3("PUT", "old")
+    for name in ("pictures", "old"):
+        await visitor.ask(calls.SetTrash(name, 3))
+        await visitor.s3("PUT", name, "gone", headers={"x-amz-acl": "public-read"})
+        await visitor.s3("DELETE", name, "gone")
+    await visitor.s3("DELETE", "old")
+    with pytest.raises(S3Error, match=f"lacks the permission {action} for"):
+        await denied(visitor, action).ask(record)
+    assert [each.key for each in (await visitor.ask(calls.ListTrash("pictures"))).objects] == ["gone"]
+
+
+async def test_a_visitor_restores_and_empties_only_what_it_may(visitor: Any) -> None:
+    await visitor.ask(calls.SetTrash("pictures", 3))
+    for key in ("closed", "open"):
+        await visitor.s3("PUT", "pictures", key)
+        await visitor.s3("DELETE", "pictures", key)
+    done = await denied(visitor, "s3:PutObject", "arn:aws:s3:::pictures/closed").ask(calls.UndoObjects("pictures"))
+    assert ([each.key for each in done.objects], len(done.refused)) == (["open"], 1)
+    counted = await visitor.ask(calls.CountContents("pictures"))
+    with pytest.raises(S3Error, match="s3:DeleteObject for pictures/open"):
+        await denied(visitor, "s3:DeleteObject").ask(calls.EmptyBucket("pictures", confirm=counted.confirm))
+
+
+def denied(visitor: Any, action: str, resource: str = "*") -> Any:
+    """The same visitor with a session that may do everything else."""
+    statements = [
+        {"Effect": "Allow", "Action": "*", "Resource": "*"},
+        {"Effect": "Deny", "Action": action, "Resource": resource},
+    ]
+    session = msgspec.structs.replace(visitor.session, texts=(json.dumps({"Statement": statements}),))
+    return replace(visitor, session=session, principal=principal_of(visitor.access_key, session))
