@@ -68,6 +68,7 @@ async def test_another_store_cannot_take_a_customers_key_and_gets_the_next_versi
 async def test_the_documented_rights_are_enough_for_parts_with_the_longest_retention(sites, autojump_clock):
     a, b = await sites.open("a", tests.sites.LOCKING), await sites.open("b", tests.sites.LOCKING)
     actions = ["s3:ListBucket", "s3:PutObject", "s3:ReplicateObject"]
+    actions += ["s3:PutObjectTagging", "s3:PutObjectRetention", "s3:PutObjectLegalHold"]
     places = ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*"]
     statement = {"Effect": "Allow", "Principal": "*", "Action": actions, "Resource": places}
     await b("PUT", "?policy", json.dumps({"Statement": statement}).encode())
