@@ -22,11 +22,14 @@ from mys3d.admin.access import KeyName, add_user, create_key
 from mys3d.admin.declared import Bucket, Fault, Group, Key, Policy, State, Thing, User, read_state
 from mys3d.admin.differences import Difference, access_text, differences, found
 from mys3d.admin.rights import change_rights, create_group, put_policy
+from mys3d.engine.principals import EXPECTED, named_in, unknown_among
 from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected
 from mys3d.model.access import ROOT_ACCOUNT, ReadyMade
 from mys3d.model.buckets import BucketConfiguration, Versioning
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name
+from mys3d.policy.facts import name_in_arn
+from mys3d.policy.language import parse_policy
 from mys3d.policy.ready_made import ACTIONS
 from mys3d.ports import Ports
 from mys3d.registry import queries
@@ -203,6 +206,8 @@ def _faults_of(reader: Reader, thing: Thing, state: State, *, is_there: bool) ->
     """What a thing needs and does not find, neither in the document nor in the cluster."""
     if isinstance(thing, Key):
         return [Fault(thing.path, f"{thing.name}: {thing.lack}")] if thing.lack and not is_there else []
+    if isinstance(thing, Bucket) and thing.policy:
+        return _unknown_principals(reader, thing.name, thing.policy, state)
     if not isinstance(thing, Group | User):
         return []
     path = ("groups" if isinstance(thing, Group) else "users", thing.name)
@@ -215,6 +220,14 @@ def _faults_of(reader: Reader, thing: Thing, state: State, *, is_there: bool) ->
     if isinstance(thing, User) and thing.email and not is_there and _is_taken(reader, thing, state):
         faults.append(Fault((*path, "email"), f"another user has the address {thing.email}"))
     return faults
+
+
+def _unknown_principals(reader: Reader, bucket: str, text: str, state: State) -> list[Fault]:
+    users = [name_in_arn(each.name) for each in state.things if isinstance(each, User)]
+    declared = {f"arn:aws:iam::{account}:user/{name}" for name in users for account in ("", ROOT_ACCOUNT)}
+    named = named_in(parse_policy(text, has_principals=True)) - declared
+    unknown = unknown_among(reader, named) if named else []
+    return [Fault(("buckets", bucket, "policy"), f"Principal: {EXPECTED}, found '{name}'") for name in unknown]
 
 
 def _is_taken(reader: Reader, user: User, state: State) -> bool:

@@ -7,6 +7,7 @@ from typing import Annotated
 
 from msgspec import UNSET, Meta, UnsetType
 
+from mys3d.engine.principals import EXPECTED, named_in, unknown_among
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, everyone, find
 from mys3d.iam.actions import IAM, action
@@ -30,8 +31,7 @@ from mys3d.iam.groups import create, delete
 from mys3d.iam.wire import Parameters
 from mys3d.model.access import scoped
 from mys3d.operations.call import Call
-from mys3d.operations.principals import unknown_among
-from mys3d.policy.language import EVERYONE, PolicyFault
+from mys3d.policy.language import PolicyFault
 from mys3d.policy.trust import parsed_trust
 from mys3d.registry.commands import SetRights
 from mys3d.registry.rights import of_role
@@ -88,10 +88,11 @@ async def _checked(call: Call, document: str) -> str:
         policy = parsed_trust(document)
     except PolicyFault as fault:
         raise S3Error("MalformedPolicyDocument", f"{fault}.") from fault
-    names = {name for statement in policy.statements for name in statement.principals or ()} - {EVERYONE}
-    unknown = await call.services.ports.registry.scan(lambda reader: unknown_among(reader, names))
+    names = named_in(policy)
+    unknown = await call.services.ports.registry.scan(lambda reader: unknown_among(reader, names, has_providers=True))
     if unknown:
-        raise S3Error("MalformedPolicyDocument", f"Invalid principal in policy: {unknown[0]} is not there.")
+        expected = f"{EXPECTED}, or of a registered OpenID provider"
+        raise S3Error("MalformedPolicyDocument", f"Invalid principal in policy: {expected}, found '{unknown[0]}'.")
     return document
 
 

@@ -11,13 +11,13 @@ import msgspec
 
 from mys3d import limits
 from mys3d.engine.decisions import in_slices, policy_of
+from mys3d.engine.principals import EXPECTED, named_in, unknown_among
 from mys3d.errors import S3Error
 from mys3d.model.acl import is_public
 from mys3d.model.buckets import Bucket
 from mys3d.operations.answers import XML_TYPE
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
-from mys3d.operations.principals import unknown_among
-from mys3d.policy.language import EVERYONE, Policy, PolicyFault, parsing
+from mys3d.policy.language import Policy, PolicyFault, parsing
 from mys3d.policy.of_buckets import check_of_bucket
 from mys3d.registry import documents
 from mys3d.registry.documents import POLICY
@@ -53,13 +53,13 @@ async def put_bucket_policy(call: Call, request: PutBucketPolicy) -> Response:
 
 async def _check_principals(call: Call, policy: Policy) -> None:
     """Raise S3Error MalformedPolicy for a user, role or account that is not there: it may be a slip of the pen."""
-    named = {name for each in policy.statements for name in each.principals or ()}
-    if named <= {EVERYONE}:
+    named = named_in(policy)
+    if not named:
         return
     await call.services.ports.registry.barrier()
     missing = await call.services.ports.registry.scan(lambda reader: unknown_among(reader, named))
     if missing:
-        raise S3Error("MalformedPolicy", f"Invalid principal in policy: there is no {missing[0]}")
+        raise S3Error("MalformedPolicy", f"Invalid principal in policy: {EXPECTED}, found '{missing[0]}'")
 
 
 class GetBucketPolicy(msgspec.Struct, frozen=True):

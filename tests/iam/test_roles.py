@@ -27,8 +27,9 @@ async def test_who_is_trusted_has_to_be_there(iam: Caller) -> None:
     for principal, is_there in (
         ({"AWS": "arn:aws:iam::000000000000:user/carol"}, True),
         ({"AWS": "arn:aws:iam::000000000000:user/dora"}, False),
-        ({"Service": "ec2.amazonaws.com"}, True),
-        ({"Federated": "arn:aws:iam::000000000000:oidc-provider/login.example.com"}, True),
+        ({"Service": "s3.amazonaws.com"}, True),
+        ({"Service": "ec2.amazonaws.com"}, False),
+        ({"Federated": "arn:aws:iam::000000000000:oidc-provider/login.example.com"}, False),
     ):
         statement = {"Effect": "Allow", "Principal": principal, "Action": "sts:AssumeRole"}
         making = iam.create_role(RoleName="reader", AssumeRolePolicyDocument=json.dumps({"Statement": [statement]}))

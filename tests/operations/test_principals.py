@@ -28,6 +28,9 @@ async def test_a_policy_names_only_whom_there_is(ann: Any) -> None:
     for unknown in (
         "c" * 64, "123456789012", "arn:aws:iam::123456789012:root", "arn:aws:iam:::user/bobby",
         "arn:aws:iam::123456789012:user/bob", "arn:aws:iam::000000000000:role/writer",
+        "bob", "AKIAIOSFODNN7EXAMPLE", "", "ec2.amazonaws.com", "arn:aws:iam:::user/team/bob", "arn:aws:iam:::user/BOB",
+        "arn:aws:iam:::role/reader", "arn:aws:iam::000000000000:role/Reader", "arn:aws:iam::000000000000:group/team",
+        "arn:aws:sts::000000000000:assumed-role/reader", "arn:aws:iam::000000000000:oidc-provider/example.com",
     ):  # fmt: skip
         answer = await put({"AWS": unknown})
         assert (answer.code, unknown in answer.message) == ("MalformedPolicy", True), unknown
