@@ -9,6 +9,7 @@ from typing import Final, TypedDict
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.policy_sizes import propose_within_limit
 from mys3d.engine.identities import acting_as, identified
 from mys3d.errors import Reason, Rejected
 from mys3d.model.access import Rights, User, bare
@@ -49,7 +50,7 @@ async def change_rights(ports: Ports, request: calls.ChangeRights) -> RightsAnsw
     view = ports.registry.view()
     holder = of_user(find_user(view, request.user).id) if request.user else of_group(request.group)
     if request.changes:
-        await ports.registry.propose(_changed(view, holder, request))
+        await propose_within_limit(ports, _changed(view, holder, request))
     return _shown(ports.registry.view(), holder)
 
 
@@ -182,7 +183,7 @@ async def put_policy(ports: Ports, request: calls.PutPolicy) -> PolicyAnswer:
         each.name for each in found
     }:
         raise Rejected(Reason.TOO_LARGE, f"there are {limits.policies_max} policies already")
-    await ports.registry.propose(PutPolicy(request.policy, text))
+    await propose_within_limit(ports, PutPolicy(request.policy, text))
     return {"name": request.policy, "text": text, "is_ready_made": False}
 
 

@@ -13,6 +13,7 @@ import msgspec
 from msgspec import UNSET, Meta, UnsetType
 
 from mys3d import limits
+from mys3d.admin.policy_sizes import propose_within_limit
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, arn_of_policy, find, look_up
 from mys3d.iam.actions import IAM, action
@@ -130,7 +131,7 @@ def _found(kind: Kind, run: Run) -> Callable[[Call, OfEntity], Awaitable[Tree | 
 
 async def change(call: Call, who: Entity, **changes: object) -> None:
     """Change some fields of the rights of a user, group or role. Raises Rejected."""
-    await call.services.ports.registry.propose(changed(who.holder, who.rights, **changes))
+    await propose_within_limit(call.services.ports, changed(who.holder, who.rights, **changes))
 
 
 def page(request: Paged | PagedOfEntity, name: str, found: Iterable[tuple[str, Node]]) -> Tree:

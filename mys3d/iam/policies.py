@@ -10,6 +10,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.admin.policy_sizes import propose_within_limit
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, arn_of_policy, everyone, identifier, is_in, of_holder
 from mys3d.iam.actions import IAM, action
@@ -287,7 +288,7 @@ async def _put(call: Call, policy: NamedPolicy) -> None:
         policy.versions,
         policy.versions_count,
     )
-    await call.services.ports.registry.propose(command)
+    await propose_within_limit(call.services.ports, command)
 
 
 def _switched(policy: NamedPolicy, number: int) -> NamedPolicy:
