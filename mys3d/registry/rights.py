@@ -99,6 +99,11 @@ def named(reader: Reader, start: str) -> Iterator[Rights]:
     return (_rights(row) for _, row in reader.scan(*keys.stretch(keys.rights(start))))
 
 
+def all_rights(reader: Reader) -> Iterator[tuple[str, Rights]]:
+    """Every holder, with its rights."""
+    return ((key[1:].decode(), _rights(row)) for key, row in reader.scan(*keys.stretch(keys.RIGHTS)))
+
+
 def members_of(reader: Reader, group: str) -> list[UserId]:
     """The users in a group, by id."""
     start, stop = keys.stretch(keys.use(of_group(group), _USER))
