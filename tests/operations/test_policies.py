@@ -5,6 +5,16 @@ from typing import Any
 
 import pytest
 
+from mys3d.engine.decisions import decide_now
+from mys3d.engine.identities import acting_as
+from mys3d.model.access import account_number, scoped
+from mys3d.model.names import BucketName, UserId
+from mys3d.policy.decide import Resource
+from mys3d.policy.facts import Context
+from mys3d.registry import queries
+from mys3d.registry.commands import CreateUser, SetRights
+from mys3d.registry.documents import POLICY, BucketPolicy
+from mys3d.registry.rights import of_user
 from mys3d.s3.message import Request
 
 BOB = "arn:aws:iam::000000000000:user/bob"
@@ -163,3 +173,62 @@ async def test_a_deny_of_tags_holds_for_copied_tags_and_whatever_the_query_says(
     assert (await photos("PUT", "/photos/new?versionId=null", b"x", headers=tagged)).code == "AccessDenied"
     assert (await photos("PUT", "/photos/new", headers=source)).code == "AccessDenied"
     assert (await photos("PUT", "/photos/new", headers=source | {"x-amz-tagging-directive": "REPLACE"})).status == 200
+
+
+async def test_only_the_owners_account_reads_or_changes_a_policy(photos: Any, bob: Any) -> None:
+    everything = policy("s3:*", ["arn:aws:s3:::photos", ALL])
+    await photos("PUT", "/photos?policy", everything)
+    assert await unsigned(photos, "/photos?policy") == 405
+    for method, body in (("GET", b""), ("PUT", everything), ("DELETE", b"")):
+        assert (await bob(method, "/photos?policy", body)).code == "MethodNotAllowed"
+
+
+async def test_tags_of_an_upload_need_their_permission_unless_release_0_2_stored_the_policy(
+    photos: Any, bob: Any
+) -> None:
+    async def statuses() -> set[int]:
+        asked = (("PUT", "/photos/new"), ("POST", "/photos/new?uploads"))
+        return {(await bob(method, url, b"", {"x-amz-tagging": "a=b"})).status for method, url in asked}
+
+    registry = photos.services.ports.registry
+    bucket = queries.bucket(registry.view(), BucketName("photos"))
+    assert bucket is not None
+    await registry.propose(POLICY.put(bucket.id, BucketPolicy(policy("s3:PutObject").decode())))
+    await photos("PUT", "/photos?policy", policy("s3:PutObject"))  # the same text keeps its meaning
+    assert await statuses() == {200}
+    await photos("PUT", "/photos?policy", policy(["s3:PutObject"]))
+    assert await statuses() == {403}
+    await photos("PUT", "/photos?policy", policy(["s3:PutObject", "s3:PutObjectTagging"]))
+    assert await statuses() == {200}
+
+
+async def test_a_removal_that_exhausts_its_budget_removes_nothing(photos: Any) -> None:
+    await photos("PUT", "/photos?policy", policy("s3:DeleteObject", [f"{ALL}?z{n}*a" for n in range(500)], "Deny"))
+    keys = "<Object><Key>k</Key></Object>" + f"<Object><Key>{'a' * 1000}</Key></Object>" * 999
+    answer = await photos("POST", "/photos?delete", f"<Delete>{keys}</Delete>".encode())
+    assert (answer.code, "too expensive" in answer.message) == ("AccessDenied", True)
+    assert (await photos("GET", "/photos/k")).status == 200
+
+
+async def test_a_header_that_anyone_can_send_does_not_make_a_policy_private(photos: Any) -> None:
+    key = {"s3:x-amz-server-side-encryption-aws-kms-key-id": "k"}
+    await photos("PUT", "/photos?policy", policy("s3:GetObject", StringEquals=key))
+    assert (await photos("GET", "/photos?policyStatus")).xml["IsPublic"] == "true"
+
+
+async def test_a_user_name_is_not_claimed_by_a_member_of_another_account(photos: Any) -> None:
+    ports, eve, member = photos.services.ports, UserId("e" * 64), UserId("f" * 64)
+    await ports.registry.propose(CreateUser(eve, "eve", ""))
+    await ports.registry.propose(CreateUser(member, scoped(eve, "bob"), "", eve))
+    await ports.registry.propose(SetRights(of_user(member), 0, (":read-only",)))
+
+    async def may(user: UserId, text: bytes) -> bool:
+        assert (await photos("PUT", "/photos?policy", text)).status == 204
+        view = ports.registry.view()
+        place = Resource(queries.bucket(view, BucketName("photos")), "bob/k")
+        return (await decide_now(ports, acting_as(view, user), "s3:GetObject", place, Context())).is_allowed
+
+    named = {"aws:username": "bob"}
+    for text in (policy("s3:GetObject", StringEquals=named), policy("s3:GetObject", ALL[:-1] + "${aws:username}/*")):
+        assert (await may(UserId("b" * 64), text), await may(member, text)) == (True, False)
+    assert await may(member, policy("s3:GetObject", principal={"AWS": account_number(eve)}, StringEquals=named))
