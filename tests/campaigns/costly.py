@@ -8,11 +8,13 @@ import base64
 import hmac
 import json
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from mys3d import limits
 from mys3d.bench.sign import UNSIGNED_TRAILER, Keys, Signer
+from mys3d.s3.table import TABLE, TextBody
+from tests.campaigns.costly_apis import Operator, of_apis
 from tests.campaigns.siege import Costly
 from tests.operations.documents import ROWS, costly, place_of
 
@@ -30,6 +32,7 @@ class Place:
     bucket: str
     upload: str
     etags: tuple[str, ...]  # of its parts, from number 1
+    operator: Operator = field(default_factory=Operator)
 
 
 class _Writer:
@@ -65,6 +68,9 @@ def everything(place: Place) -> list[Costly]:
         *_targets(write, place),
         *_headers(write, place),
         *_documents(write, place),
+        *_texts(write),
+        *_rules(write),
+        *of_apis(place.port, place.keys, place.bucket, place.operator),
         *_forms(write, place),
         *_framings(write),
         *_pages(write, place),
@@ -138,6 +144,43 @@ def _documents(write: _Writer, place: Place) -> Iterator[Costly]:
     yield write.signed("complete a wrong part of many", "POST", "/big", [("uploadId", place.upload)], (), first)
     keys = "".join(f"<Object><Key>{number:04}{'k' * 1_020}</Key></Object>" for number in range(limits.delete_keys_max))
     yield write.signed("delete 1,000 long keys", "POST", "", [("delete", "")], (), f"<Delete>{keys}</Delete>".encode())
+
+
+def _texts(write: _Writer) -> Iterator[Costly]:
+    """The documents that are JSON."""
+    for row in TABLE.values():
+        if row.payload is not None and isinstance(row.payload.place, TextBody):
+            key, size = "/small" if "{Key+}" in row.uri else "", row.payload.place.bytes_max
+            query = [(row.uri.partition("?")[2], "")]
+            for what, unit in (("nested lists", b"["), ("small values", b"{},")):
+                body = b'{"Statement":[' + unit * ((size - 99) // len(unit)) + b"{}]}"
+                yield write.signed(f"{row.name} of {what}", row.method, key, query, (), body)
+
+
+def _rules(write: _Writer) -> Iterator[Costly]:
+    """Well-formed documents with as many rules as S3 allows. Those that name a target are refused after reading."""
+    on = "<ID>{0}</ID><Status>Enabled</Status><Filter><Prefix>{0:04}/</Prefix></Filter>"
+    lifecycle = f"<Rule>{on}<Expiration><Days>999</Days></Expiration></Rule>"
+    replication = (
+        f"<Rule>{on}<Priority>{{0}}</Priority><Destination><Bucket>arn:aws:s3:::other</Bucket></Destination>"
+        "<DeleteMarkerReplication><Status>Disabled</Status></DeleteMarkerReplication></Rule>"
+    )
+    queue = (
+        "<QueueConfiguration><Queue>arn:minio:sqs::hook:webhook</Queue><Event>s3:ObjectCreated:*</Event><Filter><S3Key>"
+        "<FilterRule><Name>prefix</Name><Value>{0:04}</Value></FilterRule></S3Key></Filter></QueueConfiguration>"
+    )
+    route = "<RoutingRule><Redirect><HostName>h{0}</HostName></Redirect></RoutingRule>"
+    site = "<IndexDocument><Suffix>i</Suffix></IndexDocument><RoutingRules>{}</RoutingRules>"
+    for kind, around, rule, count in (
+        ("lifecycle", "{}", lifecycle, limits.lifecycle_rules_max),
+        ("replication", "<Role></Role>{}", replication, 200),
+        ("notification", "{}", queue, 100),
+        ("website", site, route, 50),
+    ):
+        root = f"{kind.title()}Configuration"
+        body = f"<{root}>{around.format(''.join(map(rule.format, range(count))))}</{root}>".encode()
+        yield write.signed(f"{count} rules of {kind}", "PUT", "", [(kind, "")], (), body)
+        yield write.signed(f"read the rules of {kind}", "GET", "", [(kind, "")])
 
 
 def _forms(write: _Writer, place: Place) -> Iterator[Costly]:

@@ -6,6 +6,7 @@ the CPU time that the node took during it.
 
 import http.client
 import multiprocessing
+import socket
 import threading
 import time
 from collections import Counter
@@ -29,6 +30,8 @@ class Costly:
     name: str
     method: str
     data: bytes
+    is_admin: bool = False  # it goes to the admin port
+    is_repeatable: bool = True  # False: its signature is good once
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,9 +127,21 @@ def _send(siege: Siege, at: int, stop: Any, answers: Counter[str]) -> None:
     while not stop.is_set():
         request = siege.requests[at % len(siege.requests)]
         at += 1
-        try:
-            answer = connection.say(request.method, request.data)
-            answers[f"{answer.status} {answer.code}".strip()] += 1
-        except (NotSent, NoAnswer) as error:
-            answers[type(error).__name__] += 1
+        answers[send_once(connection, siege.port, request)] += 1
     connection.close()
+
+
+def send_once(connection: Connection, port: int, request: Costly) -> str:
+    """Return the status and code of the answer, or why there is none. `connection` and `port` are those of S3."""
+    try:
+        if not request.is_admin:
+            answer = connection.say(request.method, request.data)
+            return f"{answer.status} {answer.code}".strip()
+        with socket.create_connection(("127.0.0.1", port + 1), ANSWER_SECONDS) as client:
+            client.sendall(request.data)
+            with http.client.HTTPResponse(client) as response:  # a zip file comes in chunks
+                response.begin()
+                response.read()
+                return str(response.status)
+    except (NotSent, NoAnswer, OSError) as error:
+        return type(error).__name__

@@ -1,32 +1,46 @@
 """The most costly requests that the limits allow, in a loop: the node stays awake, and its memory bounded.
 
-Run by `make fuzz-cost`. Needs no root. First each request alone, then COUNT random mixtures of them.
+Run by `make fuzz-cost`. Needs no root. First each request once, then the most costly ones in a loop, then COUNT random
+mixtures of those.
 """
 
+import http.client
 import os
+import re
 import socket
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from random import Random
 from typing import Any
+from urllib.parse import urlencode
 
 import pytest
 
 from mys3d import limits
+from mys3d.admin.calls import CALLS
 from mys3d.bench.measure import resident_bytes_max
 from mys3d.bench.sign import Signer
+from mys3d.cli.admin_client import authorization
+from mys3d.cli.nodes import running_nodes
+from mys3d.iam import actions
+from mys3d.minio import calls as minio
+from mys3d.s3.table import TABLE
+from mys3d.web.console.frame import PAGES, TOKEN
 from tests.campaigns.checks import Verdict
 from tests.campaigns.client import Answer, Connection
 from tests.campaigns.cluster import BUCKET, KEYS, Cluster
 from tests.campaigns.costly import Pairs, Place, everything
-from tests.campaigns.siege import Costly, Siege, Wait, Watch, processes
+from tests.campaigns.costly_apis import DEEP_KEYS, FORM, PREVIEWED, Operator
+from tests.campaigns.siege import Costly, Siege, Wait, Watch, cpu_seconds, processes, send_once
 from tests.free_ports import free_port_run
 
-MIXTURES = 40
+MIXTURES = 20
+BESIEGED = 30  # of the requests that took most CPU
 SECONDS = 1.0  # of each
 CONNECTIONS = 4
 CONNECTIONS_MIXED = (4, 8, 16)
@@ -81,7 +95,40 @@ def prepare(cluster: Cluster) -> Place:
     with ThreadPoolExecutor(16) as pool:
         etags = tuple(pool.map(put_part, range(1, limits.parts_max + 1)))
         list(pool.map(lambda number: ask("PUT", f"/{number:04}{'&' * 1_000}"), range(KEYS_COUNT)))
-    return Place(port, KEYS, BUCKET, upload, etags)
+        list(pool.map(lambda key: ask("PUT", f"/{key}"), DEEP_KEYS))
+    for key, body in PREVIEWED.items():
+        ask("PUT", f"/previews/{key}", (), body)
+    return Place(port, KEYS, BUCKET, upload, etags, sign_in(cluster))
+
+
+def sign_in(cluster: Cluster) -> Operator:
+    place = cluster.places[0]
+    host = f"127.0.0.1:{place.port + 1}"
+    with closing(http.client.HTTPConnection(host, timeout=60)) as browser:
+        form = urlencode({"access_key": KEYS.access_key, "secret_key": KEYS.secret_key})
+        browser.request("POST", "/sign-in", form, {"origin": f"http://{host}", "content-type": FORM})
+        answer = browser.getresponse()
+        answer.read()
+        cookie = "; ".join(each.partition(";")[0] for each in answer.headers.get_all("set-cookie", []))
+        browser.request("GET", "/create-bucket", headers={"cookie": cookie})
+        token = re.search(rf'name="{TOKEN}" value="([^"]+)"', browser.getresponse().read().decode())
+    assert token is not None, "root has signed in to the console"
+    return Operator(partial(authorization, running_nodes(place.data)[0]), cookie, token[1])
+
+
+def sweep(cluster: Cluster, requests: Sequence[Costly]) -> list[tuple[float, Outcome]]:
+    """Send each request once while health is checked. Returns the CPU seconds that each took, with its outcome."""
+    node = cluster.nodes[cluster.names[0]]
+    port, found = node.place.port, []
+    with ThreadPoolExecutor(1) as pool, closing(Connection("127.0.0.1", port, KEYS)) as connection:
+        for request in requests:
+            with closing(Watch("127.0.0.1", port, node.pid)) as watch:
+                before, answer = cpu_seconds(node.pid), pool.submit(send_once, connection, port, request)
+                while not (watch.waits and answer.done()):
+                    watch.look(SECONDS / 1000)
+            longest = max(watch.waits, key=lambda wait: wait.held_seconds)
+            found.append((cpu_seconds(node.pid) - before, Outcome(request.name, longest, Counter([answer.result()]))))
+    return found
 
 
 def fresh(place: Place, chosen: Sequence[Sequence[str]]) -> Iterator[list[Costly]]:
@@ -123,11 +170,11 @@ def leave_unread(cluster: Cluster, page: Costly) -> None:
 
 
 def judge(verdict: Verdict, outcome: Outcome) -> None:
-    failed = {what for what in outcome.answers if what.startswith("5")} - {"503 SlowDown", "501 NotImplemented"}
+    failed = {what for what in outcome.answers if what.startswith("5")} - {"503 SlowDown", "501 NotImplemented", "501"}
     if failed:
         verdict.problems.append(f"{outcome.name}: answered {sorted(failed)}")
     if outcome.held_ms >= HELD_MS_MAX:
-        verdict.problems.append(f"{outcome.name}: held the node for {outcome.held_ms:.0f} ms in each of {TRIES} tries")
+        verdict.problems.append(f"{outcome.name}: held the node for {outcome.held_ms:.0f} ms")
 
 
 def report(verdict: Verdict, what: str, outcomes: Sequence[Outcome]) -> None:
@@ -144,10 +191,17 @@ def test_no_request_keeps_a_node_from_saying_that_it_lives(
 ) -> None:
     cluster, dice = loopback_cluster(1), Random(seed)
     place = prepare(cluster)
-    names = [request.name for request in everything(place)]
-    alone = [[name] for name in dice.sample(names, max(1, int(len(names) * scale)))]
+    requests = sorted(everything(place), key=lambda request: request.is_repeatable)  # signatures for once age fast
+    swept = sorted(sweep(cluster, requests), key=lambda each: (each[1].held_ms < HELD_MS_MAX, -each[0]))
+    repeatable = {request.name for request in requests if request.is_repeatable}
+    names = [outcome.name for _, outcome in swept if outcome.name in repeatable][: max(4, int(BESIEGED * scale))]
+    alone = [[name] for name in names]
     mixtures = [dice.sample(names, 4) for _ in range(int(os.environ.get("MYS3D_COST_COUNT") or MIXTURES * scale))]
-    verdict = Verdict("cost", seed, {"requests, mixtures of them": f"{len(alone)}, {len(mixtures)}"})
+    verdict = Verdict("cost", seed, {"requests, in a loop, mixtures": f"{len(swept)}, {len(alone)}, {len(mixtures)}"})
+    for _, outcome in swept:  # the wait of a request that is sent in a loop is judged there, by several tries
+        judge(verdict, replace(outcome, wait=Wait(0, 0)) if outcome.name in names else outcome)
+    statuses = Counter(what[:3] for _, outcome in swept for what in outcome.answers)
+    verdict.figures["answers"] = str(dict(sorted(statuses.items())))
     report(verdict, "alone", [besiege(cluster, requests, CONNECTIONS) for requests in fresh(place, alone)])
     several = [besiege(cluster, each, dice.choice(CONNECTIONS_MIXED)) for each in fresh(place, mixtures)]
     report(verdict, "mixed", several)
@@ -189,6 +243,19 @@ def test_what_a_node_computes_holds_it_and_what_it_waits_for_does_not() -> None:
     computed, waited = watch.waits
     assert computed.held_seconds > 0.15
     assert waited.seconds > 0.15 and waited.held_seconds < 0.1
+
+
+def test_every_document_call_and_page_has_a_costly_request() -> None:
+    requests = everything(Place(9000, KEYS, BUCKET, "0" * 48, ("0" * 32,)))
+    wanted = {
+        *(row.name for row in TABLE.values() if row.payload is not None),
+        *(f"{row.service.name} {row.name}" for row in actions.TABLE.values()),
+        *(f"minio {row.method} {row.name}" for row in minio.TABLE.values()),
+        *(f"admin {name}" for name in CALLS),
+        *(f"console {method} {path}" for method, path in PAGES),
+    }
+    assert {"PutBucketPolicy", "sts AssumeRole", "minio PUT add-user", "admin audit", "console GET /zip"} <= wanted
+    assert wanted - {request.name.partition(" of ")[0] for request in requests} == set()
 
 
 def test_each_costly_request_has_a_name_and_a_head_within_the_limits() -> None:
