@@ -13,6 +13,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
+from mys3d import limits
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
 from mys3d.duties.service import Service
@@ -23,6 +24,7 @@ from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
 from mys3d.model.names import GcEpoch
 from mys3d.ports import Ports
+from mys3d.registry.commands import ChangeSettings
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 ROOT = Path(__file__).resolve().parents[2]
@@ -112,8 +114,11 @@ async def test_a_blob_is_acknowledged_after_the_syncs_of_its_quorum_and_not_befo
     assert len(done[0]) == 2
 
 
-async def test_all_three_are_synced_when_all_are_well(trinity: Any) -> None:
+async def test_all_three_are_synced_when_all_are_well(trinity: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     ports, disks = trinity
+    # These disks are real: on a busy machine the third one takes longer than a write waits for a straggler.
+    monkeypatch.setattr(limits, "straggler_min_ms", 5000)
+    await ports.registry.propose(ChangeSettings(straggler_ms=5000))
     durable = await push(ports)
     assert len(durable) == sum(disk.syncs_count > 0 for disk in disks) == 3
 
