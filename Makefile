@@ -23,8 +23,10 @@ in_workers = $(BIN)/python -m pytest -n $(WORKERS) --no-loadscope-reorder
 test: setup browser ## Run all tests but the slow ones and the campaigns; WORKERS=4 overrides one worker a core
 	@$(in_workers) $(ARGS)
 
-# The layers that a request passes, on memory versions of disks, Raft and network.
-FAST := $(addprefix tests/,api config engine iam minio model operations policy s3)
+# The layers that a request passes, on memory versions of disks, Raft and network, without their longest files.
+FAST := $(addprefix tests/,api config engine iam minio model operations policy s3) \
+	$(patsubst %,--ignore=tests/%.py,engine/test_durability engine/test_put_faults iam/test_actions iam/test_passwords \
+		minio/test_frames operations/test_documents operations/test_one_mutation policy/test_literal)
 .PHONY: test-fast test-slow
 test-fast: setup ## Run the tests of the request path, in under a minute
 	@$(in_workers) -q $(FAST) $(ARGS)
