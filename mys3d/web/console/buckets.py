@@ -4,7 +4,6 @@ Law: a page costs the same however many buckets there are; who looks for a name 
 """
 
 from dataclasses import dataclass
-from itertools import islice
 from typing import Final
 
 from quart import Response
@@ -78,7 +77,7 @@ async def _of_others(visitor: Visitor, part: str) -> list[tuple[str, str]]:
     rows = await visitor.ports.registry.scan(lambda reader: queries.buckets(reader, "", _SEARCHED))
     is_blind = bool(visitor.lacks("s3:ListAllMyBuckets"))
     fitting = (each for each in rows if part in each.name and (is_blind or each.owner != visitor.principal.user))
-    usable = list(islice((each for each in fitting if not visitor.lacks("s3:ListBucket", each.name)), _SHOWN))
+    usable = await visitor.listable(fitting, _SHOWN)
     if not usable or is_blind:
         return [(each.name, iso_date(each.created_at)) for each in usable]
     named = (await visitor.s3("GET", query={"prefix": usable[0].name, "max-buckets": "1"})).tree

@@ -6,7 +6,7 @@ way of all others, and a call of the admin API needs the right `mys3d:` and the 
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Any, Final, TypeVar
@@ -19,13 +19,15 @@ from mys3d.admin.calls import Request as Record
 from mys3d.admin.fields import refusal
 from mys3d.engine import sessions
 from mys3d.engine.authors import author_of
-from mys3d.engine.decisions import decide_at_once
+from mys3d.engine.decisions import decide_at_once, decide_now
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.access import bare
+from mys3d.model.buckets import Bucket
 from mys3d.model.names import AccessKey, BucketName, UserId
 from mys3d.model.sessions import Session
 from mys3d.policy.decide import CLUSTER, Resource, Verdict
 from mys3d.policy.facts import Context, Principal
+from mys3d.policy.work import Budget
 from mys3d.ports import ADMIN, Event, Ports
 from mys3d.registry import queries
 from mys3d.s3 import errors
@@ -178,6 +180,17 @@ class Visitor:
                 "" if self._decided(name, self._resource(name, bucket, key)).is_allowed else name
             )
         return self._lacking[name, place]
+
+    async def listable(self, buckets: Iterable[Bucket], count_max: int) -> list[Bucket]:
+        """The first buckets that the visitor may list. Raises S3Error AccessDenied: the decisions cost too much."""
+        allowed: list[Bucket] = []
+        budget, context = Budget(), self._context()
+        for bucket in buckets:
+            verdict = await decide_now(self.ports, self.principal, "s3:ListBucket", Resource(bucket), context, budget)
+            allowed += [bucket] if verdict.is_allowed else []
+            if len(allowed) == count_max:
+                break
+        return allowed
 
     def has_trash(self, bucket: str) -> bool:
         """For the question before a delete."""
