@@ -36,6 +36,7 @@ from tests.campaigns.client import Answer, Connection
 from tests.campaigns.cluster import BUCKET, KEYS, Cluster
 from tests.campaigns.costly import Pairs, Place, everything
 from tests.campaigns.costly_apis import DEEP_KEYS, FORM, PREVIEWED, Operator
+from tests.campaigns.costly_policies import prepare_policies, under_policies
 from tests.campaigns.siege import Costly, Siege, Wait, Watch, cpu_seconds, processes, send_once
 from tests.free_ports import free_port_run
 
@@ -263,3 +264,16 @@ def test_each_costly_request_has_a_name_and_a_head_within_the_limits() -> None:
     assert len({request.name for request in requests}) == len(requests)
     heads = {request.name: request.data.find(b"\r\n\r\n") + 4 for request in requests}
     assert [name for name, length in heads.items() if not 4 < length <= limits.head_bytes_max] == []
+
+
+@pytest.mark.campaign
+def test_no_policy_keeps_a_node_from_saying_that_it_lives(loopback_cluster: Callable[..., Cluster], seed: int) -> None:
+    cluster, verdict = loopback_cluster(1), Verdict("cost of policies", seed)
+    port = cluster.places[0].port
+    requests = list(under_policies(port, prepare_policies(port, KEYS)))
+    outcomes = [besiege(cluster, [each], CONNECTIONS) for each in requests]
+    report(verdict, "policies", [*outcomes, besiege(cluster, requests, CONNECTIONS * 2)])
+    memory = resident_bytes_max(cluster.nodes[cluster.names[0]].pid) / MIB
+    verdict.figures["memory at most"] = f"{memory:.0f} MiB"
+    verdict.problems += [*cluster.crashes, *([f"{memory:.0f} MiB of memory"] if memory > RSS_MIB_MAX else [])]
+    verdict.conclude()

@@ -1,11 +1,18 @@
 """What is attached to a caller."""
 
-from mys3d.engine.identities import identified
-from mys3d.model.access import Rights
-from mys3d.model.names import AccessKey, UserId
+import json
+from itertools import islice
+
+import pytest
+
+from mys3d.engine.identities import identified, identified_briefly, identifying
+from mys3d.errors import Unavailable
+from mys3d.model.access import NamedPolicy, Rights
+from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.policy.decide import ANONYMOUS, Context, Effect, Resource, decide
 from mys3d.policy.facts import Principal
 from mys3d.policy.ready_made import text_of
+from mys3d.policy.work import finish
 from mys3d.registry import keys
 from mys3d.registry.codec import FORMAT, encode
 from mys3d.registry.memory import MemoryRows
@@ -46,3 +53,23 @@ def test_what_cannot_be_found_allows_nothing() -> None:
         assert not decide(caller, "s3:CreateBucket", Resource(name="photos"), Context()).is_allowed
     deleted = identified(MemoryRows(), Principal(AccessKey("GONE"), ANN, is_root=False))
     assert not decide(deleted, "s3:CreateBucket", Resource(name="photos"), Context()).is_allowed
+
+
+def test_a_caller_with_many_stored_policies_is_read_whole_in_steps_and_as_of_one_moment() -> None:
+    names = tuple(f"p{number}" for number in range(300))
+    rows = rows_of(ann=Rights(FORMAT, 2, names))
+
+    def put(name: str, effect: str) -> None:
+        text = json.dumps({"Statement": {"Sid": name, "Effect": effect, "Action": "*", "Resource": "*"}})
+        rows.commit([(keys.policy(name), encode(NamedPolicy(FORMAT, name, text, Instant(0))))])
+
+    for name in names:
+        put(name, "Deny" if name == names[-1] else "Allow")
+    assert identified_briefly(rows, CONSIDERED) is None
+    verdict = decide(finish(identifying(lambda: rows, CONSIDERED)), "s3:CreateBucket", Resource(name="b"), Context())
+    assert verdict.is_denied and "p299 of the policy p299" in str(verdict.trace)
+    steps = identifying(lambda: rows, CONSIDERED)
+    assert len(list(islice(steps, 10))) == 10
+    put(names[0], "Deny")
+    with pytest.raises(Unavailable, match="changed while they were read"):
+        finish(steps)
