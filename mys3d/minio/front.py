@@ -141,7 +141,7 @@ async def _document(services: Services, payload: Payload, row: Row, secret: str)
         if row.body is Body.SEALED:
             data = await in_turn(partial(unseal, secret, data), derivations)
         found = msgspec.json.decode(data, type=dict[str, object])
-    except (BrokenSeal, msgspec.DecodeError, UnicodeDecodeError) as error:
+    except (BrokenSeal, msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise S3Error(errors.INVALID, f"{row.name}: {error}") from error
     finally:
         held.give_back()
