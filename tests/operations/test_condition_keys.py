@@ -20,13 +20,14 @@ __all__ = ["link", "sign"]  # fixtures
 
 ANN, BOB = "id=" + "a" * 64, "id=" + "b" * 64
 SSE: Final = "x-amz-server-side-encryption"
+TAGGED: Final = ("s3:PutObject", "s3:PutObjectTagging")  # what an upload with tags needs
 PART: Final = {"x-amz-copy-source": "/bobs/open%2Fk"}
 
 
 class Row(NamedTuple):
     """A policy that allows `action` on one condition, a request of bob that meets it, and one that does not."""
 
-    action: str
+    action: str | tuple[str, ...]
     condition: dict[str, str]  # operator: value
     good: tuple[Any, ...]  # method, URL, body, headers
     bad: tuple[Any, ...]
@@ -71,7 +72,7 @@ ROWS: Final[dict[str, tuple[Row, ...]]] = {
         ),
     ),
     "s3:RequestObjectTag/Team": (
-        header("x-amz-tagging", "a=b&Team=red", "red"),
+        header("x-amz-tagging", "a=b&Team=red", "red")._replace(action=TAGGED),
         Row("s3:PutObjectTagging", {"StringEquals": "red"}, tagging("Team=red"), tagging("Team=blue")),
         Row(
             "s3:PutObjectTagging",
@@ -81,7 +82,7 @@ ROWS: Final[dict[str, tuple[Row, ...]]] = {
         ),
     ),
     "s3:RequestObjectTagKeys": (
-        Row("s3:PutObject", {"ForAnyValue:StringEquals": "Team"}, put(x_amz_tagging="a=b&Team=red"), put()),
+        Row(TAGGED, {"ForAnyValue:StringEquals": "Team"}, put(x_amz_tagging="a=b&Team=red"), put()),
         Row("s3:PutObjectTagging", {"ForAnyValue:StringEquals": "Team"}, tagging("a=b", "Team=red"), tagging("a=b")),
         Row("s3:PutObjectTagging", {"ForAllValues:StringEquals": "Team"}, tagging(), tagging("a=b", "Team=red")),
     ),
@@ -149,7 +150,7 @@ WITHOUT_VALUE: Final = """
 """
 
 
-def policy(action: str, conditions: dict[str, dict[str, str]], effect: str = "Allow") -> bytes:
+def policy(action: str | tuple[str, ...], conditions: dict[str, dict[str, str]], effect: str = "Allow") -> bytes:
     resource = ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*"]
     statement = {"Effect": effect, "Principal": "*", "Action": action, "Resource": resource, "Condition": conditions}
     return json.dumps({"Version": "2012-10-17", "Statement": statement}).encode()
@@ -213,7 +214,7 @@ async def test_forms_say_how_they_are_signed_and_their_fields(photos: Any, bob: 
         "s3:x-amz-acl": "private",
         "s3:RequestObjectTag/Team": "red",
     }
-    await photos("PUT", "/photos?policy", policy("s3:PutObject", {"StringEquals": wanted}))
+    await photos("PUT", "/photos?policy", policy(TAGGED, {"StringEquals": wanted}))
     assert (await post(bob, signed)).status == 204
     del fields["tagging"]
     assert (await post(bob, sign(bob, fields, conditions))).code == "AccessDenied"

@@ -122,7 +122,7 @@ async def test_a_user_with_a_slash_in_its_name_is_no_user_of_a_path(photos: Any,
 
 async def test_an_upload_has_no_tags_that_its_sender_is_denied(photos: Any, bob: Any) -> None:
     tags = {"x-amz-tagging": "open=yes"}
-    await allow(bob, "s3:PutObject")
+    await allow(bob, ["s3:GetObject", "s3:PutObject", "s3:PutObjectTagging"])
     assert (await bob("PUT", "/photos/x", b"x", tags)).status == 200
     await photos("PUT", "/photos?policy", of_bucket("s3:PutObjectTagging", effect="Deny"))
     replaced = tags | {"x-amz-copy-source": "photos/x", "x-amz-tagging-directive": "REPLACE"}
