@@ -3,7 +3,8 @@
 Law: each key of DeleteObjects is decided and answered separately; a key without "Deleted" in the response may still
 exist. Conditions are decided inside apply, each for its own key. A command stays within its bytes, its keys and its
 rows, whatever the request lists; the order is that of the request. All keys are decided before the first is removed,
-so a request that exhausts its budget removes nothing.
+so a request that exhausts its budget removes nothing. The event of a request names a key before its removal is
+proposed, so a client that hangs up removes none that the audit log does not name.
 Source: S3 API, DeleteObject, DeleteObjects.
 """
 
@@ -166,7 +167,7 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
     rows_counts = await call.services.ports.registry.scan(partial(rows_of, bucket=bucket, removals=wanted))
     removed: list[str] = []
     for batch in batches(wanted, rows_counts, bucket.versioning):
-        for removal, found in zip(batch, await _remove(call, bucket, batch), strict=True):
+        for removal, found in zip(batch, await _remove_noted(call, bucket, batch, keys), strict=True):
             if isinstance(found, VersionRemoved) and found.reason is None:
                 removed.append(_removed_row(found))
                 keys.append((removal.key, named(removal) or "", ""))
@@ -201,6 +202,24 @@ def _removal(request: ObjectIdentifier, *, bypasses: bool) -> Removal:
     return Removal(key, Wanted(version, precondition, bypasses and version is not None))
 
 
+async def _remove_noted(
+    call: Call, bucket: Bucket, batch: Sequence[Removal], keys: list[tuple[str, str, str]]
+) -> Sequence[VersionRemoved | S3Error]:
+    """As `_remove`. Until the outcome is known, `keys` names the batch as perhaps removed: the client may hang up."""
+    start = len(keys)
+    keys += [(each.key, named(each) or "", _UNKNOWN) for each in batch]
+    try:
+        results = await _remove(call, bucket, batch)
+    except (Rejected, S3Error):  # nothing of this batch was removed
+        del keys[start:]
+        raise
+    del keys[start:]
+    return results
+
+
+_UNKNOWN: Final = "ServiceUnavailable"  # the code of a key that may have been removed
+
+
 async def _remove(call: Call, bucket: Bucket, batch: Sequence[Removal]) -> Sequence[VersionRemoved | S3Error]:
     """Remove some keys by one command; return the result for each. The other batches of the request continue."""
     command = commands.DeleteObjects(bucket.id, tuple(each.key for each in batch), _wanted(batch))
@@ -209,7 +228,7 @@ async def _remove(call: Call, bucket: Bucket, batch: Sequence[Removal]) -> Seque
     except Unavailable:
         return [S3Error("SlowDown")] * len(batch)
     except OutcomeUnknown:
-        return [S3Error("ServiceUnavailable", "It is not known whether the key was removed.")] * len(batch)
+        return [S3Error(_UNKNOWN, "It is not known whether the key was removed.")] * len(batch)
     except Rejected as refusal:
         if refusal.reason is not Reason.TOO_LARGE:  # versions are kept since a moment ago: fewer keys fit a command
             raise

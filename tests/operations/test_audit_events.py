@@ -7,7 +7,10 @@ from typing import Any
 import pytest
 import trio
 
+from mys3d.errors import Reason, Rejected
 from mys3d.model.audit import Answer, Question
+from mys3d.operations import removing
+from mys3d.operations.call import propose_for
 from mys3d.ports import Event
 from tests.operations.test_policies import policy, unsigned
 
@@ -82,3 +85,33 @@ async def test_a_client_that_leaves_leaves_its_line(photos: Any, heard: Heard) -
     assert left.cancelled_caught
     assert (heard[-1].operation, heard[-1].key, heard[-1].status) == ("DeleteObject", "k", 0)
     assert "may have taken effect" in heard[-1].message
+
+
+@pytest.mark.parametrize("is_rejected", [False, True])
+async def test_a_removal_that_ends_early_names_every_key_that_may_be_gone(
+    photos: Any, heard: Heard, monkeypatch: pytest.MonkeyPatch, is_rejected: bool
+) -> None:
+    """Its second batch is rejected, or it is applied and the client hangs up before it hears of that."""
+    for key in "abc":
+        await photos("PUT", f"/photos/{key}", b"x")
+    scope = trio.CancelScope()
+
+    async def propose(call: Any, bucket: Any, command: Any) -> Any:
+        if is_rejected and command.keys == ("b",):
+            raise Rejected(Reason.NO_SUCH_BUCKET)
+        applied = await propose_for(call, bucket, command)
+        if command.keys == ("b",):
+            scope.cancel()
+            await trio.lowlevel.checkpoint()
+        return applied
+
+    monkeypatch.setattr(removing, "propose_for", propose)
+    monkeypatch.setattr(removing, "batches", lambda wanted, *_: ([each] for each in wanted))
+    keys = "".join(f"<Object><Key>{key}</Key></Object>" for key in "abc")
+    with scope:
+        await photos("POST", "/photos?delete", f"<Delete>{keys}</Delete>".encode())
+    event = heard[-1]
+    assert event.status == (404 if is_rejected else 0)
+    assert event.keys == [("a", "", "")] + ([] if is_rejected else [("b", "", "ServiceUnavailable")])
+    gone = [key for key in "abc" if (await photos("GET", f"/photos/{key}")).status == 404]
+    assert gone == [key for key, _, _ in event.keys]
