@@ -42,7 +42,7 @@ async def scraper(services: Services, token: str) -> Principal:
         if len(token) > _CHARS_MAX or msgspec.json.decode(_bytes(head), type=_Head).alg != _ALGORITHM:
             raise _refused(f"expected a token signed by {_ALGORITHM}")
         said, expected = msgspec.json.decode(_bytes(claims), type=_Claims), _bytes(signature)
-    except (Error, ValueError) as error:
+    except (Error, ValueError, RecursionError) as error:
         raise _refused("expected a token of: mc admin prometheus generate") from error
 
     def verify(secret: str) -> None:

@@ -45,3 +45,11 @@ async def test_what_is_no_valid_token_is_refused(root: Caller) -> None:
     ):
         with pytest.raises(S3Error):
             await scraper(root.store.services, token)
+
+
+@pytest.mark.parametrize("part_index", [0, 1])
+async def test_a_deeply_nested_token_is_refused(root: Caller, part_index: int) -> None:
+    parts = token_of(root).split(".")
+    parts[part_index] = urlsafe_b64encode(b'{"x":' + b"[" * 2800).decode().rstrip("=")
+    with pytest.raises(S3Error, match="expected a token of: mc admin prometheus generate"):
+        await scraper(root.store.services, ".".join(parts))
