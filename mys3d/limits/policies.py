@@ -20,5 +20,6 @@ decisions_work_per_byte: Final = 8  # more, for each byte of its policies: parsi
 decision_slice_work: Final = 1_000  # between two turns of the event loop
 decision_lookup_work_max: Final = 2_000  # of reading the named policies of a caller at once; more are read in slices
 decisions_at_once_work_max: Final = 50_000  # of the decisions that cannot pause, for one page of the console
+decisions_at_once_work_reserved: Final = 10_000  # ... of which decisions about buckets leave this much to the others
 reasons_work_max: Final = 20_000  # of explaining one refusal, and searching for a change that would allow it
 tag_warnings_max: Final = 20  # policies that the doctor names

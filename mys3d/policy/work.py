@@ -37,6 +37,10 @@ class Budget(msgspec.Struct, gc=False):
     spent: int = 0
     paused_at: int = 0  # what was spent when its present slice began
 
+    @property
+    def is_exhausted(self) -> bool:
+        return self.spent >= self.work_max
+
     def cover(self, policy_bytes: int) -> None:
         """Grow with the policies that apply, so that the largest stored ones can be evaluated whole."""
         self.work_max = max(self.work_max, limits.decisions_work_max + limits.decisions_work_per_byte * policy_bytes)

@@ -45,6 +45,7 @@ async def show(visit: Visit) -> Response:
     usage = visit.parts.calls.usage
     await usage.note_trends()
     used = used_by(visit.visitor.ports.registry.view(), bucket)
+    needed = _missing(visit, bucket)  # first: if the budget of the page is short, it goes to closing the bucket
     may_count = not visit.visitor.lacks("s3:ListBucket", bucket.name)
     return visit.show(
         "bucket.html",
@@ -54,7 +55,7 @@ async def show(visit: Visit) -> Response:
         versioning=None if visit.visitor.lacks("s3:GetBucketVersioning", bucket.name) else bucket.versioning,
         exposure=_exposure(visit, bucket),
         settings=await _settings(visit, bucket.name),
-        needed=_missing(visit, bucket),
+        needed=needed,
     )
 
 
@@ -96,9 +97,11 @@ def _span(visit: Visit, milliseconds: int) -> str:
     return visit.t("{count} days", count=round(minutes / 60 / 24))
 
 
-def _exposure(visit: Visit, bucket: Bucket) -> Exposure:
+def _exposure(visit: Visit, bucket: Bucket) -> Exposure | None:
     """Whether it is public is no secret. What its policy and its access list say is for those who may read them."""
-    found, lacks = exposure_of(visit.visitor.ports, bucket), visit.visitor.lacks
+    found, lacks = exposure_of(visit.visitor.ports, bucket, visit.visitor.page_budget(bucket)), visit.visitor.lacks
+    if found is None:
+        return None
     hidden = {False: lacks("s3:GetBucketPolicy", bucket.name), True: lacks("s3:GetBucketAcl", bucket.name)}
     return replace(found, openings=tuple(each for each in found.openings if not hidden[each.is_grant]))
 

@@ -91,11 +91,12 @@ def _row(visitor: Visitor, name: str, created: str) -> Row:
     bucket = bucket_row(visitor, name)
     if bucket is None:  # it was deleted a moment ago
         return Row(name, created, None, None, None)
+    may_see = not visitor.lacks("s3:GetBucketPolicyStatus", name)
     return Row(
         name,
         created,
         None if visitor.lacks("s3:GetBucketVersioning", name) else bucket.versioning,
-        None if visitor.lacks("s3:GetBucketPolicyStatus", name) else exposure_of(visitor.ports, bucket),
+        exposure_of(visitor.ports, bucket, visitor.page_budget(bucket)) if may_see else None,
         None if visitor.lacks("s3:ListBucket", name) else counters.held(visitor.ports.registry.view(), bucket.id),
     )
 

@@ -17,9 +17,11 @@ from mys3d.model.buckets import Bucket
 from mys3d.policy.decide import ANONYMOUS, Resource
 from mys3d.policy.facts import Context
 from mys3d.policy.language import Policy
+from mys3d.policy.work import Budget, Exhausted
 from mys3d.ports import Ports
 
 _ANY_KEY: Final = "any object/of this bucket"
+_CHARS_PER_WORK: Final = 32  # of reading a policy as JSON and joining its actions and resources
 
 
 class Level(enum.StrEnum):
@@ -50,13 +52,22 @@ class Exposure:
     has_lists: bool  # an object may be public by an access list of its own
 
 
-def exposure_of(ports: Ports, bucket: Bucket) -> Exposure:
-    """Ask for a bucket as it is applied here now."""
+def exposure_of(ports: Ports, bucket: Bucket, budget: Budget) -> Exposure | None:
+    """Ask for a bucket as it is applied here now. None: `budget` does not suffice to tell."""
+    try:
+        return _exposure(ports, bucket, budget)
+    except Exhausted:
+        return None
+
+
+def _exposure(ports: Ports, bucket: Bucket, budget: Budget) -> Exposure:
+    """Raises Exhausted."""
+    context = Context(now=ports.clock.now)
 
     def may(action: str, key: str = "") -> bool:
-        return decide_at_once(ports, ANONYMOUS, action, Resource(bucket, key), Context(now=ports.clock.now)).is_allowed
+        return decide_at_once(ports, ANONYMOUS, action, Resource(bucket, key), context, budget).is_allowed
 
-    openings = _statements(ports, bucket) + _grants(bucket)
+    openings = _statements(ports, bucket, budget) + _grants(bucket)
     level = Level.PARTLY if openings else Level.PRIVATE
     if may("s3:GetObject", _ANY_KEY):
         level = Level.READ
@@ -67,13 +78,15 @@ def exposure_of(ports: Ports, bucket: Bucket) -> Exposure:
     return Exposure(level, may("s3:ListBucket"), openings, has_lists)
 
 
-def _statements(ports: Ports, bucket: Bucket) -> tuple[Opening, ...]:
+def _statements(ports: Ports, bucket: Bucket, budget: Budget) -> tuple[Opening, ...]:
     policy = policy_of(ports.registry.view(), bucket)
     if policy is None or (bucket.public_access is not None and bucket.public_access.restrict_buckets):
         return ()
+    statements = budget.finish(policy.reading())
+    budget.spent += policy.size // _CHARS_PER_WORK
     return tuple(
         Opening(False, statement.name, _joined(written, "Action"), _joined(written, "Resource"))
-        for statement, written in zip(policy.statements, written_in(policy), strict=True)
+        for statement, written in zip(statements, written_in(policy), strict=True)
         if statement.is_public
     )
 

@@ -27,7 +27,7 @@ from mys3d.model.names import AccessKey, BucketName, UserId
 from mys3d.model.sessions import Session
 from mys3d.policy.decide import CLUSTER, Resource, Verdict
 from mys3d.policy.facts import Context, Principal
-from mys3d.policy.work import Budget
+from mys3d.policy.work import Budget, Exhausted
 from mys3d.ports import ADMIN, Event, Ports
 from mys3d.registry import queries
 from mys3d.s3 import errors
@@ -56,6 +56,7 @@ class Visitor:
     remote: str = ""  # the address that the visitor comes from
     scheme: str = "http"
     _lacking: dict[tuple[str, str], str] = field(default_factory=dict)
+    _budget: Budget = field(default_factory=Budget)  # of one page: a visitor is made for each request
 
     @property
     def ports(self) -> Ports:
@@ -172,14 +173,31 @@ class Visitor:
         """The permission that the visitor would need for an action. Empty: nothing is missing.
 
         `action`: as policies name it, such as s3:PutObject, or the record of a call of the admin API.
+        A permission counts as missing when the budget of the page does not suffice to decide on it.
         """
         name = action if isinstance(action, str) else right_to(action)
         place = f"{bucket}/{key}"
         if (name, place) not in self._lacking:
-            self._lacking[name, place] = (
-                "" if self._decided(name, self._resource(name, bucket, key)).is_allowed else name
-            )
+            self._lacking[name, place] = "" if self._is_proven(name, self._resource(name, bucket, key)) else name
         return self._lacking[name, place]
+
+    def page_budget(self, bucket: Bucket | None) -> Budget:
+        """The budget of all decisions of this page that cannot pause, for one about `bucket` or about none.
+
+        Those about buckets leave a part of it, so that the policy of a bucket cannot grey out the menu.
+        """
+        reserved = 0 if bucket is None else limits.decisions_at_once_work_reserved
+        self._budget.work_max = limits.decisions_at_once_work_max - reserved
+        return self._budget
+
+    def _is_proven(self, action: str, resource: Resource) -> bool:
+        budget = self.page_budget(resource.bucket)
+        if budget.is_exhausted and not self.principal.is_root:  # looking up its policies would be work too
+            return False
+        try:
+            return decide_at_once(self.ports, self.principal, action, resource, self._context(), budget).is_allowed
+        except Exhausted:
+            return False
 
     async def listable(self, buckets: Iterable[Bucket], count_max: int) -> list[Bucket]:
         """The first buckets that the visitor may list. Raises S3Error AccessDenied: the decisions cost too much."""

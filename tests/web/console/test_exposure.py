@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from mys3d.model.names import BucketName
+from mys3d.policy.work import Budget
 from mys3d.registry import queries
 from mys3d.web.console import entry
 from mys3d.web.console.exposure import Exposure, Level, exposure_of
@@ -25,7 +26,9 @@ async def visitor(stranger: Any) -> Any:
 def exposure(visitor: Any) -> Exposure:
     bucket = queries.bucket(visitor.ports.registry.view(), BucketName("photos"))
     assert bucket is not None
-    return exposure_of(visitor.ports, bucket)
+    found = exposure_of(visitor.ports, bucket, Budget())
+    assert found is not None
+    return found
 
 
 async def test_a_new_bucket_is_private_though_an_object_may_be_opened(visitor: Any) -> None:

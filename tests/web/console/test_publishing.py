@@ -8,6 +8,7 @@ import pytest
 from mys3d.admin.access import create_user
 from mys3d.admin.calls import CreateUser
 from mys3d.model.names import BucketName
+from mys3d.policy.work import Budget
 from mys3d.registry import queries
 from mys3d.web.console import entry, publishing
 from mys3d.web.console.exposure import Exposure, Level, exposure_of
@@ -34,7 +35,9 @@ class Photos:
 
     @property
     def exposure(self) -> Exposure:
-        return exposure_of(self.visitor.ports, self.row)
+        found = exposure_of(self.visitor.ports, self.row, Budget())
+        assert found is not None
+        return found
 
     async def put(self, *statements: object) -> None:
         body = json.dumps({"Version": "2012-10-17", "Id": "mine", "Statement": statements}).encode()
