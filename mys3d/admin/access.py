@@ -17,14 +17,16 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.rights import NONE, checked_buckets, checked_policy, find_user, name_of, names_of
 from mys3d.duties.rotation import check_software
-from mys3d.engine.identities import acting_as, identified
+from mys3d.engine.decisions import decide_at_once
+from mys3d.engine.identities import acting_as
 from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.access import Credential, ReadyMade, User, is_scoped
 from mys3d.model.names import AccessKey, BucketName, Instant, UserId
-from mys3d.policy.decide import Resource, decide
+from mys3d.policy.decide import Resource
 from mys3d.policy.facts import Context
 from mys3d.policy.ready_made import origin_of, text_of, title_of
+from mys3d.policy.work import Budget, Exhausted
 from mys3d.ports import Entropy, Ports
 from mys3d.registry import queries
 from mys3d.registry.buckets import document
@@ -221,21 +223,29 @@ def _allowed(ports: Ports, user: User, found: Credential) -> str:
     only, buckets = origin
     verb = f"{_VERBS[only]} objects" if only in _VERBS else "do anything"
     place = f" in {' and '.join(buckets)}" if buckets else ""
-    view = ports.registry.view()
-    missing = [name for name in buckets if not _has_rights(view, user, BucketName(name), only)]
+    budget = Budget(limits.decisions_at_once_work_max)
+    missing = [name for name in buckets if not _has_rights(ports, user, BucketName(name), only, budget)]
     but = f"; but {user.name} has no such right in {' and '.join(missing)} yet" if missing else ""
     return f"{key} may {verb}{place}{until}, as far as {user.name} may{but}"
 
 
-def _has_rights(reader: Reader, user: User, name: BucketName, only: ReadyMade) -> bool:
-    """False when a user certainly may not do in a bucket what its key is for. The bucket's own policy may say more."""
-    bucket = queries.bucket(reader, name)
+def _has_rights(ports: Ports, user: User, name: BucketName, only: ReadyMade, budget: Budget) -> bool:
+    """False when a user certainly may not do in a bucket what its key is for. The bucket's own policy may say more.
+
+    True also when `budget` does not suffice to tell: the answer only words a hint.
+    """
+    view = ports.registry.view()
+    bucket = queries.bucket(view, name)
     if bucket is None:
         return False
-    caller = identified(reader, acting_as(reader, user.id))
+    if budget.is_exhausted or document(view, bucket.id, "policy") != b"":
+        return True
+    caller, resource = acting_as(view, user.id), Resource(bucket, "k")
     actions = ("s3:PutObject",) if only is ReadyMade.WRITE_ONLY else ("s3:GetObject", "s3:ListBucket")
-    has_policy = document(reader, bucket.id, "policy") != b""
-    return has_policy or any(decide(caller, each, Resource(bucket, "k"), Context()).is_allowed for each in actions)
+    try:
+        return any(decide_at_once(ports, caller, each, resource, Context(), budget).is_allowed for each in actions)
+    except Exhausted:
+        return True
 
 
 def _shown_time(time: Instant) -> str:

@@ -236,3 +236,13 @@ async def test_a_limit_that_a_node_would_ignore_is_refused(make_grid: MakeGrid) 
             await asked
     assert len((await list_users(ports, calls.ListUsers("ann")))[0]["access_keys"]) == 1
     await delete_key(ports, calls.DeleteKey(name))
+
+
+async def test_a_new_key_claims_no_missing_right_that_its_budget_cannot_prove(
+    ports: Ports, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await change_rights(ports, calls.ChangeRights("ann", attach=("write-only",)))
+    wanted = calls.CreateKey("ann", buckets=("photos",), only=ReadyMade.READ_ONLY)
+    assert (await create_key(ports, VAULT, wanted))["allows"].endswith("has no such right in photos yet")
+    monkeypatch.setattr(limits, "decisions_at_once_work_max", 1)
+    assert (await create_key(ports, VAULT, wanted))["allows"].endswith("as far as ann may")
