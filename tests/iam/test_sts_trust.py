@@ -4,6 +4,8 @@ import json
 from collections.abc import Callable
 from typing import Any
 
+import pytest
+
 from tests.iam.conftest import (
     READER,
     ROOT,
@@ -77,3 +79,36 @@ async def test_the_audit_log_says_why_a_role_was_refused(
     carol.store = with_ports(carol.store, audit=heard)
     assert await refused(assume(carol)) == "AccessDenied"
     assert heard[-1].fields["why"] == "its trust policy does not allow sts:AssumeRole to the caller"
+
+
+@pytest.mark.parametrize("meant_by", ["nothing", "principal", "condition"])
+async def test_a_user_name_means_another_account_only_where_that_is_named(
+    iam: Caller, carol: Caller, as_user: Callable[..., Caller], make_role: Make, meant_by: str
+) -> None:
+    account = (await as_user("ANN", service="sts").get_caller_identity())["Account"]
+    allow = json.dumps({"Statement": {"Effect": "Allow", "Action": "sts:AssumeRole", "Resource": "*"}})
+    await as_user("ANN").create_user(UserName="carol")
+    await make_key(iam, f"{account}/carol", "NAMESAKE")
+    for head in (iam, as_user("ANN")):
+        await head.put_user_policy(UserName="carol", PolicyName="ci", PolicyDocument=allow)
+    principal = f"arn:aws:iam::{account}:root" if meant_by == "principal" else "*"
+    more = {"aws:PrincipalAccount": account} if meant_by == "condition" else {}
+    await make_role(trust(principal, StringEquals={"aws:username": "carol", **more}))
+    namesake = as_user("NAMESAKE", service="sts")
+    allowed, other = (carol, namesake) if meant_by == "nothing" else (namesake, carol)
+    await assume(allowed)
+    assert await refused(assume(other)) == "AccessDenied"
+
+
+async def test_a_namesake_in_another_account_is_not_excepted_from_a_deny(
+    iam: Caller, carol: Caller, as_user: Callable[..., Caller], make_role: Make
+) -> None:
+    account = (await as_user("ANN", service="sts").get_caller_identity())["Account"]
+    allow = json.dumps({"Statement": {"Effect": "Allow", "Action": "sts:AssumeRole", "Resource": "*"}})
+    await as_user("ANN").create_user(UserName="carol")
+    await make_key(iam, f"{account}/carol", "NAMESAKE")
+    for head in (iam, as_user("ANN")):
+        await head.put_user_policy(UserName="carol", PolicyName="ci", PolicyDocument=allow)
+    await make_role(trust("*"), trust("*", effect="Deny", StringNotEquals={"aws:username": "carol"}))
+    await assume(carol)
+    assert await refused(assume(as_user("NAMESAKE", service="sts"))) == "AccessDenied"
