@@ -86,7 +86,7 @@ async def apply_document(ports: Ports, vault: Vault, request: calls.Apply) -> Ap
     """Add what is missing, also what was deleted before. Raises Rejected, Unavailable, OutcomeUnknown."""
     try:
         document = json.loads(request.secret_document)
-    except ValueError as error:
+    except (ValueError, RecursionError) as error:
         raise Rejected(Reason.INVALID_COMMAND, f"expected a JSON object: {error}") from error
     if not isinstance(document, dict):
         raise Rejected(Reason.INVALID_COMMAND, "expected a JSON object")

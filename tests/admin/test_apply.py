@@ -236,7 +236,7 @@ async def test_a_secret_is_not_needed_once_its_key_exists(node: Node) -> None:
     assert (await start(node, document))["faults"] == []
 
 
-@pytest.mark.parametrize("text", ["[1]", "{"])
+@pytest.mark.parametrize("text", ["[1]", "{", pytest.param("[" * 5000, id="nested")])
 async def test_what_is_not_a_document_is_refused(node: Node, text: str) -> None:
     with pytest.raises(Rejected) as refusal:
         await apply_document(*node, calls.Apply(text))
@@ -250,3 +250,37 @@ async def test_what_is_declared_no_longer_is_forgotten_first(node: Node, monkeyp
     for added in (["user eve"], []):
         found = await start(node, {"users": {"ann": {}, "eve": {}}})
         assert (found["added"], found["deleted"]) == (added, ["user ann"])
+
+
+def shared_with(name: str) -> dict[str, Any]:
+    """A document with a bucket whose policy names a user."""
+    principal = {"AWS": f"arn:aws:iam:::user/{name}"}
+    statement = {
+        "Effect": "Allow",
+        "Principal": principal,
+        "Action": "s3:GetObject",
+        "Resource": "arn:aws:s3:::shared/*",
+    }
+    return {"buckets": {"shared": {"policy": {"Statement": [statement]}}}}
+
+
+@pytest.mark.parametrize("dry_run", [False, True])
+async def test_a_bucket_policy_that_names_no_one_is_refused_and_nothing_is_added(node: Node, dry_run: bool) -> None:
+    (fault,) = (await apply(node, shared_with("anne") | {"users": {"ann": {}}}, dry_run=dry_run))["faults"]
+    assert fault["path"] == ("buckets", "shared", "policy")
+    assert fault["message"].endswith("found 'arn:aws:iam:::user/anne'")
+    view = node[0].registry.view()
+    assert (queries.bucket(view, BucketName("shared")), queries.user_named(view, "ann")) == (None, None)
+
+
+@pytest.mark.parametrize("is_declared", [False, True])
+async def test_a_bucket_policy_may_name_a_user_of_the_cluster_or_the_document(node: Node, is_declared: bool) -> None:
+    if not is_declared:
+        await create_user(node[0], calls.CreateUser("ann"))
+    await apply(node, shared_with("ann") | ({"users": {"ann": {}}} if is_declared else {}))
+    view = node[0].registry.view()
+    bucket = queries.bucket(view, BucketName("shared"))
+    assert bucket is not None
+    policy = POLICY.of(view, bucket.id)
+    assert policy is not None
+    assert "arn:aws:iam:::user/ann" in policy.text
