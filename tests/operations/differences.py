@@ -106,6 +106,12 @@ OTHERWISE: Final[tuple[tuple[str, str, str, str], ...]] = (
         "someone can change and share it",
     ),
     (
+        "an upload with tags, under a ready-made policy or one that was stored by release 0.2",
+        "needs `s3:PutObjectTagging`",
+        "`s3:PutObject` is enough, unless a policy denies the tags",
+        "uploads keep working after an upgrade",
+    ),
+    (
         "CreateBucket: your own bucket again, in us-east-1, with another ACL",
         "200, and the ACL is replaced",
         "409 `BucketAlreadyExists`",
