@@ -17,6 +17,8 @@ from mys3d.audit import trail
 from mys3d.audit.trail import Checked, File
 from mys3d.model.audit import Removed
 
+_NUMBERED: Final = re.compile(r"\d{8}\.jsonl")
+
 
 class Entry(msgspec.Struct, omit_defaults=True):
     """One line of a ledger."""
@@ -38,7 +40,9 @@ class Ledger:
         self._folder: Final = folder
         self._prefix: Final = f"ledger-{series}-"
         self._file_bytes: Final = file_bytes
-        own = sorted(name for name in names if re.fullmatch(rf"{self._prefix}\d{{8}}\.jsonl", name))
+        own = sorted(
+            name for name in names if name.startswith(self._prefix) and _NUMBERED.fullmatch(name, len(self._prefix))
+        )
         self._files = trail.reopen(folder, own)
         self._begun_bytes = 0  # of the lines with which the last file began
         self.reached: Final[dict[str, str]] = {}  # the files that must exist, each with its last noted digest

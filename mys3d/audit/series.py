@@ -8,7 +8,7 @@ Source: docs/decisions/0047-an-audit-trail-for-each-caller.md.
 
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
 from pathlib import Path
@@ -26,6 +26,7 @@ from mys3d.model.audit import Removed
 from mys3d.model.shares import shed
 
 _Label = tuple[str, ...]  # an owner, as the names of its files have it
+_NUMBERED: Final = re.compile(r"-(\d+)(?:-(\w+)-(\w+)-(\w+)-(\w+))?\.jsonl")  # what follows the name of a series
 _SHARED: Final[_Label] = ("", "", "", "")  # of the trail of release 0.2
 _LABEL_BYTES: Final = 6  # of a digest: no one finds a name with the digest of another's
 _SPARE_PARTS: Final = 64  # this part of the bound is freed at once, so that not every new file compares all owners
@@ -62,13 +63,12 @@ class Series:
         self._bounds: Final = bounds._replace(total=total, file=min(bounds.file, total // 8))
         names = os.listdir(folder)
         self._ledger: Final = Ledger(folder, name, names, min(limits.audit_ledger_bytes, total // 8))
-        pattern = re.compile(rf"{name}-(\d+)(?:-(\w+)-(\w+)-(\w+)-(\w+))?\.jsonl")
-        found = sorted(filter(None, map(pattern.fullmatch, names)), key=lambda each: int(each[1]))
-        known = filter(None, map(pattern.fullmatch, self._ledger.reached))  # a missing file keeps its number
+        found = sorted(_numbered(name, names), key=lambda each: int(each[1]))
+        known = _numbered(name, self._ledger.reached)  # a missing file keeps its number
         self._number = max((int(each[1]) for each in (*found, *known)), default=0)
         by_label: dict[_Label, list[str]] = {}
         for each in found:
-            by_label.setdefault(each.groups("")[1:], []).append(each[0])
+            by_label.setdefault(each.groups("")[1:], []).append(each.string)
         self._trails: Final = {label: trail.reopen(folder, own) for label, own in by_label.items()}
         self._total = sum(map(self._weight, self.files()))
 
@@ -178,3 +178,8 @@ def _label(owner: Owner) -> _Label:
     """Names of users never become names of files."""
     *names, kind = owner
     return *(blake3(name.encode(errors="replace")).hexdigest(length=_LABEL_BYTES) for name in names), kind
+
+
+def _numbered(series: str, names: Iterable[str]) -> list[re.Match[str]]:
+    """Those of the names that are files of a series, with their numbers and labels."""
+    return [found for name in names if name.startswith(series) and (found := _NUMBERED.fullmatch(name, len(series)))]
