@@ -7,7 +7,7 @@ who has the cluster key, because that key decrypts all secrets anyway.
 
 import base64
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from functools import partial
 from itertools import islice
@@ -21,7 +21,7 @@ from mys3d.engine.decisions import decide_at_once
 from mys3d.engine.identities import acting_as
 from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import Reason, Rejected, Unavailable
-from mys3d.model.access import Credential, ReadyMade, User, is_scoped
+from mys3d.model.access import ROOT_ACCOUNT, Credential, ReadyMade, User, account_number, is_scoped
 from mys3d.model.names import AccessKey, BucketName, Instant, UserId
 from mys3d.policy.decide import Resource
 from mys3d.policy.facts import Context
@@ -116,11 +116,22 @@ async def create_user(ports: Ports, request: calls.CreateUser) -> UserAnswer:
 async def add_user(ports: Ports, name: str, email: str = "", **more: Any) -> User:
     """`more`: further fields of `CreateUser`. Raises Rejected (USER_EXISTS, TOO_LARGE, NO_SUCH_USER, NO_SUCH_POLICY),
     Unavailable, OutcomeUnknown."""
-    if len(await ports.registry.scan(queries.users)) >= limits.users_max:
-        raise Rejected(Reason.TOO_LARGE, f"there are {limits.users_max} users already")
+    _check_room(await ports.registry.scan(queries.users), UserId(more.get("account", "")))
     user_id = UserId(ports.entropy.token(_USER_ID_BYTES).hex())
     await ports.registry.propose(CreateUser(user_id, name, email, **more))
     return find_user(ports.registry.view(), user_id)
+
+
+def _check_room(users: Sequence[User], account: UserId) -> None:
+    """Raise Rejected TOO_LARGE. Accounts other than root's cannot use up the users of the whole cluster."""
+    if len(users) >= limits.users_max:
+        raise Rejected(Reason.TOO_LARGE, f"there are {limits.users_max} users already")
+    if account_number(account) in ("", ROOT_ACCOUNT):
+        return
+    if sum(user.account == account for user in users) >= limits.account_users_max:
+        raise Rejected(Reason.TOO_LARGE, f"an account has at most {limits.account_users_max} users")
+    if len(users) >= limits.users_max - limits.users_reserved:
+        raise Rejected(Reason.TOO_LARGE, f"the last {limits.users_reserved} users of the cluster are reserved for root")
 
 
 async def list_users(ports: Ports, request: calls.ListUsers) -> list[UserAnswer]:

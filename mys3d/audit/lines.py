@@ -82,7 +82,7 @@ def owner_of(event: Event, *, is_refusal: bool) -> Owner:
     caller, method = event.caller, event.method
     if is_refusal:
         kind = REFUSALS
-    elif method in READS:
+    elif event.is_read or method in READS:
         kind = "reads"
     elif method == "DELETE" or event.keys:
         kind = "deletions"

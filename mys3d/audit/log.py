@@ -52,13 +52,14 @@ class _Choice(ABC):
         self._refused_in: Final[Counter[str]] = Counter()  # ... by account
 
     def note(self, event: Event) -> None:
-        if event.status < 300 and event.method in READS and not self.has_reads:
+        is_read = event.is_read or event.method in READS
+        if event.status < 300 and is_read and not self.has_reads:
             return
         if event.keys:
             self._note_keys(event)
         elif is_refused(event):
             self._note_refusal(self._clock.now(), event)
-        elif self.has_reads if event.method in READS else not 400 <= event.status < 500:  # else nothing changed
+        elif self.has_reads if is_read else not 400 <= event.status < 500:  # else nothing changed
             event.refusal = None  # what was decided by older rows was decided again, and allowed
             self._keep(owner_of(event, is_refusal=False), self._clock.now(), event)
 

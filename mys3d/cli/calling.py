@@ -15,12 +15,13 @@ import click
 import msgspec
 from msgspec import inspect
 
-from mys3d.admin.calls import CALLS, Call, Request, Right, call_of, is_secret
+from mys3d.admin.calls import CALLS, Call, Request, Right, call_of
 from mys3d.admin.fields import fields_of, help_of, kind_of, refusal
 from mys3d.cli import admin_client
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask_yes, echo
+from mys3d.model.declarations import without_secrets
 
 data_option = click.option("--data", metavar="DIR", help="The node's directory [MYS3D_DATA, ./mys3d-data].")
 _PLANS: Final = "dry_run"  # the field of calls that can return a plan
@@ -68,7 +69,7 @@ def _command(call: Call) -> click.Command:
     fields = [field for field in fields_of(call.record) if field.name != _PLANS]
     command = click.Command(
         call.name,
-        params=[_option(field) for field in fields],
+        params=[_option(call, field) for field in fields],
         callback=partial(_run, call),
         help=call.record.__doc__,
     )
@@ -80,7 +81,7 @@ def _command(call: Call) -> click.Command:
     return command
 
 
-def _option(field: inspect.Field) -> click.Option:
+def _option(call: Call, field: inspect.Field) -> click.Option:
     kind = kind_of(field)
     given: dict[str, Any] = {"help": help_of(field), "required": field.required}
     match kind:
@@ -93,7 +94,7 @@ def _option(field: inspect.Field) -> click.Option:
         case inspect.VarTupleType(item_type=inspect.StrType()):
             given["multiple"] = True
     flag = f"--{field.name.replace('_', '-')}"
-    if is_secret(field.name):  # every account of the machine can see the arguments of a process
+    if call.is_secret(field.name):  # every account of the machine can see the arguments of a process
         flag = f"{flag}-file"
         given |= {"type": click.File(), "metavar": "FILE", "callback": _read_line}
         given["help"] += " From a file; -: standard input."
@@ -116,7 +117,7 @@ def _run(
         _show(call_node(directory, request), as_json and dry_run, is_aside=not dry_run)
         request = msgspec.structs.replace(request, **{_PLANS: False})
     elif dry_run:
-        shown = {name: "..." if is_secret(name) else each for name, each in msgspec.to_builtins(request).items()}
+        shown = without_secrets(call.secrets, msgspec.to_builtins(request))
         echo(f"{call.method} {call.name} {msgspec.json.encode(shown).decode()}")
     if dry_run:
         return

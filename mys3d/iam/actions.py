@@ -3,7 +3,7 @@
     class CreateUser(Parameters, frozen=True):
         user_name: UserName
 
-    @action(IAM, CreateUser, on=new_user)
+    @action(IAM, CreateUser, Impact.GRANT, on=new_user)
     async def create_user(call: Call, request: CreateUser) -> Tree: ...
 
 Law: an action runs only after `decide` has allowed it on the resource that `on` names, and sees everything that was
@@ -14,7 +14,9 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, TypeVar
 
+from mys3d.api.restrictions import Granted
 from mys3d.iam.wire import Parameters
+from mys3d.model.declarations import Declaration, Impact, check_secrets, hidden
 from mys3d.operations.call import Call
 from mys3d.s3.xml import Tree
 
@@ -32,6 +34,9 @@ IAM: Final = Service("iam", "2010-05-08", "https://iam.amazonaws.com/doc/2010-05
 STS: Final = Service("sts", "2011-06-15", "https://sts.amazonaws.com/doc/2011-06-15/")
 
 
+Grants = Callable[[Call, Any], Awaitable[Granted]]
+
+
 @dataclass(frozen=True, slots=True)
 class Row:
     """One action."""
@@ -42,14 +47,9 @@ class Row:
     run: Callable[[Call, Any], Awaitable[Tree | None]]
     on: Callable[[Call, Any], str] | None  # the ARN of what it is about
     is_signed: bool  # False: it is for people who have no key yet
-    is_read: bool  # it changes nothing and shows no secret
-    secrets: frozenset[str]  # parameters that no log may hold
+    declaration: Declaration
     said: Callable[[Call, Any], Mapping[str, str]] | None  # what conditions may ask about it, as `Context.said`
-
-    @property
-    def permission(self) -> str:
-        """As policies name it."""
-        return f"{self.service.name}:{self.name}"
+    grants: Grants | None  # of a granting action: to whom. None: anything to anyone
 
 
 TABLE: Final[dict[str, Row]] = {}
@@ -60,20 +60,22 @@ Handler = TypeVar("Handler", bound=Callable[..., Awaitable[Tree | None]])
 def action(
     service: Service,
     record: type[Parameters],
+    impact: Impact,
     *,
     on: Callable[[Call, Any], str] | None = None,
     is_signed: bool = True,
-    is_read: bool | None = None,
+    grants: Grants | None = None,
     secrets: tuple[str, ...] = (),
     said: Callable[[Call, Any], Mapping[str, str]] | None = None,
 ) -> Callable[[Handler], Handler]:
-    """Put the decorated function into the table, under the name of `record`. `is_read`: None: its name says so."""
+    """Put the decorated function into the table, under the name of `record`. `secrets`: no log holds these."""
 
     def enter(run: Handler) -> Handler:
         name = record.__name__
         assert name not in TABLE, f"{name} is in the table twice"
-        reads = name.startswith(("Get", "List")) if is_read is None else is_read
-        TABLE[name] = Row(name, service, record, run, on, is_signed, reads, frozenset(secrets), said)
+        check_secrets(hidden(*secrets), record.__struct_encode_fields__)
+        declaration = Declaration(f"{service.name}:{name}", impact, hidden(*secrets))
+        TABLE[name] = Row(name, service, record, run, on, is_signed, declaration, said, grants)
         return run
 
     return enter

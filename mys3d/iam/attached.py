@@ -5,13 +5,15 @@ ready-made ones, which belong to the account `aws`.
 """
 
 import re
-from typing import Final
+from typing import Any, Final
 from urllib.parse import quote
 
+from mys3d.api.restrictions import Granted, ToIdentity, Unspecified
 from mys3d.errors import S3Error
 from mys3d.iam.account import READY_MADE_ARN, Entity, Kind, arn_of_policy
 from mys3d.iam.entities import Name, OfEntity, PagedOfEntity, change, for_each, page
 from mys3d.model.access import bare, scoped
+from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
 from mys3d.policy.language import PolicyFault
 from mys3d.policy.ready_made import ACTIONS, parsed
@@ -68,26 +70,26 @@ class OfInline(OfEntity, frozen=True):
     policy_name: Name
 
 
-@for_each("Put{}Policy", PutInline)
+@for_each("Put{}Policy", PutInline, Impact.GRANT)
 async def put_inline(call: Call, who: Entity, request: PutInline) -> None:
     own = dict(who.rights.inline) | {request.policy_name: checked(request.policy_document)}
     await change(call, who, inline=tuple(own.items()))
 
 
-@for_each("Get{}Policy", OfInline)
+@for_each("Get{}Policy", OfInline, Impact.READ)
 async def get_inline(_: Call, who: Entity, request: OfInline) -> Tree:
     document = _own(who, request.policy_name)
     name = request.policy_name
     return {f"{who.kind}Name": who.name, "PolicyName": name, "PolicyDocument": shown_document(document)}
 
 
-@for_each("Delete{}Policy", OfInline)
+@for_each("Delete{}Policy", OfInline, Impact.GRANT)
 async def delete_inline(call: Call, who: Entity, request: OfInline) -> None:
     _own(who, request.policy_name)
     await change(call, who, inline=tuple(each for each in who.rights.inline if each[0] != request.policy_name))
 
 
-@for_each("List{}Policies", PagedOfEntity)
+@for_each("List{}Policies", PagedOfEntity, Impact.READ)
 async def list_inline(_: Call, who: Entity, request: PagedOfEntity) -> Tree:
     return page(request, "PolicyNames", ((name, name) for name, _ in who.rights.inline))
 
@@ -108,14 +110,14 @@ class ListAttached(PagedOfEntity, frozen=True):
     path_prefix: str = "/"
 
 
-@for_each("Attach{}Policy", Attach)
+@for_each("Attach{}Policy", Attach, Impact.GRANT)
 async def attach(call: Call, who: Entity, request: Attach) -> None:
     policy = stored_policy(call, request.policy_arn)
     if policy not in who.rights.policies:
         await change(call, who, policies=(*who.rights.policies, policy))
 
 
-@for_each("Detach{}Policy", Attach)
+@for_each("Detach{}Policy", Attach, Impact.GRANT)
 async def detach(call: Call, who: Entity, request: Attach) -> None:
     kept = tuple(each for each in who.rights.policies if arn_of_policy(call, each) != request.policy_arn)
     if len(kept) == len(who.rights.policies):
@@ -123,7 +125,7 @@ async def detach(call: Call, who: Entity, request: Attach) -> None:
     await change(call, who, policies=kept)
 
 
-@for_each("ListAttached{}Policies", ListAttached)
+@for_each("ListAttached{}Policies", ListAttached, Impact.READ)
 async def list_attached(call: Call, who: Entity, request: ListAttached) -> Tree:
     arns = {each: arn_of_policy(call, each) for each in who.rights.policies}
     rows = (
@@ -141,11 +143,23 @@ class PutBoundary(OfEntity, frozen=True):
 _LIMITED: Final = (Kind.USER, Kind.ROLE)
 
 
-@for_each("Put{}PermissionsBoundary", PutBoundary, _LIMITED)
+def _with_boundary(call: Call, who: Entity, request: PutBoundary) -> Granted:
+    """A first boundary only takes away."""
+    before = who.rights.boundary
+    return ToIdentity((before, stored_policy(call, request.permissions_boundary))) if before else None
+
+
+async def new_identity(call: Call, request: Any) -> Granted:
+    """What CreateUser and CreateRole grant."""
+    named = request.permissions_boundary
+    return ToIdentity((stored_policy(call, named) if named else "",))
+
+
+@for_each("Put{}PermissionsBoundary", PutBoundary, Impact.GRANT, _LIMITED, grants=_with_boundary)
 async def put_boundary(call: Call, who: Entity, request: PutBoundary) -> None:
     await change(call, who, boundary=stored_policy(call, request.permissions_boundary))
 
 
-@for_each("Delete{}PermissionsBoundary", OfEntity, _LIMITED)
+@for_each("Delete{}PermissionsBoundary", OfEntity, Impact.GRANT, _LIMITED, grants=lambda *_: Unspecified())
 async def delete_boundary(call: Call, who: Entity, _: OfEntity) -> None:
     await change(call, who, boundary="")

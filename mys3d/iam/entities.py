@@ -1,6 +1,6 @@
 """What users, groups and roles have in common in IAM's actions.        Floor: iam. Called by: files of actions.
 
-    @for_each("Put{}Policy", PutInline)
+    @for_each("Put{}Policy", PutInline, Impact.GRANT)
     async def put_inline(call: Call, who: Entity, request: PutInline) -> None: ...
 
 makes PutUserPolicy, PutGroupPolicy and PutRolePolicy, whose parameters are UserName, GroupName and RoleName.
@@ -14,18 +14,20 @@ from msgspec import UNSET, Meta, UnsetType
 
 from mys3d import limits
 from mys3d.admin.policy_sizes import propose_within_limit
+from mys3d.api.restrictions import Granted, ToIdentity, Unspecified
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, arn_of_policy, find, look_up
-from mys3d.iam.actions import IAM, action
+from mys3d.iam.actions import IAM, Grants, action
 from mys3d.iam.wire import Parameters
+from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
 from mys3d.policy.decide import Resource
 from mys3d.registry.rights import changed
 from mys3d.s3.xml import Node, Tree
 
-Name = Annotated[str, Meta(pattern=r"^[A-Za-z0-9_+=,.@-]{1,128}$")]
+Name = Annotated[str, Meta(pattern=r"^[A-Za-z0-9_+=,.@-]{1,128}\Z")]
 NewName = Annotated[Name, Meta(max_length=64)]  # of users and roles. IAM User Guide, "IAM and STS quotas"
-Path = Annotated[str, Meta(pattern=r"^/([!-~]{1,510}/)?$")]
+Path = Annotated[str, Meta(pattern=r"^/([!-~]{1,510}/)?\Z")]
 Items = Annotated[int, Meta(ge=1, le=1000)]
 Description = Annotated[str, Meta(max_length=1000)]
 
@@ -56,19 +58,38 @@ class PagedOfEntity(OfEntity, frozen=True, kw_only=True):
 
 
 T = TypeVar("T")
+Gains = Callable[[Call, Entity, Any], Granted]
 Run = TypeVar("Run", bound=Callable[[Call, Entity, Any], Awaitable[Tree | None]])
 
 
-def for_each(template: str, record: type[OfEntity], kinds: Iterable[Kind] = Kind) -> Callable[[Run], Run]:
-    """Put an action into the table for each kind, whose word has its place in `template`."""
+def for_each(
+    template: str, record: type[OfEntity], impact: Impact, kinds: Iterable[Kind] = Kind, *, grants: Gains | None = None
+) -> Callable[[Run], Run]:
+    """Put an action into the table for each kind, whose word has its place in `template`.
+
+    `grants`: what a granting action gives. None: permissions to the user, group or role that it names.
+    """
 
     def enter(run: Run) -> Run:
         for kind in kinds:
             parameters = of_kind(template.format(kind), record, kind)
-            action(IAM, parameters, on=_place_of(kind), said=_said_of(kind))(_found(kind, run))
+            gains = _granted(kind, grants or (lambda _call, who, _request: gained_by(who)))
+            action(IAM, parameters, impact, on=_place_of(kind), said=_said_of(kind), grants=gains)(_found(kind, run))
         return run
 
     return enter
+
+
+def gained_by(who: Entity) -> Granted:
+    """Permissions for a user or role. Those of a group reach members with any boundary, also later ones."""
+    return Unspecified() if who.kind is Kind.GROUP else ToIdentity((who.rights.boundary,))
+
+
+def _granted(kind: Kind, grants: Gains) -> Grants:
+    async def granted(call: Call, request: OfEntity) -> Granted:
+        return grants(call, find(call, kind, request.name), request)
+
+    return granted
 
 
 def of_kind(name: str, record: type[OfEntity], kind: Kind) -> type[OfEntity]:
@@ -185,16 +206,16 @@ class UntagEntity(OfEntity, frozen=True):
 _TAGGED: Final = (Kind.USER, Kind.ROLE)
 
 
-@for_each("Tag{}", TagEntity, _TAGGED)
+@for_each("Tag{}", TagEntity, Impact.GRANT, _TAGGED)
 async def tag_entity(call: Call, who: Entity, request: TagEntity) -> None:
     await change(call, who, tags=tagged(who.rights.tags, request.tags))
 
 
-@for_each("Untag{}", UntagEntity, _TAGGED)
+@for_each("Untag{}", UntagEntity, Impact.GRANT, _TAGGED)
 async def untag_entity(call: Call, who: Entity, request: UntagEntity) -> None:
     await change(call, who, tags=untagged(who.rights.tags, request.tag_keys))
 
 
-@for_each("List{}Tags", PagedOfEntity, _TAGGED)
+@for_each("List{}Tags", PagedOfEntity, Impact.READ, _TAGGED)
 async def list_tags(_: Call, who: Entity, request: PagedOfEntity) -> Tree:
     return page(request, "Tags", ((name, {"Key": name, "Value": value}) for name, value in who.rights.tags))

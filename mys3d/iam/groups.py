@@ -3,6 +3,7 @@
 from msgspec import UNSET, UnsetType
 
 from mys3d import limits
+from mys3d.api.restrictions import Granted
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, everyone, find, look_up, of_person
 from mys3d.iam.actions import IAM, action
@@ -15,12 +16,14 @@ from mys3d.iam.entities import (
     change,
     check_new_place,
     for_each,
+    gained_by,
     page,
     place_of,
 )
 from mys3d.iam.users import shown_user
 from mys3d.iam.wire import Parameters
 from mys3d.model.access import scoped
+from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
 from mys3d.registry import queries
 from mys3d.registry.commands import RenameGroup, SetRights
@@ -47,7 +50,7 @@ def _all(call: Call, request: ListGroups) -> str:
     return arn(call, f"group{request.path_prefix}")
 
 
-@action(IAM, CreateGroup, on=_new)
+@action(IAM, CreateGroup, Impact.CHANGE, on=_new)
 async def create_group(call: Call, request: CreateGroup) -> Tree:
     name = scoped(call.caller.user, request.group_name)
     command = SetRights(of_group(name), 0, name=name, path=request.path, created_at=call.services.ports.clock.now())
@@ -65,7 +68,7 @@ async def create(call: Call, kind: Kind, name: str, command: SetRights) -> Entit
     return find(call, kind, name)
 
 
-@action(IAM, ListGroups, on=_all)
+@action(IAM, ListGroups, Impact.READ, on=_all)
 async def list_groups(call: Call, request: ListGroups) -> Tree:
     def found(reader: Reader) -> list[Entity]:
         return everyone(reader, call.caller.user, Kind.GROUP, request.path_prefix)
@@ -82,7 +85,7 @@ class UpdateGroup(OfEntity, frozen=True):
 _GROUPS = (Kind.GROUP,)
 
 
-@for_each("Get{}", PagedOfEntity, _GROUPS)
+@for_each("Get{}", PagedOfEntity, Impact.READ, _GROUPS)
 async def get_group(call: Call, who: Entity, request: PagedOfEntity) -> Tree:
     view = call.services.ports.registry.view()
     found = (queries.user(view, each) for each in queries.members_of(view, who.rights.name))
@@ -91,7 +94,7 @@ async def get_group(call: Call, who: Entity, request: PagedOfEntity) -> Tree:
     return {"Group": shown_group(call, who), **shown}
 
 
-@for_each("Update{}", UpdateGroup, _GROUPS)
+@for_each("Update{}", UpdateGroup, Impact.GRANT, _GROUPS)
 async def update_group(call: Call, who: Entity, request: UpdateGroup) -> None:
     await check_new_place(call, who, request, request.new_path, request.new_group_name)
     if request.new_path is not UNSET and request.new_path != who.rights.path:
@@ -101,7 +104,7 @@ async def update_group(call: Call, who: Entity, request: UpdateGroup) -> None:
         await call.services.ports.registry.propose(renamed)
 
 
-@for_each("Delete{}", OfEntity, _GROUPS)
+@for_each("Delete{}", OfEntity, Impact.CHANGE, _GROUPS)
 async def delete_group(call: Call, who: Entity, _: OfEntity) -> None:
     await delete(call, who)
 
@@ -117,14 +120,19 @@ class Membership(OfEntity, frozen=True):
     user_name: Name
 
 
-@for_each("AddUserTo{}", Membership, _GROUPS)
+def _to_member(call: Call, _: Entity, request: Membership) -> Granted:
+    """Leaving a group grants too: its policies may deny something."""
+    return gained_by(find(call, Kind.USER, request.user_name))
+
+
+@for_each("AddUserTo{}", Membership, Impact.GRANT, _GROUPS, grants=_to_member)
 async def add_user_to_group(call: Call, who: Entity, request: Membership) -> None:
     user = find(call, Kind.USER, request.user_name)
     if who.holder not in map(of_group, user.rights.groups):
         await change(call, user, groups=(*user.rights.groups, who.rights.name))
 
 
-@for_each("RemoveUserFrom{}", Membership, _GROUPS)
+@for_each("RemoveUserFrom{}", Membership, Impact.GRANT, _GROUPS, grants=_to_member)
 async def remove_user_from_group(call: Call, who: Entity, request: Membership) -> None:
     user = find(call, Kind.USER, request.user_name)
     kept = tuple(each for each in user.rights.groups if of_group(each) != who.holder)
@@ -132,7 +140,7 @@ async def remove_user_from_group(call: Call, who: Entity, request: Membership) -
         await change(call, user, groups=kept)
 
 
-@for_each("ListGroupsFor{}", PagedOfEntity, (Kind.USER,))
+@for_each("ListGroupsFor{}", PagedOfEntity, Impact.READ, (Kind.USER,))
 async def list_groups_for_user(call: Call, who: Entity, request: PagedOfEntity) -> Tree:
     view, head = call.services.ports.registry.view(), call.caller.user
     found = (look_up(view, head, Kind.GROUP, each.rpartition("/")[2]) for each in who.rights.groups)

@@ -9,13 +9,15 @@ from typing import Annotated, Literal
 from msgspec import Meta
 
 from mys3d.admin import access, calls
+from mys3d.api.restrictions import Granted
 from mys3d.errors import S3Error
 from mys3d.iam.account import arn, is_in, of_person
 from mys3d.iam.actions import IAM, action
 from mys3d.iam.entities import Name, Paged, page
-from mys3d.iam.users import owner_of, user_or_caller
+from mys3d.iam.users import credential_for, owner_of, user_or_caller
 from mys3d.iam.wire import Parameters
 from mys3d.model.access import Credential
+from mys3d.model.declarations import Impact
 from mys3d.model.names import AccessKey, UserId
 from mys3d.operations.call import Call
 from mys3d.registry import queries
@@ -57,7 +59,7 @@ def _owner_arn(call: Call, request: Owned) -> str:
     return user_or_caller(call, request.user_name)
 
 
-@action(IAM, CreateAccessKey, on=_owner_arn)
+@action(IAM, CreateAccessKey, Impact.GRANT, on=_owner_arn, grants=credential_for)
 async def create_access_key(call: Call, request: CreateAccessKey) -> Tree:
     owner, name = owner_of(call, request.user_name)
     if queries.user(call.services.ports.registry.view(), owner) is None:
@@ -69,18 +71,22 @@ async def create_access_key(call: Call, request: CreateAccessKey) -> Tree:
     return {"AccessKey": {**_shown(found, name), "SecretAccessKey": made["secret_key"]}}
 
 
-@action(IAM, UpdateAccessKey, on=_owner_arn)
+async def _enabled(call: Call, request: UpdateAccessKey) -> Granted:
+    return await credential_for(call, request) if request.status == "Active" else None
+
+
+@action(IAM, UpdateAccessKey, Impact.GRANT, on=_owner_arn, grants=_enabled)
 async def update_access_key(call: Call, request: UpdateAccessKey) -> None:
     key = _key_of(call, request)
     await call.services.ports.registry.propose(ChangeKey(key, is_disabled=request.status == "Inactive"))
 
 
-@action(IAM, DeleteAccessKey, on=_owner_arn)
+@action(IAM, DeleteAccessKey, Impact.CHANGE, on=_owner_arn)
 async def delete_access_key(call: Call, request: DeleteAccessKey) -> None:
     await call.services.ports.registry.propose(Removal(_key_of(call, request)))
 
 
-@action(IAM, ListAccessKeys, on=_owner_arn)
+@action(IAM, ListAccessKeys, Impact.READ, on=_owner_arn)
 async def list_access_keys(call: Call, request: ListAccessKeys) -> Tree:
     owner, name = owner_of(call, request.user_name)
     view = call.services.ports.registry.view()
@@ -90,7 +96,7 @@ async def list_access_keys(call: Call, request: ListAccessKeys) -> Tree:
     return {"UserName": name, **shown}
 
 
-@action(IAM, GetAccessKeyLastUsed, on=lambda call, _: arn(call, "user/*"))
+@action(IAM, GetAccessKeyLastUsed, Impact.READ, on=lambda call, _: arn(call, "user/*"))
 async def get_access_key_last_used(call: Call, request: GetAccessKeyLastUsed) -> Tree:
     view = call.services.ports.registry.view()
     key = queries.credential(view, AccessKey(request.access_key_id))

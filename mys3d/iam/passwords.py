@@ -5,7 +5,7 @@ sessions that the one before began. No answer and no log contains one.
 Source: IAM API Reference, CreateLoginProfile and its kin, ChangePassword.
 """
 
-from typing import Annotated, Final, NamedTuple
+from typing import Annotated, NamedTuple
 
 from msgspec import Meta
 
@@ -19,9 +19,10 @@ from mys3d.engine.sessions import mark_of, new_access_key
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.iam.actions import IAM, action
 from mys3d.iam.entities import Name
-from mys3d.iam.users import owner_of, user_or_caller
+from mys3d.iam.users import credential_for, owner_of, user_or_caller
 from mys3d.iam.wire import Parameters
 from mys3d.model.access import Password, User, bare
+from mys3d.model.declarations import Impact
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.model.sessions import Session
 from mys3d.operations.call import Call
@@ -64,14 +65,11 @@ class ChangePassword(Parameters, frozen=True, kw_only=True):
     new_password: _Text
 
 
-_SECRETS: Final = ("Password", "OldPassword", "NewPassword")
-
-
 def _on(call: Call, request: OfProfile) -> str:
     return user_or_caller(call, request.user_name)
 
 
-@action(IAM, CreateLoginProfile, on=_on, secrets=_SECRETS)
+@action(IAM, CreateLoginProfile, Impact.GRANT, on=_on, grants=credential_for, secrets=("Password",))
 async def create_login_profile(call: Call, request: CreateLoginProfile) -> Tree:
     if not request.password:
         raise S3Error("ValidationError", "Password: expected one for the user.")
@@ -83,7 +81,7 @@ async def create_login_profile(call: Call, request: CreateLoginProfile) -> Tree:
     return _shown(call, request)
 
 
-@action(IAM, UpdateLoginProfile, on=_on, secrets=_SECRETS)
+@action(IAM, UpdateLoginProfile, Impact.GRANT, on=_on, grants=credential_for, secrets=("Password",))
 async def update_login_profile(call: Call, request: UpdateLoginProfile) -> None:
     user, before = _find(call, request)
     must_change, ports = request.password_reset_required, call.services.ports
@@ -93,19 +91,26 @@ async def update_login_profile(call: Call, request: UpdateLoginProfile) -> None:
         await ports.registry.propose(SetPassword(user, before.digest, before.digest, must_change))
 
 
-@action(IAM, GetLoginProfile, on=_on)
+@action(IAM, GetLoginProfile, Impact.READ, on=_on)
 async def get_login_profile(call: Call, request: GetLoginProfile) -> Tree:
     return _shown(call, request)
 
 
-@action(IAM, DeleteLoginProfile, on=_on)
+@action(IAM, DeleteLoginProfile, Impact.CHANGE, on=_on)
 async def delete_login_profile(call: Call, request: DeleteLoginProfile) -> None:
     user, before = _find(call, request)
     await put_password(call.services.ports, user, "", before.digest)
 
 
-@action(IAM, ChangePassword, on=lambda call, _: user_or_caller(call, None), secrets=_SECRETS)
+@action(
+    IAM,
+    ChangePassword,
+    Impact.CHANGE,
+    on=lambda call, _: user_or_caller(call, None),
+    secrets=("OldPassword", "NewPassword"),
+)
 async def change_password(call: Call, request: ChangePassword) -> None:
+    """Grants nothing: who knows the present password can choose another one in the console as well."""
     services, user, address = call.services, _find(call, OfProfile())[0], call.context.address
     if seconds := services.attempts.begin(user, address, services.ports.clock.monotonic()):
         raise S3Error("AccessDenied", f"There were too many attempts: try again in {seconds} seconds.")

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin.policy_sizes import propose_within_limit
+from mys3d.api.restrictions import Granted, ToIdentity
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, arn_of_policy, everyone, identifier, is_in, of_holder
 from mys3d.iam.actions import IAM, action
@@ -18,6 +19,7 @@ from mys3d.iam.attached import checked, shown_document, stored_policy
 from mys3d.iam.entities import Description, Name, Paged, Path, Tag, cut, page, shown_tags, tagged, untagged
 from mys3d.iam.wire import Parameters
 from mys3d.model.access import NamedPolicy, bare, scoped
+from mys3d.model.declarations import Impact
 from mys3d.model.names import Instant
 from mys3d.operations.call import Call
 from mys3d.policy.ready_made import ACTIONS, text_of
@@ -28,7 +30,7 @@ from mys3d.registry.transaction import Reader
 from mys3d.s3 import dates
 from mys3d.s3.xml import Node, Tree
 
-_Version = Annotated[str, Meta(pattern=r"^v[1-9][0-9]{0,8}$")]
+_Version = Annotated[str, Meta(pattern=r"^v[1-9][0-9]{0,8}\Z")]
 
 
 class CreatePolicy(Parameters, frozen=True, kw_only=True):
@@ -104,7 +106,18 @@ def _on(_: Call, request: GetPolicy) -> str:
     return request.policy_arn
 
 
-@action(IAM, CreatePolicy, on=lambda call, request: arn(call, f"policy{request.path}{request.policy_name}"))
+async def _to_no_one(_: Call, __: CreatePolicy) -> Granted:
+    """No user has a new policy. A session may still name one that was deleted, so it is not harmless for sessions."""
+    return ToIdentity(())
+
+
+@action(
+    IAM,
+    CreatePolicy,
+    Impact.GRANT,
+    grants=_to_no_one,
+    on=lambda call, request: arn(call, f"policy{request.path}{request.policy_name}"),
+)
 async def create_policy(call: Call, request: CreatePolicy) -> Tree:
     registry, name = call.services.ports.registry, scoped(call.caller.user, request.policy_name)
     text, tags = checked(request.policy_document), tagged((), request.tags)
@@ -118,13 +131,13 @@ async def create_policy(call: Call, request: CreatePolicy) -> Tree:
     return {"Policy": shown_policy(call, name, [])}
 
 
-@action(IAM, GetPolicy, on=_on)
+@action(IAM, GetPolicy, Impact.READ, on=_on)
 async def get_policy(call: Call, request: GetPolicy) -> Tree:
     stored = stored_policy(call, request.policy_arn)
     return {"Policy": shown_policy(call, stored, await holders(call, stored))}
 
 
-@action(IAM, ListPolicies, on=lambda call, request: arn(call, f"policy{request.path_prefix}"))
+@action(IAM, ListPolicies, Impact.READ, on=lambda call, request: arn(call, f"policy{request.path_prefix}"))
 async def list_policies(call: Call, request: ListPolicies) -> Tree:
     people = await holders(call)
     rows: list[tuple[str, Node]] = []
@@ -144,7 +157,7 @@ async def policies_of(call: Call) -> list[str]:
     return [*(each.name for each in own), *(f"{READY_MADE}{name}" for name in ACTIONS)]
 
 
-@action(IAM, DeletePolicy, on=_on)
+@action(IAM, DeletePolicy, Impact.CHANGE, on=_on)
 async def delete_policy(call: Call, request: DeletePolicy) -> None:
     found = _changeable(call, request.policy_arn)
     if len(found.versions) > 1:
@@ -152,7 +165,7 @@ async def delete_policy(call: Call, request: DeletePolicy) -> None:
     await call.services.ports.registry.propose(PutPolicy(found.name, "", found.revision))
 
 
-@action(IAM, CreatePolicyVersion, on=_on)
+@action(IAM, CreatePolicyVersion, Impact.GRANT, on=_on)
 async def create_policy_version(call: Call, request: CreatePolicyVersion) -> Tree:
     found, text = _changeable(call, request.policy_arn), checked(request.policy_document)
     if len(found.versions) >= limits.policy_versions_max:
@@ -163,7 +176,7 @@ async def create_policy_version(call: Call, request: CreatePolicyVersion) -> Tre
     return {"PolicyVersion": _version(number, now, is_default=request.set_as_default)}
 
 
-@action(IAM, GetPolicyVersion, on=_on)
+@action(IAM, GetPolicyVersion, Impact.READ, on=_on)
 async def get_policy_version(call: Call, request: GetPolicyVersion) -> Tree:
     found = _policy(call, stored_policy(call, request.policy_arn))
     number, time, text = _numbered(found, request.version_id)
@@ -171,20 +184,20 @@ async def get_policy_version(call: Call, request: GetPolicyVersion) -> Tree:
     return {"PolicyVersion": {"Document": shown_document(text or found.text), **shown}}
 
 
-@action(IAM, ListPolicyVersions, on=_on)
+@action(IAM, ListPolicyVersions, Impact.READ, on=_on)
 async def list_policy_versions(call: Call, request: ListPolicyVersions) -> Tree:
     found = _policy(call, stored_policy(call, request.policy_arn))
     rows = ((f"v{number}", _version(number, time, is_default=not text)) for number, time, text in found.versions)
     return page(request, "Versions", rows)
 
 
-@action(IAM, SetDefaultPolicyVersion, on=_on)
+@action(IAM, SetDefaultPolicyVersion, Impact.GRANT, on=_on)
 async def set_default_policy_version(call: Call, request: SetDefaultPolicyVersion) -> None:
     found = _changeable(call, request.policy_arn)
     await _put(call, _switched(found, _numbered(found, request.version_id)[0]))
 
 
-@action(IAM, DeletePolicyVersion, on=_on)
+@action(IAM, DeletePolicyVersion, Impact.CHANGE, on=_on)
 async def delete_policy_version(call: Call, request: DeletePolicyVersion) -> None:
     found = _changeable(call, request.policy_arn)
     gone = _numbered(found, request.version_id)
@@ -193,25 +206,25 @@ async def delete_policy_version(call: Call, request: DeletePolicyVersion) -> Non
     await _put(call, replace(found, versions=tuple(each for each in found.versions if each != gone)))
 
 
-@action(IAM, TagPolicy, on=_on)
+@action(IAM, TagPolicy, Impact.CHANGE, on=_on)
 async def tag_policy(call: Call, request: TagPolicy) -> None:
     found = _changeable(call, request.policy_arn)
     await _put(call, replace(found, tags=tagged(found.tags, request.tags)))
 
 
-@action(IAM, UntagPolicy, on=_on)
+@action(IAM, UntagPolicy, Impact.CHANGE, on=_on)
 async def untag_policy(call: Call, request: UntagPolicy) -> None:
     found = _changeable(call, request.policy_arn)
     await _put(call, replace(found, tags=untagged(found.tags, request.tag_keys)))
 
 
-@action(IAM, ListPolicyTags, on=_on)
+@action(IAM, ListPolicyTags, Impact.READ, on=_on)
 async def list_policy_tags(call: Call, request: ListPolicyTags) -> Tree:
     found = _policy(call, stored_policy(call, request.policy_arn))
     return page(request, "Tags", ((name, {"Key": name, "Value": value}) for name, value in found.tags))
 
 
-@action(IAM, ListEntitiesForPolicy, on=_on)
+@action(IAM, ListEntitiesForPolicy, Impact.READ, on=_on)
 async def list_entities_for_policy(call: Call, request: ListEntitiesForPolicy) -> Tree:
     """Its pages have users, groups and roles together."""
     name, word = stored_policy(call, request.policy_arn), request.entity_filter

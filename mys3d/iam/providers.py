@@ -16,6 +16,7 @@ from mys3d.iam.actions import IAM, action
 from mys3d.iam.entities import Items, Paged, Tag, page, shown_tags, tagged, untagged
 from mys3d.iam.wire import Parameters
 from mys3d.model.access import IdentityProvider
+from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
 from mys3d.registry.accounts import PROVIDERS
 from mys3d.s3 import dates
@@ -99,7 +100,7 @@ def _new(call: Call, request: CreateOpenIDConnectProvider) -> str:
     return arn(call, f"oidc-provider/{_name_of(request.url)}")
 
 
-@action(IAM, CreateOpenIDConnectProvider, on=_new)
+@action(IAM, CreateOpenIDConnectProvider, Impact.GRANT, on=_new)
 async def create_provider(call: Call, request: CreateOpenIDConnectProvider) -> Tree:
     name, view = _name_of(request.url), call.services.ports.registry.view()
     if PROVIDERS.of(view, call.caller.account, name) is not None:
@@ -110,7 +111,7 @@ async def create_provider(call: Call, request: CreateOpenIDConnectProvider) -> T
     return {"OpenIDConnectProviderArn": _new(call, request), **shown_tags(tags)}
 
 
-@action(IAM, GetOpenIDConnectProvider, on=_on)
+@action(IAM, GetOpenIDConnectProvider, Impact.READ, on=_on)
 async def get_provider(call: Call, request: GetOpenIDConnectProvider) -> Tree:
     found = _find(call, request)[1]
     return {
@@ -122,19 +123,19 @@ async def get_provider(call: Call, request: GetOpenIDConnectProvider) -> Tree:
     }
 
 
-@action(IAM, ListOpenIDConnectProviders, on=lambda call, _: arn(call, "oidc-provider/*"))
+@action(IAM, ListOpenIDConnectProviders, Impact.READ, on=lambda call, _: arn(call, "oidc-provider/*"))
 async def list_providers(call: Call, _: ListOpenIDConnectProviders) -> Tree:
     found = PROVIDERS.all(call.services.ports.registry.view(), call.caller.account)
     arns: list[Node] = [{"Arn": arn(call, f"oidc-provider/{_name_of(each.url)}")} for each in found]
     return {"OpenIDConnectProviderList": {"member": arns}}
 
 
-@action(IAM, DeleteOpenIDConnectProvider, on=_on)
+@action(IAM, DeleteOpenIDConnectProvider, Impact.CHANGE, on=_on)
 async def delete_provider(call: Call, request: DeleteOpenIDConnectProvider) -> None:
     await _put(call, _find(call, request)[0], None)
 
 
-@action(IAM, AddClientIDToOpenIDConnectProvider, on=_on)
+@action(IAM, AddClientIDToOpenIDConnectProvider, Impact.GRANT, on=_on)
 async def add_client(call: Call, request: AddClientIDToOpenIDConnectProvider) -> None:
     name, found = _find(call, request)
     clients = tuple(dict.fromkeys((*found.clients, request.client)))
@@ -143,32 +144,32 @@ async def add_client(call: Call, request: AddClientIDToOpenIDConnectProvider) ->
     await _put(call, name, msgspec.structs.replace(found, clients=clients))
 
 
-@action(IAM, RemoveClientIDFromOpenIDConnectProvider, on=_on)
+@action(IAM, RemoveClientIDFromOpenIDConnectProvider, Impact.CHANGE, on=_on)
 async def remove_client(call: Call, request: RemoveClientIDFromOpenIDConnectProvider) -> None:
     name, found = _find(call, request)
     clients = tuple(each for each in found.clients if each != request.client)
     await _put(call, name, msgspec.structs.replace(found, clients=clients))
 
 
-@action(IAM, UpdateOpenIDConnectProviderThumbprint, on=_on)
+@action(IAM, UpdateOpenIDConnectProviderThumbprint, Impact.CHANGE, on=_on)
 async def update_thumbprints(call: Call, request: UpdateOpenIDConnectProviderThumbprint) -> None:
     name, found = _find(call, request)
     await _put(call, name, msgspec.structs.replace(found, thumbprints=request.thumbprint_list))
 
 
-@action(IAM, TagOpenIDConnectProvider, on=_on)
+@action(IAM, TagOpenIDConnectProvider, Impact.CHANGE, on=_on)
 async def tag_provider(call: Call, request: TagOpenIDConnectProvider) -> None:
     name, found = _find(call, request)
     await _put(call, name, msgspec.structs.replace(found, tags=tagged(found.tags, request.tags)))
 
 
-@action(IAM, UntagOpenIDConnectProvider, on=_on)
+@action(IAM, UntagOpenIDConnectProvider, Impact.CHANGE, on=_on)
 async def untag_provider(call: Call, request: UntagOpenIDConnectProvider) -> None:
     name, found = _find(call, request)
     await _put(call, name, msgspec.structs.replace(found, tags=untagged(found.tags, request.tag_keys)))
 
 
-@action(IAM, ListOpenIDConnectProviderTags, on=_on)
+@action(IAM, ListOpenIDConnectProviderTags, Impact.READ, on=_on)
 async def list_provider_tags(call: Call, request: ListOpenIDConnectProviderTags) -> Tree:
     tags = _find(call, request)[1].tags
     paged = Paged(marker=request.marker, max_items=request.max_items)

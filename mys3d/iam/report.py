@@ -15,6 +15,7 @@ from mys3d.iam.policies import holders, policies_of, shown_policy, shown_version
 from mys3d.iam.roles import shown_role
 from mys3d.iam.users import shown_user
 from mys3d.model.access import bare
+from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
 from mys3d.registry.rights import READY_MADE
 from mys3d.s3.xml import Node, Tree
@@ -31,7 +32,7 @@ class GetAccountAuthorizationDetails(Paged, frozen=True):
     filter: tuple[_Word, ...] = ()  # empty: everything
 
 
-@action(IAM, GetAccountAuthorizationDetails, on=lambda call, _: arn(call, "*"))
+@action(IAM, GetAccountAuthorizationDetails, Impact.READ, on=lambda call, _: arn(call, "*"))
 async def get_account_authorization_details(call: Call, request: GetAccountAuthorizationDetails) -> Tree:
     people = await holders(call)
     found: list[tuple[str, Entity | str]] = [

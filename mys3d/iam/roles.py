@@ -11,7 +11,7 @@ from mys3d.engine.principals import EXPECTED, named_in, unknown_among
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, everyone, find
 from mys3d.iam.actions import IAM, action
-from mys3d.iam.attached import shown_boundary, shown_document, stored_policy
+from mys3d.iam.attached import new_identity, shown_boundary, shown_document, stored_policy
 from mys3d.iam.entities import (
     Description,
     NewName,
@@ -30,6 +30,7 @@ from mys3d.iam.entities import (
 from mys3d.iam.groups import create, delete
 from mys3d.iam.wire import Parameters
 from mys3d.model.access import scoped
+from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
 from mys3d.policy.language import PolicyFault
 from mys3d.policy.trust import parsed_trust
@@ -64,7 +65,7 @@ def _all(call: Call, request: ListRoles) -> str:
     return arn(call, f"role{request.path_prefix}")
 
 
-@action(IAM, CreateRole, on=_new, said=lambda _, request: said_by(request))
+@action(IAM, CreateRole, Impact.GRANT, on=_new, said=lambda _, request: said_by(request), grants=new_identity)
 async def create_role(call: Call, request: CreateRole) -> Tree:
     name = scoped(call.caller.user, request.role_name)
     command = SetRights(
@@ -96,7 +97,7 @@ async def _checked(call: Call, document: str) -> str:
     return document
 
 
-@action(IAM, ListRoles, on=_all)
+@action(IAM, ListRoles, Impact.READ, on=_all)
 async def list_roles(call: Call, request: ListRoles) -> Tree:
     def found(reader: Reader) -> list[Entity]:
         return everyone(reader, call.caller.user, Kind.ROLE, request.path_prefix)
@@ -121,12 +122,12 @@ class UpdateTrust(OfEntity, frozen=True):
 _ROLES = (Kind.ROLE,)
 
 
-@for_each("Get{}", OfEntity, _ROLES)
+@for_each("Get{}", OfEntity, Impact.READ, _ROLES)
 async def get_role(call: Call, who: Entity, _: OfEntity) -> Tree:
     return {"Role": shown_role(call, who)}
 
 
-@for_each("Update{}", UpdateRole, _ROLES)
+@for_each("Update{}", UpdateRole, Impact.GRANT, _ROLES)
 async def update_role(call: Call, who: Entity, request: UpdateRole) -> Tree:
     seconds = request.max_session_duration
     await change(
@@ -138,18 +139,18 @@ async def update_role(call: Call, who: Entity, request: UpdateRole) -> Tree:
     return {}
 
 
-@for_each("Update{}Description", Describe, _ROLES)
+@for_each("Update{}Description", Describe, Impact.CHANGE, _ROLES)
 async def update_role_description(call: Call, who: Entity, request: Describe) -> Tree:
     await change(call, who, description=request.description)
     return {"Role": shown_role(call, find(call, Kind.ROLE, who.name))}
 
 
-@for_each("UpdateAssume{}Policy", UpdateTrust, _ROLES)
+@for_each("UpdateAssume{}Policy", UpdateTrust, Impact.GRANT, _ROLES)
 async def update_trust(call: Call, who: Entity, request: UpdateTrust) -> None:
     await change(call, who, trust=await _checked(call, request.policy_document))
 
 
-@for_each("Delete{}", OfEntity, _ROLES)
+@for_each("Delete{}", OfEntity, Impact.CHANGE, _ROLES)
 async def delete_role(call: Call, who: Entity, _: OfEntity) -> None:
     await delete(call, who)
 

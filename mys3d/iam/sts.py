@@ -14,6 +14,7 @@ from mys3d.iam.actions import STS, action
 from mys3d.iam.sts_sessions import SECONDS_MIN, begin, issue
 from mys3d.iam.wire import Parameters
 from mys3d.model.access import bare
+from mys3d.model.declarations import Impact
 from mys3d.model.names import UserId
 from mys3d.operations.call import Call
 from mys3d.registry import queries
@@ -28,7 +29,7 @@ class GetSessionToken(Parameters, frozen=True):
     duration_seconds: Annotated[int, Meta(ge=SECONDS_MIN, le=129_600)] = 43_200
 
 
-@action(STS, GetCallerIdentity)
+@action(STS, GetCallerIdentity, Impact.READ)
 async def get_caller_identity(call: Call, _: GetCallerIdentity) -> Tree:
     """Anyone may ask."""
     identity, name = caller_names(call)
@@ -53,7 +54,7 @@ def session_arn(account: str, role: str, session: str) -> str:
     return f"arn:aws:sts::{account}:assumed-role/{role}/{session}"
 
 
-@action(STS, GetSessionToken, is_read=False)
+@action(STS, GetSessionToken, Impact.CHANGE)
 async def get_session_token(call: Call, request: GetSessionToken) -> Tree:
     """Anyone with a lasting access key may ask."""
     check_lasting(call)

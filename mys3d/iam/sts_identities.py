@@ -18,6 +18,7 @@ from mys3d.iam.sts_roles import OfSession, SessionName, issue_for
 from mys3d.iam.sts_tags import Marks
 from mys3d.iam.sts_trust import Role, account_of, check_federated, role_of
 from mys3d.model.access import IdentityProvider
+from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
 from mys3d.registry import queries
 from mys3d.registry.accounts import PROVIDERS
@@ -39,7 +40,7 @@ class AssumeRoleWithWebIdentity(OfSession, frozen=True, kw_only=True):
 _SECRETS: Final = ("WebIdentityToken", "WebIdentityAccessToken", "WebIdentityRefreshToken")
 
 
-@action(STS, AssumeRoleWithWebIdentity, is_signed=False, is_read=False, secrets=_SECRETS)
+@action(STS, AssumeRoleWithWebIdentity, Impact.CHANGE, is_signed=False, secrets=_SECRETS)
 async def assume_role_with_web_identity(call: Call, request: AssumeRoleWithWebIdentity) -> Tree:
     account, issuer = account_of(request.role_arn), issuer_of(request.web_identity_token)
     name = issuer.partition("://")[2]
@@ -47,6 +48,7 @@ async def assume_role_with_web_identity(call: Call, request: AssumeRoleWithWebId
     if provider is None or provider.url != issuer:
         raise invalid(f"no OpenID Connect provider {issuer[:200]} is registered in the account {account}")
     claims = await call.services.issuers.claims(issuer, request.web_identity_token)
+    _check_names(claims)
     audience = _audience(provider, claims)
     role = await role_of(call, request.role_arn)
     marks, provider_arn = _marks(claims), f"arn:aws:iam::{account}:oidc-provider/{name}"
@@ -58,6 +60,14 @@ async def assume_role_with_web_identity(call: Call, request: AssumeRoleWithWebId
     call.event.caller, answer = issue_for(call, role, request, request.role_session_name, facts)
     subject = str(claims.get("sub", ""))
     return {**answer, "SubjectFromWebIdentityToken": subject, "Audience": audience, "Provider": provider_arn}
+
+
+def _check_names(claims: Mapping[str, object]) -> None:
+    """Raise S3Error InvalidIdentityToken when two claims would be one condition key: these ignore letter case."""
+    seen: dict[str, str] = {}
+    for name in claims:
+        if seen.setdefault(name.lower(), name) != name:
+            raise invalid(f"the claims {seen[name.lower()][:100]} and {name[:100]} differ only in letter case")
 
 
 def _audience(provider: IdentityProvider, claims: Claims) -> str:
@@ -85,6 +95,7 @@ def _marks(claims: Claims) -> Marks:
     tags = found.get("principal_tags", {}) if isinstance(found, Mapping) else None
     if not isinstance(tags, Mapping):
         raise invalid(f'the claim {_TAGS}: expected an object such as {{"principal_tags": {{"team": ["red"]}}}}')
+    _check_names(tags)
     pairs = tuple((name, text) for name, value in tags.items() for text in _texts(value))
     return Marks(pairs, _texts(found.get("transitive_tag_keys")), "".join(_texts(claims.get(_SOURCE))))
 

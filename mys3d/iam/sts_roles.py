@@ -9,6 +9,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
+from mys3d.api.restrictions import Granted, ToRole
 from mys3d.engine.sessions import principal_of
 from mys3d.errors import S3Error
 from mys3d.iam.account import role_id
@@ -17,13 +18,14 @@ from mys3d.iam.entities import Tag, tagged
 from mys3d.iam.sts import check_lasting, session_arn
 from mys3d.iam.sts_sessions import SECONDS_MIN, PolicyArn, PolicyText, begin, issue, limited
 from mys3d.iam.sts_tags import Marks
-from mys3d.iam.sts_trust import Role, check_trusted, role_of
+from mys3d.iam.sts_trust import Role, account_of, check_trusted, find_role, role_of
 from mys3d.iam.wire import Parameters
+from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
 from mys3d.policy.facts import Principal
 from mys3d.s3.xml import Tree
 
-SessionName = Annotated[str, Meta(pattern=r"^[A-Za-z0-9_+=,.@-]{2,64}$")]
+SessionName = Annotated[str, Meta(pattern=r"^[A-Za-z0-9_+=,.@-]{2,64}\Z")]
 _OWN_SECONDS_MAX: Final = 604_800  # of a session without a role, as in MinIO
 _CHAINED_SECONDS_MAX: Final = 3600  # of a role that a role assumes
 
@@ -45,7 +47,17 @@ class AssumeRole(OfSession, frozen=True, kw_only=True):
     source_identity: SessionName | None = None
 
 
-@action(STS, AssumeRole, is_read=False)
+async def _granted(call: Call, request: AssumeRole) -> Granted:
+    """A session without a role keeps every restriction. A stranger does not learn whether a role exists."""
+    if not request.role_arn:
+        return None
+    role = await call.services.ports.registry.scan(lambda reader: find_role(reader, request.role_arn))
+    if role is None:
+        return ToRole(request.role_arn, account_of(request.role_arn), "")
+    return ToRole(role.arn, role.account, role.rights.boundary)
+
+
+@action(STS, AssumeRole, Impact.GRANT, grants=_granted)
 async def assume_role(call: Call, request: AssumeRole) -> Tree:
     if not request.role_arn:
         check_lasting(call)

@@ -1,6 +1,6 @@
 """What all actions that give temporary credentials have in common.        Floor: iam. Called by: sts files.
 
-Law: a session ends no later than the access key that asked for it, also when another session is in between.
+Law: a session ends no later than the access key or the session that asked for it.
 Source: STS API Reference, AssumeRole; IAM User Guide, "Temporary security credentials in IAM".
 """
 
@@ -45,6 +45,7 @@ def begin(call: Call, seconds: int, **about: Any) -> Session:
     if caller.via is not None:
         key, mark = caller.via.key, caller.via.key_mark
         itself["login"] = caller.via.login
+        ends_at = min(ends_at, caller.via.ends_at)
     elif caller.access_key:
         found = _credential(call)
         secrets = call.services.vault.accepted(found.access_key, found.sealed_secret, now)

@@ -17,12 +17,13 @@ from mys3d.iam.entities import Name, Paged
 from mys3d.iam.policies import own_policies
 from mys3d.iam.users import user_or_caller
 from mys3d.iam.wire import Parameters
+from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
 from mys3d.registry.accounts import PROVIDERS, AccountDocument
 from mys3d.registry.transaction import Reader
 from mys3d.s3.xml import Node, Tree
 
-_Alias = Annotated[str, Meta(pattern=r"^[a-z0-9]([a-z0-9-]{1,61}[a-z0-9])$")]
+_Alias = Annotated[str, Meta(pattern=r"^[a-z0-9]([a-z0-9-]{1,61}[a-z0-9])\Z")]
 
 
 class Alias(msgspec.Struct, frozen=True, array_like=True):
@@ -59,7 +60,7 @@ def _account(call: Call, _: Parameters) -> str:
     return arn(call, "*")
 
 
-@action(IAM, GetAccountSummary, on=_account)
+@action(IAM, GetAccountSummary, Impact.READ, on=_account)
 async def get_account_summary(call: Call, _: GetAccountSummary) -> Tree:
     def counts(reader: Reader) -> dict[str, int]:
         head = call.caller.user
@@ -86,19 +87,19 @@ async def get_account_summary(call: Call, _: GetAccountSummary) -> Tree:
     return {"SummaryMap": {"entry": entries}}
 
 
-@action(IAM, ListAccountAliases, on=_account)
+@action(IAM, ListAccountAliases, Impact.READ, on=_account)
 async def list_account_aliases(call: Call, _: ListAccountAliases) -> Tree:
     found = _ALIASES.of(call.services.ports.registry.view(), call.caller.account, _ONLY)
     return {"IsTruncated": "false", "AccountAliases": {"member": [] if found is None else [found.text]}}
 
 
-@action(IAM, CreateAccountAlias, on=_account)
+@action(IAM, CreateAccountAlias, Impact.CHANGE, on=_account)
 async def create_account_alias(call: Call, request: CreateAccountAlias) -> None:
     registry = call.services.ports.registry
     await registry.propose(_ALIASES.put(registry.view(), call.caller.user, _ONLY, Alias(request.account_alias)))
 
 
-@action(IAM, DeleteAccountAlias, on=_account)
+@action(IAM, DeleteAccountAlias, Impact.CHANGE, on=_account)
 async def delete_account_alias(call: Call, request: DeleteAccountAlias) -> None:
     registry = call.services.ports.registry
     found = _ALIASES.of(registry.view(), call.caller.account, _ONLY)
@@ -107,7 +108,7 @@ async def delete_account_alias(call: Call, request: DeleteAccountAlias) -> None:
     await registry.propose(_ALIASES.put(registry.view(), call.caller.user, _ONLY, None))
 
 
-@action(IAM, GetAccountPasswordPolicy, on=_account)
+@action(IAM, GetAccountPasswordPolicy, Impact.READ, on=_account)
 async def get_account_password_policy(_: Call, __: GetAccountPasswordPolicy) -> None:
     raise S3Error("NoSuchEntity", "The Password Policy cannot be found: a password has 8 to 128 characters.")
 
@@ -183,6 +184,6 @@ async def _list_nothing(call: Call, request: Parameters) -> Tree:
 
 
 for _record in _OF_USERS:
-    action(IAM, _record, on=_user)(_list_nothing)
+    action(IAM, _record, Impact.READ, on=_user)(_list_nothing)
 for _record in _OF_ACCOUNTS:
-    action(IAM, _record, on=_account)(_list_nothing)
+    action(IAM, _record, Impact.READ, on=_account)(_list_nothing)

@@ -3,13 +3,16 @@
 Source: IAM API Reference, CreateUser and the actions after it.
 """
 
+from typing import Any
+
 from msgspec import UNSET, UnsetType
 
 from mys3d.admin import access
+from mys3d.api.restrictions import Granted, ToIdentity
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, caller_name, everyone, find, of_person
 from mys3d.iam.actions import IAM, action
-from mys3d.iam.attached import shown_boundary, stored_policy
+from mys3d.iam.attached import new_identity, shown_boundary, stored_policy
 from mys3d.iam.entities import Name as UserName
 from mys3d.iam.entities import (
     NewName,
@@ -28,6 +31,7 @@ from mys3d.iam.entities import (
 )
 from mys3d.iam.wire import Parameters
 from mys3d.model.access import scoped
+from mys3d.model.declarations import Impact
 from mys3d.model.names import UserId
 from mys3d.operations.call import Call
 from mys3d.registry import queries
@@ -76,6 +80,15 @@ def owner_of(call: Call, name: str | None) -> tuple[UserId, str]:
     return call.caller.user, "root" if head is None else head.name
 
 
+async def credential_for(call: Call, request: Any) -> Granted:
+    """What a new key or password grants. `request.user_name`: None: it is the caller's own."""
+    name = request.user_name or caller_name(call)
+    if name is None:  # the head of an account, or a role, which has neither
+        return ToIdentity(("",))
+    user = find(call, Kind.USER, name)
+    return ToIdentity((user.rights.boundary,), is_own_credential=user.holder == call.caller.member)
+
+
 def _named(call: Call, request: GetUser) -> str:
     return user_or_caller(call, request.user_name)
 
@@ -84,7 +97,7 @@ def _all(call: Call, request: ListUsers) -> str:
     return arn(call, f"user{request.path_prefix}")
 
 
-@action(IAM, CreateUser, on=_new, said=lambda _, request: said_by(request))
+@action(IAM, CreateUser, Impact.GRANT, on=_new, said=lambda _, request: said_by(request), grants=new_identity)
 async def create_user(call: Call, request: CreateUser) -> Tree:
     limit = stored_policy(call, request.permissions_boundary) if request.permissions_boundary else ""
     user = await access.add_user(
@@ -98,7 +111,7 @@ async def create_user(call: Call, request: CreateUser) -> Tree:
     return {"User": shown_user(call, of_person(call.services.ports.registry.view(), user))}
 
 
-@action(IAM, GetUser, on=_named)
+@action(IAM, GetUser, Impact.READ, on=_named)
 async def get_user(call: Call, request: GetUser) -> Tree:
     name = request.user_name or caller_name(call)
     if name is not None:
@@ -108,7 +121,7 @@ async def get_user(call: Call, request: GetUser) -> Tree:
     return {"User": {"UserId": call.caller.account, "Arn": arn(call, "root"), **created}}
 
 
-@action(IAM, ListUsers, on=_all)
+@action(IAM, ListUsers, Impact.READ, on=_all)
 async def list_users(call: Call, request: ListUsers) -> Tree:
     def rows(reader: Reader) -> list[tuple[str, Node]]:
         found = everyone(reader, call.caller.user, Kind.USER, request.path_prefix)
@@ -122,7 +135,7 @@ class UpdateUser(OfEntity, frozen=True):
     new_path: Path | UnsetType = UNSET
 
 
-@for_each("Update{}", UpdateUser, (Kind.USER,))
+@for_each("Update{}", UpdateUser, Impact.GRANT, (Kind.USER,))
 async def update_user(call: Call, who: Entity, request: UpdateUser) -> None:
     await check_new_place(call, who, request, request.new_path, request.new_user_name)
     if request.new_path is not UNSET and request.new_path != who.rights.path:
@@ -132,7 +145,7 @@ async def update_user(call: Call, who: Entity, request: UpdateUser) -> None:
         await call.services.ports.registry.propose(renamed)
 
 
-@for_each("Delete{}", OfEntity, (Kind.USER,))
+@for_each("Delete{}", OfEntity, Impact.CHANGE, (Kind.USER,))
 async def delete_user(call: Call, who: Entity, _: OfEntity) -> None:
     """Source: IAM API, DeleteUser: what belongs to the user has to be deleted first. It leaves its groups
     by itself, as with Ceph."""

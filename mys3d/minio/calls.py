@@ -6,11 +6,11 @@ Called by: front, files of calls.
         access_key: str
         secret_key: str = ""
 
-    @call("PUT", "add-user", AddUser, "admin:CreateUser", body=Body.SEALED)
+    @call("PUT", "add-user", AddUser, "admin:CreateUser", Impact.GRANT, body=Body.SEALED)
     async def add_user(desk: Desk, request: AddUser) -> None: ...
 
-Law: a call runs only after its caller was allowed its right, and sees everything that was acknowledged before. Without
-a right the function decides by itself.
+Law: a call runs only after its caller was allowed its right, and sees everything that was acknowledged before. A call
+that everyone may make about itself (`allows_own`) decides on its right once it knows whom it is about.
 """
 
 import enum
@@ -21,7 +21,9 @@ from typing import Any, Final, TypeVar
 import msgspec
 
 from mys3d.admin.services import Services as Parts
+from mys3d.api.restrictions import Granted
 from mys3d.errors import S3Error
+from mys3d.model.declarations import Declaration, Impact, check_secrets, hidden
 from mys3d.operations.call import Call
 from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
@@ -68,6 +70,9 @@ class Desk:
             raise S3Error("AccessDenied", "Access Denied.")  # for these words `mc` lists only what is the caller's
 
 
+Grants = Callable[[Desk, Any], Granted]
+
+
 @dataclass(frozen=True, slots=True)
 class Row:
     """One call: `METHOD /minio/admin/v3/NAME`, or `v4`."""
@@ -76,14 +81,12 @@ class Row:
     name: str
     record: type[Fields]
     run: Callable[[Desk, Any], Awaitable[object]]
-    right: str  # as MinIO's policies name it; empty: the function decides
+    declaration: Declaration
+    allows_own: bool
+    grants: Grants | None  # of a granting call: to whom. None: anything to anyone
     body: Body
     is_sealed: bool  # the answer is encrypted
     status: int
-
-    @property
-    def is_read(self) -> bool:
-        return self.method == "GET"
 
 
 TABLE: Final[dict[tuple[str, str], Row]] = {}
@@ -95,8 +98,12 @@ def call(
     method: str,
     name: str,
     record: type[Fields],
-    right: str = "",
+    right: str,
+    impact: Impact,
     *,
+    allows_own: bool = False,
+    grants: Grants | None = None,
+    secrets: tuple[str, ...] = (),
     body: Body = Body.NONE,
     is_sealed: bool = False,
     status: int = 200,
@@ -105,7 +112,9 @@ def call(
 
     def enter(run: Handler) -> Handler:
         assert (method, name) not in TABLE, f"{method} {name} is in the table twice"
-        TABLE[method, name] = Row(method, name, record, run, right, body, is_sealed, status)
+        check_secrets(hidden(*secrets), record.__struct_encode_fields__)
+        declaration = Declaration(right, impact, hidden(*secrets))
+        TABLE[method, name] = Row(method, name, record, run, declaration, allows_own, grants, body, is_sealed, status)
         return run
 
     return enter

@@ -8,30 +8,30 @@ Source: requests of `mc`, madmin-go and minio-py.
 
 import math
 import re
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Final
 
 import msgspec
-import structlog
 
 from mys3d import limits
 from mys3d.admin.services import Services as Parts
+from mys3d.api import pipeline
 from mys3d.api.authenticate import verify_claim
+from mys3d.api.restrictions import Granted
 from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
 from mys3d.engine.hashing import derivations, in_turn
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Rejected, S3Error, Unavailable
 from mys3d.minio import errors, groups, info, instead, keys, own, policies, quotas, replication, service, usage, users
-from mys3d.minio.calls import TABLE, Body, Desk, Fields, Row
+from mys3d.minio.calls import PLACE, TABLE, Body, Desk, Fields, Row
 from mys3d.minio.frames import NONCE_BYTES, SALT_BYTES, BrokenSeal, seal, unseal
 from mys3d.model.access import ROOT_ACCOUNT
+from mys3d.model.declarations import Impact
+from mys3d.operations.answering import HttpExchange, failure_of
 from mys3d.operations.call import Call
-from mys3d.operations.dispatch import ERRORS, answered
 from mys3d.operations.payload import Payload, read_whole
 from mys3d.policy.facts import Context, Principal
-from mys3d.ports import Event
-from mys3d.registry import queries
 from mys3d.s3 import message, promises, sigv4, uri
 from mys3d.s3.message import BodySource, Request, Response
 
@@ -43,8 +43,6 @@ _NO_REGION: Final = "//s3/aws4_request"
 _JSON: Final = (b"content-type", b"application/json")
 _SEALED: Final = (b"content-type", b"application/octet-stream")
 
-log = structlog.get_logger("mys3d.minio")
-
 Serve = Callable[[Request, BodySource], Awaitable[Response]]
 
 
@@ -52,8 +50,7 @@ def serve(services: Services, parts: Parts, others: Serve, request: Request, bod
     """Answer one request; `others` answers what is not MinIO's. Never raises anything but cancellation."""
     if not is_call(request, services.domains):
         return others(request, body)
-    event = Event(request.id, request.method, request.remote, "none")
-    return answered(services, request, event, _answer(services, parts, request, body, event), _refuse)
+    return pipeline.serve(_AdminCall(services, parts, request, body))
 
 
 def is_call(request: Request, domains: tuple[str, ...]) -> bool:
@@ -68,24 +65,74 @@ def _row(request: Request) -> Row | None:
     return None if found is None else TABLE.get((request.method, found[1]))
 
 
-async def _answer(services: Services, parts: Parts, request: Request, body: BodySource, event: Event) -> Response:
-    """Raises all errors of the call."""
-    headers = message.texts(request.headers)
-    event.agent = headers.get("user-agent", "")[: limits.audit_text_chars_max]
-    row = _row(request)
-    event.operation = "none" if row is None else row.name
-    event.caller, secret = await _caller(services, request)
-    if row is None:
-        raise S3Error("NotImplemented", instead.sentence(request.raw_path.decode("latin-1")))
-    _check_caller(services, event.caller, row)
-    payload = Payload(body, promises.read(headers))
-    context = Context(request.remote, request.scheme == "https", headers, {}, services.ports.clock.now)
-    origin = services.endpoint or f"{request.scheme}://{headers.get('host', '')}"
-    desk = Desk(Call(services, event.caller, row.right, payload, origin, context=context, event=event), parts)
-    await services.ports.registry.barrier()
-    if row.right:
-        await desk.check(row.right)
-    return await _run(desk, row, await _fields(services, request, payload, row, secret), secret)
+class _AdminCall(HttpExchange):
+    """One call of MinIO's admin API."""
+
+    is_costly_to_read = True  # a sealed body takes a key derivation
+
+    def __init__(self, services: Services, parts: Parts, request: Request, body: BodySource) -> None:
+        super().__init__(services, request, body)
+        self._parts: Final = parts
+
+    async def authenticate(self) -> None:
+        services, request, event = self.services, self.request, self.event
+        headers = message.texts(request.headers)
+        event.agent = headers.get("user-agent", "")[: limits.audit_text_chars_max]
+        row = _row(request)
+        event.operation = "none" if row is None else row.name
+        event.caller, self._secret = await _caller(services, request)
+        if row is None:
+            raise S3Error("NotImplemented", instead.sentence(request.raw_path.decode("latin-1")))
+        if event.caller.account != ROOT_ACCOUNT:
+            why = "This user has an account of its own. Its access keys are managed with `aws iam` or `mys3d key`."
+            raise S3Error("AccessDenied", why)
+        self._row, self.declaration = row, row.declaration
+        payload = Payload(self.body, promises.read(headers))
+        context = Context(request.remote, request.scheme == "https", headers, {}, services.ports.clock.now)
+        origin = services.endpoint or f"{request.scheme}://{headers.get('host', '')}"
+        call = Call(services, event.caller, row.declaration.permission, payload, origin, context=context, event=event)
+        self._desk = Desk(call, self._parts)
+
+    async def read(self) -> Mapping[str, object]:
+        self._record = await _fields(self.services, self.request, self._desk.call.payload, self._row, self._secret)
+        return {name: str(value) for name, value in msgspec.to_builtins(self._record).items() if value}
+
+    def demand(self) -> pipeline.Demand | None:
+        refusal = S3Error("AccessDenied", "Access Denied.")
+        return None if self._row.allows_own else pipeline.Demand(PLACE, self._desk.call.context, refusal)
+
+    async def granted(self) -> Granted:
+        grants = self._row.grants
+        return await super().granted() if grants is None else grants(self._desk, self._record)
+
+    async def run(self) -> Response:
+        row = self._row
+        result = await row.run(self._desk, self._record)
+        if result is None:
+            return Response(row.status, [])
+        answer = result if isinstance(result, bytes) else msgspec.json.encode(result)
+        if not row.is_sealed:
+            return Response(row.status, [_JSON], answer)
+        random = self.services.ports.entropy.token(SALT_BYTES + NONCE_BYTES)
+        return Response(row.status, [_SEALED], await in_turn(partial(seal, self._secret, answer, random), derivations))
+
+    def translate(self, error: Exception) -> S3Error:
+        if isinstance(error, Rejected):
+            return errors.of_rejected(error)
+        found = errors.of_s3(error if isinstance(error, S3Error) else failure_of(self.request, error))
+        # Its callers administer the cluster, so they are told what is missing, such as an upgrade.
+        is_explained = isinstance(error, Unavailable)
+        return S3Error("ServiceUnavailable", f"Nothing was changed: {error}") if is_explained else found
+
+    def render(self, error: S3Error) -> Response:
+        document = {
+            "Code": error.code,
+            "Message": error.message,
+            "Resource": self.request.raw_path.decode("latin-1"),
+            "RequestId": self.request.id,
+            "HostId": "",
+        }
+        return Response(errors.status_of(error.code), [_JSON], msgspec.json.encode(document))
 
 
 async def _caller(services: Services, request: Request) -> tuple[Principal, str]:
@@ -93,20 +140,6 @@ async def _caller(services: Services, request: Request) -> tuple[Principal, str]
     if request.header(b"authorization") is None:
         raise S3Error("AccessDenied", "Access Denied.")
     return await verify_claim(services, request, sigv4.read_claim(request, services.ports.clock.now()))
-
-
-def _check_caller(services: Services, caller: Principal, row: Row) -> None:
-    """Raise S3Error AccessDenied for callers that this API is not for, whatever their policies say."""
-    if caller.account != ROOT_ACCOUNT:
-        why = "This user has an account of its own. Its access keys are managed with `aws iam` or `mys3d key`."
-        raise S3Error("AccessDenied", why)
-    if row.is_read:
-        return
-    if caller.via is not None and not caller.session:
-        raise S3Error("AccessDenied", "Temporary credentials change no users and keys: they could make one that lasts.")
-    key = queries.credential(services.ports.registry.view(), caller.access_key)
-    if key is not None and key.expires_at is not None:
-        raise S3Error("AccessDenied", "An access key that expires changes no users and keys: it could make a new one.")
 
 
 async def _fields(services: Services, request: Request, payload: Payload, row: Row, secret: str) -> Fields:
@@ -118,7 +151,7 @@ async def _fields(services: Services, request: Request, payload: Payload, row: R
         listed.append(value.decode())
     fields = {field.encode_name: field for field in msgspec.structs.fields(row.record)}
     lists = {name for name, field in fields.items() if field.default == ()}
-    if row.is_read:  # later clients may ask for more than there is
+    if row.declaration.impact is Impact.READ:  # later clients may ask for more than there is
         found = {name: texts for name, texts in found.items() if name in fields}
     found = {name: texts if name in lists else texts[-1] for name, texts in found.items() if isinstance(texts, list)}
     if row.body is not Body.NONE:
@@ -146,60 +179,3 @@ async def _document(services: Services, payload: Payload, row: Row, secret: str)
     finally:
         held.give_back()
     return {name: value for name, value in found.items() if value is not None}
-
-
-async def _run(desk: Desk, row: Row, request: Fields, secret: str) -> Response:
-    """Run a call, again if someone else changed the same user at that moment. Raises all errors of the call."""
-    shown = msgspec.to_builtins(request)
-    desk.call.event.fields = {
-        name: "..." if "secret" in name.lower() or name == "credentials" else str(value)[: limits.audit_text_chars_max]
-        for name, value in shown.items()
-        if value
-    }
-    for attempt in range(limits.rights_attempts_max):
-        try:
-            result = await row.run(desk, request)
-            break
-        except Rejected as error:
-            if error.reason is not Reason.RIGHTS_CHANGED or attempt == limits.rights_attempts_max - 1:
-                raise
-            await desk.ports.registry.barrier()
-    if result is None:
-        return Response(row.status, [])
-    answer = result if isinstance(result, bytes) else msgspec.json.encode(result)
-    if not row.is_sealed:
-        return Response(row.status, [_JSON], answer)
-    random = desk.ports.entropy.token(SALT_BYTES + NONCE_BYTES)
-    return Response(row.status, [_SEALED], await in_turn(partial(seal, secret, answer, random), derivations))
-
-
-def _refuse(_: Services, request: Request, error: Exception, event: Event) -> Response:
-    refusal = _translate(request, error)
-    event.code, event.message = refusal.code, refusal.message or event.message
-    event.claimed_key = refusal.fields.get("AWSAccessKeyId", "")[: limits.audit_text_chars_max]
-    ERRORS.add(1, refusal.code)
-    document = {
-        "Code": refusal.code,
-        "Message": refusal.message,
-        "Resource": request.raw_path.decode("latin-1"),
-        "RequestId": request.id,
-        "HostId": "",
-    }
-    return Response(errors.status_of(refusal.code), [_JSON], msgspec.json.encode(document))
-
-
-def _translate(request: Request, error: Exception) -> S3Error:
-    match error:
-        case S3Error():
-            return errors.of_s3(error)
-        case Rejected():
-            return errors.of_rejected(error)
-        case Unavailable():
-            log.warning("unavailable", request=request.id, why=str(error))
-            return S3Error("ServiceUnavailable", f"Nothing was changed: {error}")
-        case OutcomeUnknown():
-            log.warning("outcome unknown", request=request.id, operation=error.operation_id.hex())
-            return S3Error("ServiceUnavailable", "It is not known whether the request took effect.")
-        case _:
-            log.error("internal error", request=request.id, method=request.method, exc_info=error)
-            return S3Error("InternalError", "An internal error: its details are in the log of the node.")

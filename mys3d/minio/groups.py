@@ -10,6 +10,7 @@ from mys3d.minio import errors
 from mys3d.minio.account import find, groups_of, names_of, rights_of
 from mys3d.minio.calls import Body, Desk, Fields, call
 from mys3d.model.access import Rights, is_scoped
+from mys3d.model.declarations import Impact
 from mys3d.registry import queries
 from mys3d.registry.rights import of_group
 
@@ -50,7 +51,7 @@ def _look_up(desk: Desk, name: str) -> Rights | None:
     return None if found is None or found.name != name or is_scoped(name) else found
 
 
-@call("PUT", "update-group-members", ChangeMembers, "admin:AddUserToGroup", body=Body.JSON)
+@call("PUT", "update-group-members", ChangeMembers, "admin:AddUserToGroup", Impact.GRANT, body=Body.JSON)
 async def update_group_members(desk: Desk, request: ChangeMembers) -> None:
     """Add members, and the group if it is new; or remove members, and without any the group."""
     users = [find(desk, name) for name in request.members]
@@ -69,19 +70,19 @@ async def update_group_members(desk: Desk, request: ChangeMembers) -> None:
             await rights.change_rights(desk.ports, calls.ChangeRights(user.id, leave=leave, join=join))
 
 
-@call("GET", "group", OfGroup, "admin:GetGroup")
+@call("GET", "group", OfGroup, "admin:GetGroup", Impact.READ)
 async def group_info(desk: Desk, request: OfGroup) -> object:
     found, view = group_of(desk, request.group), desk.ports.registry.view()
     members = [rights.name_of(view, user) for user in queries.members_of(view, found.name)]
     return {"name": found.name, "status": "enabled", "members": members, "policy": ",".join(names_of(found))}
 
 
-@call("GET", "groups", Nothing, "admin:ListGroups")
+@call("GET", "groups", Nothing, "admin:ListGroups", Impact.READ)
 async def list_groups(desk: Desk, _: Nothing) -> object:
     return list(await desk.ports.registry.scan(groups_of))
 
 
-@call("PUT", "set-group-status", SetStatus, "admin:EnableGroup")
+@call("PUT", "set-group-status", SetStatus, "admin:EnableGroup", Impact.GRANT)
 async def set_group_status(desk: Desk, request: SetStatus) -> None:
     """Groups are always enabled."""
     group_of(desk, request.group)

@@ -6,6 +6,7 @@ counts for the space that can be used.
 
 from mys3d.admin.status import ClusterStatus, NodeState, cluster_status
 from mys3d.minio.calls import Desk, Fields, call
+from mys3d.model.declarations import Impact
 from mys3d.model.targets import Kind
 from mys3d.ports import DirectoryUsage
 from mys3d.registry.targets import targets
@@ -35,7 +36,7 @@ def _contents(found: Census) -> dict[str, object]:
     }
 
 
-@call("GET", "info", Info, "admin:ServerInfo")
+@call("GET", "info", Info, "admin:ServerInfo", Impact.READ)
 async def info(desk: Desk, _: Info) -> object:
     found = await _status(desk)
     drives = _drives(found)
@@ -61,7 +62,7 @@ async def info(desk: Desk, _: Info) -> object:
     }
 
 
-@call("GET", "storageinfo", Nothing, "admin:StorageInfo")
+@call("GET", "storageinfo", Nothing, "admin:StorageInfo", Impact.READ)
 async def storage_info(desk: Desk, _: Nothing) -> object:
     found = await _status(desk)
     drives = _drives(found)

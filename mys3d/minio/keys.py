@@ -1,7 +1,7 @@
 """Access keys beside that of the user itself: `mc admin accesskey`, `mc admin user svcacct`.        Floor: minio.
 
 Called by: front.
-Law: everyone may have keys of its own, unless a policy or a limit of the key that it uses denies that. A key never does
+Law: everyone may have keys of its own, unless a policy denies that or its credential is restricted. A key never does
 more than its user may. Temporary credentials are stored nowhere, so they are in no list.
 """
 
@@ -10,11 +10,13 @@ from datetime import datetime
 from typing import Final, Literal
 
 from mys3d.admin import access, calls, rights
+from mys3d.api.restrictions import Granted, ToIdentity, Unspecified
 from mys3d.errors import S3Error
 from mys3d.minio import errors
-from mys3d.minio.account import ROOTS, check_roots, everyone, find, is_own
+from mys3d.minio.account import ROOTS, check_roots, everyone, find, is_own, rights_of
 from mys3d.minio.calls import Body, Desk, Fields, call
 from mys3d.model.access import Credential, User, is_scoped
+from mys3d.model.declarations import Impact
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.registry import queries
 from mys3d.registry.transaction import Reader
@@ -60,7 +62,38 @@ class ListAllKeys(Fields, frozen=True):
     all: bool = False
 
 
-@call("PUT", "add-service-account", AddKey, body=Body.SEALED, is_sealed=True)
+def _key_for(desk: Desk, user: UserId | None) -> Granted:
+    if user is None:
+        return Unspecified()
+    boundary = rights_of(desk.ports.registry.view(), user).boundary
+    return ToIdentity((boundary,), is_own_credential=is_own(desk, user))
+
+
+def _granted_by_key(desk: Desk, request: AddKey) -> Granted:
+    own, name = UserId(desk.call.caller.member[1:]), request.target_user
+    return _key_for(desk, queries.user_named(desk.ports.registry.view(), name) if name else own)
+
+
+def _granted_by_change(desk: Desk, request: ChangeKey) -> Granted:
+    is_enabled = request.new_status in ("on", "enabled")
+    if not (is_enabled or request.new_policy or request.new_secret_key or request.new_expiration):
+        return None
+    found = queries.credential(desk.ports.registry.view(), AccessKey(request.access_key))
+    return _key_for(desk, None if found is None else UserId(found.user))
+
+
+@call(
+    "PUT",
+    "add-service-account",
+    AddKey,
+    "admin:CreateServiceAccount",
+    Impact.GRANT,
+    allows_own=True,
+    grants=_granted_by_key,
+    secrets=("secretKey",),
+    body=Body.SEALED,
+    is_sealed=True,
+)
 async def add_key(desk: Desk, request: AddKey) -> object:
     owner = await _owner(desk, request.target_user, "admin:CreateServiceAccount")
     wanted = calls.CreateKey(
@@ -81,7 +114,18 @@ async def add_key(desk: Desk, request: AddKey) -> object:
     return {"credentials": shown}
 
 
-@call("POST", "update-service-account", ChangeKey, body=Body.SEALED, status=204)
+@call(
+    "POST",
+    "update-service-account",
+    ChangeKey,
+    "admin:UpdateServiceAccount",
+    Impact.GRANT,
+    allows_own=True,
+    grants=_granted_by_change,
+    secrets=("newSecretKey",),
+    body=Body.SEALED,
+    status=204,
+)
 async def change_key(desk: Desk, request: ChangeKey) -> None:
     found, _ = await _key(desk, request.access_key, "admin:UpdateServiceAccount")
     is_off = request.new_status in ("off", "disabled")
@@ -101,25 +145,37 @@ async def change_key(desk: Desk, request: ChangeKey) -> None:
         await access.change_secret(desk.ports, desk.parts.vault, found.access_key, request.new_secret_key)
 
 
-@call("DELETE", "delete-service-account", OfKey, status=204)
+@call(
+    "DELETE", "delete-service-account", OfKey, "admin:RemoveServiceAccount", Impact.CHANGE, allows_own=True, status=204
+)
 async def delete_key(desk: Desk, request: OfKey) -> None:
     found, _ = await _key(desk, request.access_key, "admin:RemoveServiceAccount")
     await access.delete_key(desk.ports, calls.DeleteKey(found.access_key))
 
 
-@call("GET", "info-service-account", OfKey, is_sealed=True)
+@call("GET", "info-service-account", OfKey, "admin:ListServiceAccounts", Impact.READ, allows_own=True, is_sealed=True)
 async def key_info(desk: Desk, request: OfKey) -> object:
     found, user = await _key(desk, request.access_key, "admin:ListServiceAccounts")
     return {**_shown(desk, found, user), "policy": found.policy}
 
 
-@call("GET", "list-service-accounts", ListKeys, is_sealed=True)
+@call(
+    "GET", "list-service-accounts", ListKeys, "admin:ListServiceAccounts", Impact.READ, allows_own=True, is_sealed=True
+)
 async def list_keys(desk: Desk, request: ListKeys) -> object:
     owner = await _owner(desk, request.user, "admin:ListServiceAccounts", is_made=False)
     return {"accounts": _of_user(desk, desk.ports.registry.view(), owner)}
 
 
-@call("GET", "list-access-keys-bulk", ListAllKeys, is_sealed=True)
+@call(
+    "GET",
+    "list-access-keys-bulk",
+    ListAllKeys,
+    "admin:ListServiceAccounts",
+    Impact.READ,
+    allows_own=True,
+    is_sealed=True,
+)
 async def list_all_keys(desk: Desk, request: ListAllKeys) -> object:
     """The keys of some users or of all; without either, those of the caller."""
     has_keys = request.list_type not in ("users-only", "sts-only")

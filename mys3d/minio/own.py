@@ -15,6 +15,7 @@ from mys3d.minio.calls import Desk, Fields, call
 from mys3d.minio.policies import text_of_policy
 from mys3d.model.access import Rights
 from mys3d.model.buckets import Bucket, Versioning
+from mys3d.model.declarations import Impact
 from mys3d.model.names import UserId
 from mys3d.model.usage import Held
 from mys3d.policy.decide import Resource
@@ -29,7 +30,7 @@ class AccountInfo(Fields, frozen=True):
     prefix_usage: str = msgspec.field(default="", name="prefix-usage")  # what prefixes hold is not counted
 
 
-@call("GET", "accountinfo", AccountInfo)
+@call("GET", "accountinfo", AccountInfo, "admin:GetUser", Impact.READ, allows_own=True)
 async def account_info(desk: Desk, _: AccountInfo) -> object:
     await desk.check_own("admin:GetUser")  # a disabled user may not even ask
     caller = desk.call.caller

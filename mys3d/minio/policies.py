@@ -18,6 +18,7 @@ from mys3d.minio.account import ROOTS, everyone, find, groups_of, names_of, righ
 from mys3d.minio.calls import Body, Desk, Fields, call
 from mys3d.minio.groups import group_of
 from mys3d.model.access import Rights, is_scoped
+from mys3d.model.declarations import Impact
 from mys3d.policy.ready_made import ACTIONS, text_of
 from mys3d.registry import queries
 from mys3d.registry.rights import named_policies, of_user
@@ -59,12 +60,12 @@ class FindEntities(Fields, frozen=True):
     policy: tuple[str, ...] = ()
 
 
-@call("PUT", "add-canned-policy", PutPolicy, "admin:CreatePolicy", body=Body.TEXT)
+@call("PUT", "add-canned-policy", PutPolicy, "admin:CreatePolicy", Impact.GRANT, body=Body.TEXT)
 async def add_policy(desk: Desk, request: PutPolicy) -> None:
     await rights.put_policy(desk.ports, calls.PutPolicy(request.name, request.text))
 
 
-@call("DELETE", "remove-canned-policy", OfPolicy, "admin:DeletePolicy")
+@call("DELETE", "remove-canned-policy", OfPolicy, "admin:DeletePolicy", Impact.CHANGE)
 async def remove_policy(desk: Desk, request: OfPolicy) -> None:
     if request.name in ACTIONS:
         raise S3Error(errors.INVALID, f"{request.name} is ready-made and always there.")
@@ -72,7 +73,7 @@ async def remove_policy(desk: Desk, request: OfPolicy) -> None:
     await rights.delete_policy(desk.ports, calls.DeletePolicy(request.name))
 
 
-@call("GET", "info-canned-policy", OfPolicy, "admin:GetPolicy")
+@call("GET", "info-canned-policy", OfPolicy, "admin:GetPolicy", Impact.READ)
 async def policy_info(desk: Desk, request: OfPolicy) -> object:
     text = msgspec.Raw(text_of_policy(desk, request.name).encode())
     if request.v != "2":
@@ -82,7 +83,7 @@ async def policy_info(desk: Desk, request: OfPolicy) -> object:
     return {"PolicyName": request.name, "Policy": text, **{name: dates.iso_date(at) for name, at in times.items()}}
 
 
-@call("GET", "list-canned-policies", Nothing, "admin:ListUserPolicies")
+@call("GET", "list-canned-policies", Nothing, "admin:ListUserPolicies", Impact.READ)
 async def list_policies(desk: Desk, _: Nothing) -> object:
     def found(reader: Reader) -> dict[str, str]:
         own = (each for each in named_policies(reader) if not is_scoped(each.name))
@@ -97,6 +98,7 @@ async def list_policies(desk: Desk, _: Nothing) -> object:
     "idp/builtin/policy/attach",
     Attach,
     "admin:UpdatePolicyAssociation",
+    Impact.GRANT,
     body=Body.SEALED,
     is_sealed=True,
 )
@@ -116,6 +118,7 @@ async def attach(desk: Desk, request: Attach) -> object:
     "idp/builtin/policy/detach",
     Attach,
     "admin:UpdatePolicyAssociation",
+    Impact.GRANT,
     body=Body.SEALED,
     is_sealed=True,
 )
@@ -128,7 +131,7 @@ async def detach(desk: Desk, request: Attach) -> object:
     return {"policiesDetached": gone, "updatedAt": dates.iso_date(desk.ports.clock.now())}
 
 
-@call("PUT", "set-user-or-group-policy", SetPolicies, "admin:AttachUserOrGroupPolicy")
+@call("PUT", "set-user-or-group-policy", SetPolicies, "admin:AttachUserOrGroupPolicy", Impact.GRANT)
 async def set_policies(desk: Desk, request: SetPolicies) -> None:
     """Replace all policies of a user or group. Older clients have nothing else."""
     name = request.user_or_group
@@ -162,7 +165,7 @@ def text_of_policy(desk: Desk, name: str) -> str:
     return text_of(name)
 
 
-@call("GET", "idp/builtin/policy-entities", FindEntities, "admin:ListUserPolicies", is_sealed=True)
+@call("GET", "idp/builtin/policy-entities", FindEntities, "admin:ListUserPolicies", Impact.READ, is_sealed=True)
 async def find_entities(desk: Desk, request: FindEntities) -> object:
     """Who has which policies: of some users, groups and policies, or all."""
     for name in request.user:

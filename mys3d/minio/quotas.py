@@ -11,6 +11,7 @@ from mys3d.admin.usage import Used, set_quota, used_by
 from mys3d.errors import S3Error
 from mys3d.minio import errors
 from mys3d.minio.calls import Body, Desk, Fields, call
+from mys3d.model.declarations import Impact
 from mys3d.model.names import BucketName
 from mys3d.registry import queries
 
@@ -30,13 +31,13 @@ class SetQuota(Fields, frozen=True):
     quotatype: str = ""
 
 
-@call("GET", "get-bucket-quota", GetQuota, "admin:GetBucketQuota")
+@call("GET", "get-bucket-quota", GetQuota, "admin:GetBucketQuota", Impact.READ)
 async def get_bucket_quota(desk: Desk, request: GetQuota) -> object:
     size = _used(desk, request.bucket).bytes_max or 0
     return {"quota": size, "size": size, "rate": 0, "requests": 0, **({"quotatype": _HARD} if size else {})}
 
 
-@call("PUT", "set-bucket-quota", SetQuota, "admin:SetBucketQuota", body=Body.JSON)
+@call("PUT", "set-bucket-quota", SetQuota, "admin:SetBucketQuota", Impact.CHANGE, body=Body.JSON)
 async def set_bucket_quota(desk: Desk, request: SetQuota) -> None:
     if request.rate or request.requests or request.quotatype not in ("", _HARD):
         raise S3Error(errors.INVALID, "Only a hard limit of the size is supported.")

@@ -14,6 +14,7 @@ from mys3d.errors import S3Error
 from mys3d.minio.calls import Body, Desk, Fields, call
 from mys3d.minio.errors import INVALID
 from mys3d.model.buckets import Bucket
+from mys3d.model.declarations import Impact
 from mys3d.model.targets import Kind, Target
 from mys3d.operations.call import bucket_known
 from mys3d.registry import replication, targets
@@ -42,7 +43,7 @@ class SetTarget(Fields, frozen=True, forbid_unknown_fields=False):
     update: bool = False
 
 
-@call("PUT", "set-remote-target", SetTarget, _SET, body=Body.SEALED)
+@call("PUT", "set-remote-target", SetTarget, _SET, Impact.GRANT, secrets=("credentials",), body=Body.SEALED)
 async def set_target(desk: Desk, request: SetTarget) -> str:
     if request.bandwidthlimit or request.replication_sync:
         raise S3Error("NotImplemented", "Replication is always asynchronous, and has no limit of bandwidth.")
@@ -60,7 +61,7 @@ class ListTargets(Fields, frozen=True):
     bucket: str
 
 
-@call("GET", "list-remote-targets", ListTargets, "admin:GetBucketTarget")
+@call("GET", "list-remote-targets", ListTargets, "admin:GetBucketTarget", Impact.READ)
 async def list_targets(desk: Desk, request: ListTargets) -> list[dict[str, object]]:
     return [
         {
@@ -81,7 +82,7 @@ class DropTarget(ListTargets, frozen=True):
     arn: str
 
 
-@call("DELETE", "remove-remote-target", DropTarget, _SET, status=204)
+@call("DELETE", "remove-remote-target", DropTarget, _SET, Impact.CHANGE, status=204)
 async def remove_target(desk: Desk, request: DropTarget) -> None:
     """`mc` calls it after removing any rule, so a target that another rule names stays."""
     bucket = bucket_known(desk.call, request.bucket)

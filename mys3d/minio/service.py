@@ -11,6 +11,7 @@ import msgspec
 from mys3d.admin.status import cluster_status
 from mys3d.errors import S3Error
 from mys3d.minio.calls import Desk, Fields, call
+from mys3d.model.declarations import Impact
 
 _INSTEAD: Final = {
     "stop": "Stop the nodes with what has started them (systemctl, docker).",
@@ -27,7 +28,7 @@ class Act(Fields, frozen=True):
     type: str = ""  # the version of the answer
 
 
-@call("POST", "service", Act, "admin:ServiceRestart")
+@call("POST", "service", Act, "admin:ServiceRestart", Impact.CHANGE)
 async def act(desk: Desk, request: Act) -> object:
     if request.action != _RESTART and not request.dry_run:
         raise S3Error("NotImplemented", _INSTEAD[request.action])

@@ -6,6 +6,7 @@ from typing import Final
 from mys3d.admin.status import cluster_status
 from mys3d.errors import Unavailable
 from mys3d.minio.calls import Desk, Fields, call
+from mys3d.model.declarations import Impact
 from mys3d.model.usage import Held
 from mys3d.s3 import dates
 
@@ -29,7 +30,7 @@ class DataUsage(Fields, frozen=True):
     capacity: str = ""  # clients always send it
 
 
-@call("GET", "datausageinfo", DataUsage, "admin:DataUsageInfo")
+@call("GET", "datausageinfo", DataUsage, "admin:DataUsageInfo", Impact.READ)
 async def data_usage(desk: Desk, _: DataUsage) -> object:
     """Raises Unavailable."""
     census = await desk.parts.usage.census()

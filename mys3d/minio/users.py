@@ -11,11 +11,13 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import access, calls, rights
+from mys3d.api.restrictions import Granted, Unspecified
 from mys3d.errors import S3Error
 from mys3d.minio import errors
 from mys3d.minio.account import ROOTS, enable, everyone, find, is_enabled, is_own, look_up, names_of, rights_of
 from mys3d.minio.calls import Body, Desk, Fields, call
 from mys3d.model.access import User
+from mys3d.model.declarations import Impact
 from mys3d.model.names import AccessKey
 from mys3d.registry import queries
 from mys3d.registry.rights import is_name
@@ -45,7 +47,7 @@ class Nothing(Fields, frozen=True):
     pass
 
 
-@call("PUT", "add-user", AddUser, "admin:CreateUser", body=Body.SEALED)
+@call("PUT", "add-user", AddUser, "admin:CreateUser", Impact.GRANT, secrets=("secretKey",), body=Body.SEALED)
 async def add_user(desk: Desk, request: AddUser) -> None:
     """Make a user, or give one that is there another secret. To give it policies takes the right to attach them."""
     name, view = request.access_key, desk.ports.registry.view()
@@ -77,17 +79,21 @@ async def add_user(desk: Desk, request: AddUser) -> None:
     await enable(desk, user, is_wanted=request.status == "enabled")
 
 
-@call("DELETE", "remove-user", OfUser, "admin:DeleteUser")
+@call("DELETE", "remove-user", OfUser, "admin:DeleteUser", Impact.CHANGE)
 async def remove_user(desk: Desk, request: OfUser) -> None:
     await access.delete_user(desk.ports, calls.DeleteUser(find(desk, request.access_key).id))
 
 
-@call("PUT", "set-user-status", SetStatus, "admin:EnableUser")
+def _granted_by_status(_: Desk, request: SetStatus) -> Granted:
+    return Unspecified() if request.status == "enabled" else None
+
+
+@call("PUT", "set-user-status", SetStatus, "admin:EnableUser", Impact.GRANT, grants=_granted_by_status)
 async def set_user_status(desk: Desk, request: SetStatus) -> None:
     await enable(desk, find(desk, request.access_key), is_wanted=request.status == "enabled")
 
 
-@call("GET", "user-info", OfUser)
+@call("GET", "user-info", OfUser, "admin:GetUser", Impact.READ, allows_own=True)
 async def user_info(desk: Desk, request: OfUser) -> object:
     own = queries.user_named(desk.ports.registry.view(), request.access_key)
     if own is not None and is_own(desk, own):
@@ -97,7 +103,7 @@ async def user_info(desk: Desk, request: OfUser) -> object:
     return _shown(desk.ports.registry.view(), find(desk, request.access_key))
 
 
-@call("GET", "list-users", Nothing, "admin:ListUsers", is_sealed=True)
+@call("GET", "list-users", Nothing, "admin:ListUsers", Impact.READ, is_sealed=True)
 async def list_users(desk: Desk, _: Nothing) -> object:
     def found(reader: Reader) -> dict[str, object]:
         return {user.name: _shown(reader, user) for user in everyone(reader) if user.name != ROOTS}

@@ -6,8 +6,7 @@ Law: a list is replaced as a whole, by a document or by headers and never by bot
 changes, neither its owner nor its date. A grant names a user who is known here, or the request is refused. An object
 made without a list is private to its owner. Objects of the bucket's owner, of root and of unsigned requests belong to
 the bucket's owner, and no list is stored for them. A block of public access takes effect at once, for new and old
-grants. While BucketOwnerEnforced is set, lists are ignored; stored lists take effect again afterwards. LIMIT: there are
-no bucket policies yet: the settings of a block for them are stored and shown, and have no effect.
+grants. While BucketOwnerEnforced is set, lists are ignored; stored lists take effect again afterwards.
 Source: S3 API, PutBucketAcl, PutObjectAcl, PutBucketOwnershipControls, PutPublicAccessBlock, GetBucketPolicyStatus; S3
 User Guide, "Access control list (ACL) overview", "Controlling ownership of objects", "Blocking public access".
 """
@@ -19,8 +18,10 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
+from mys3d.api.restrictions import Granted
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.acl import (
+    ALL_USERS,
     GROUPS,
     Acl,
     Grant,
@@ -33,6 +34,7 @@ from mys3d.model.acl import (
 )
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import UserId
+from mys3d.operations import granting
 from mys3d.operations.answers import XML_TYPE, owner_element
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, object_for_write, object_now, propose_for
 from mys3d.operations.objects import object_key
@@ -91,11 +93,16 @@ async def object_acl(call: Call, bucket: Bucket, request: AclHeaders) -> Acl | N
     acl = Acl(owner, private_to(owner) if grants is None else grants)
     if any(grant.grantee not in (owner, bucket.owner) for grant in acl.grants):
         granted = Resource(bucket, call.key, acl)
-        if caller == ANONYMOUS:  # the object will be the bucket owner's, who lets everyone write
+        if caller == ANONYMOUS and _lets_everyone_write(bucket):  # in S3 that grant covers the ACL of an upload
             await call.check_not_denied("s3:PutObjectAcl", granted)
         else:
             await call.acting("s3:PutObjectAcl").check(granted)  # S3 API, PutObject, "Permissions"
     return kept(bucket, acl)
+
+
+def _lets_everyone_write(bucket: Bucket) -> bool:
+    writing = (Grant(ALL_USERS, Permission.WRITE), Grant(ALL_USERS, Permission.FULL_CONTROL))
+    return not bucket.ignores_public_grants and any(grant in writing for grant in bucket.acl.grants)
 
 
 def kept(bucket: Bucket, acl: Acl) -> Acl | None:
@@ -225,7 +232,13 @@ class PutBucketAcl(AclHeaders, frozen=True):
     policy: Annotated[AccessControlPolicy | None, _DOCUMENT] = None
 
 
-@operation("PUT", "/{Bucket}?acl", PutBucketAcl)
+async def _granted_on_bucket(call: Call, request: PutBucketAcl) -> Granted:
+    bucket = await bucket_for_write(call, request.bucket)
+    grants = await _wanted(call, request, bucket.acl, lambda name: canned.of_bucket(name, bucket.owner))
+    return granting.by_bucket_acl(bucket.name, bucket.owner, bucket.acl.grants, grants)
+
+
+@operation("PUT", "/{Bucket}?acl", PutBucketAcl, grants=_granted_on_bucket)
 async def put_bucket_acl(call: Call, request: PutBucketAcl) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
     _check_lists_count(bucket)
@@ -259,7 +272,16 @@ class PutObjectAcl(AclHeaders, frozen=True):
     policy: Annotated[AccessControlPolicy | None, _DOCUMENT] = None
 
 
-@operation("PUT", "/{Bucket}/{Key+}?acl", PutObjectAcl)
+async def _granted_on_object(call: Call, request: PutObjectAcl) -> Granted:
+    """An ACL that comes with an upload grants nothing: its sender has the bytes already."""
+    key, named = object_key(request.key), version_ids.parse(request.version_id)
+    bucket, version = await object_for_write(call, request.bucket, key, named)
+    before = bucket.acl_of(version.acl)
+    grants = await _wanted(call, request, before, lambda name: canned.of_object(name, before.owner, bucket.owner))
+    return granting.by_object_acl(bucket.name, key, (before.owner, bucket.owner), before.grants, grants)
+
+
+@operation("PUT", "/{Bucket}/{Key+}?acl", PutObjectAcl, grants=_granted_on_object)
 async def put_object_acl(call: Call, request: PutObjectAcl) -> Response:
     key = object_key(request.key)
     named = version_ids.parse(request.version_id)
@@ -364,7 +386,16 @@ class PutBucketOwnershipControls(msgspec.Struct, frozen=True):
     controls: Annotated[OwnershipControls, XmlBody("OwnershipControls", limits.xml_short_bytes_max)]
 
 
-@operation("PUT", "/{Bucket}?ownershipControls", PutBucketOwnershipControls)
+async def _granted_by_ownership(
+    call: Call, request: "PutBucketOwnershipControls | DeleteBucketOwnershipControls"
+) -> Granted:
+    """Stored ACLs count again when the owner is no longer enforced."""
+    bucket, enforced = await bucket_for_write(call, request.bucket), Ownership.BUCKET_OWNER_ENFORCED
+    stays = isinstance(request, PutBucketOwnershipControls) and _ownership(request.controls) is enforced
+    return granting.everything_in(bucket.name) if bucket.ownership is enforced and not stays else None
+
+
+@operation("PUT", "/{Bucket}?ownershipControls", PutBucketOwnershipControls, grants=_granted_by_ownership)
 async def put_bucket_ownership_controls(call: Call, request: PutBucketOwnershipControls) -> Response:
     wanted = _ownership(request.controls)
     bucket = await bucket_for_write(call, request.bucket)
@@ -392,7 +423,11 @@ class DeleteBucketOwnershipControls(msgspec.Struct, frozen=True):
 
 
 @operation(
-    "DELETE", "/{Bucket}?ownershipControls", DeleteBucketOwnershipControls, action="s3:PutBucketOwnershipControls"
+    "DELETE",
+    "/{Bucket}?ownershipControls",
+    DeleteBucketOwnershipControls,
+    action="s3:PutBucketOwnershipControls",
+    grants=_granted_by_ownership,
 )
 async def delete_bucket_ownership_controls(call: Call, request: DeleteBucketOwnershipControls) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
@@ -423,11 +458,29 @@ class PutPublicAccessBlock(msgspec.Struct, frozen=True):
     ]
 
 
-@operation("PUT", "/{Bucket}?publicAccessBlock", PutPublicAccessBlock, action="s3:PutBucketPublicAccessBlock")
-async def put_public_access_block(call: Call, request: PutPublicAccessBlock) -> Response:
+_BLOCKING: Final = "s3:PutBucketPublicAccessBlock"
+
+
+def _block_of(request: PutPublicAccessBlock) -> PublicAccessBlock:
     wanted = request.configuration
-    block = PublicAccessBlock(wanted.block_acls, wanted.ignore_acls, wanted.block_policy, wanted.restrict_buckets)
-    await _block(call, request.bucket, block)
+    return PublicAccessBlock(wanted.block_acls, wanted.ignore_acls, wanted.block_policy, wanted.restrict_buckets)
+
+
+async def _granted_by_block(call: Call, request: "PutPublicAccessBlock | DeletePublicAccessBlock") -> Granted:
+    """Public ACLs and policies that are stored count again when they are no longer ignored."""
+    bucket = await bucket_for_write(call, request.bucket)
+    none = PublicAccessBlock(False, False, False, False)
+    before, after = (
+        bucket.public_access or none,
+        _block_of(request) if isinstance(request, PutPublicAccessBlock) else none,
+    )
+    is_lifted = before.ignore_acls > after.ignore_acls or before.restrict_buckets > after.restrict_buckets
+    return granting.everything_in(bucket.name) if is_lifted else None
+
+
+@operation("PUT", "/{Bucket}?publicAccessBlock", PutPublicAccessBlock, action=_BLOCKING, grants=_granted_by_block)
+async def put_public_access_block(call: Call, request: PutPublicAccessBlock) -> Response:
+    await _block(call, request.bucket, _block_of(request))
     return Response(200)
 
 
@@ -454,7 +507,7 @@ class DeletePublicAccessBlock(msgspec.Struct, frozen=True):
     bucket: Annotated[str, Uri("Bucket")]
 
 
-@operation("DELETE", "/{Bucket}?publicAccessBlock", DeletePublicAccessBlock, action="s3:PutBucketPublicAccessBlock")
+@operation("DELETE", "/{Bucket}?publicAccessBlock", DeletePublicAccessBlock, action=_BLOCKING, grants=_granted_by_block)
 async def delete_public_access_block(call: Call, request: DeletePublicAccessBlock) -> Response:
     await _block(call, request.bucket, None)
     return Response(204)

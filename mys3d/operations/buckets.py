@@ -11,6 +11,7 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
+from mys3d.api.restrictions import Granted
 from mys3d.api.services import Services
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.access import ROOT_ACCOUNT
@@ -18,6 +19,7 @@ from mys3d.model.acl import Grants, Ownership, private_to
 from mys3d.model.buckets import Bucket, BucketConfiguration, Versioning
 from mys3d.model.names import BucketName
 from mys3d.model.replication import site_of
+from mys3d.operations import granting
 from mys3d.operations.acls import AclHeaders, requested_grants
 from mys3d.operations.answers import XML_TYPE, arn_of, header, owner_element, region_of
 from mys3d.operations.call import Call, bucket_for_write, bucket_name, bucket_now, propose_for
@@ -64,7 +66,12 @@ class CreateBucket(AclHeaders, frozen=True):
     has_locks: Annotated[bool, Header("x-amz-bucket-object-lock-enabled")] = False
 
 
-@operation("PUT", "/{Bucket}", CreateBucket)
+async def _granted(call: Call, request: CreateBucket) -> Granted:
+    grants = await _grants(call, request, ownership_of(request.object_ownership))
+    return granting.by_bucket_acl(request.bucket, call.caller.user, (), grants or ())
+
+
+@operation("PUT", "/{Bucket}", CreateBucket, grants=_granted)
 async def create_bucket(call: Call, request: CreateBucket) -> Response:
     name = bucket_name(request.bucket)
     configuration = _configuration(request.configuration, call.services.region)

@@ -21,6 +21,7 @@ from mys3d import limits
 from mys3d.api.services import Services
 from mys3d.engine.decisions import decide_now, policy_of
 from mys3d.engine.identities import identified_briefly
+from mys3d.engine.sessions import is_alive
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.names import BucketName, ObjectKey, VersionId, parse_bucket_name
@@ -105,6 +106,13 @@ class Call(msgspec.Struct, frozen=True):
         if verdict.is_denied:
             self.event.refusal = verdict
             raise S3Error("AccessDenied")
+
+
+def check_not_revoked(call: Call) -> None:
+    """Raise S3Error ExpiredToken when the session of a slow request was revoked meanwhile. It may expire, as in S3."""
+    services, session = call.services, call.caller.via
+    if session is not None and not is_alive(services.ports.registry.view(), services.vault, session, session.issued_at):
+        raise S3Error("ExpiredToken")
 
 
 def bucket_name(text: str) -> BucketName:

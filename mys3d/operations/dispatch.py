@@ -1,24 +1,26 @@
-"""The whole processing of a request.        Floor: operations. Called by: web.
+"""S3's side of the request pipeline: find the operation, read its fields, word its errors.        Floor: operations.
 
-Law: route, authenticate, authorise, bind, run, render: in this order, and every request is answered. Errors become
-responses here and nowhere else; an internal error becomes 500 with the request id, and is logged. Memory for a page of
-a list is taken before the page is made, and given back when it was sent.
+Called by: web.
+Law: route, authenticate, authorise, bind, run, render: in this order. An operation decides on its permission where it
+looks up its bucket or object (`call`). Memory for a page of a list is taken before the page is made, and given back
+when it was sent.
 Source: S3 API Reference, "Error responses"; answers of Amazon S3 recorded in 2026.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
+from functools import partial
 from typing import Final, NoReturn, Self
 
-import structlog
 from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.api.authenticate import Signer, authenticate
+from mys3d.api.pipeline import serve
+from mys3d.api.restrictions import Granted
 from mys3d.api.services import Services
 from mys3d.engine.budget import BufferBudget, Reservation
-from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
-from mys3d.meters import Counter
+from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.model.declarations import Declaration, Impact
 from mys3d.operations import (
     access_logging,
     acls,
@@ -45,14 +47,21 @@ from mys3d.operations import (
     uploads,
     website,
 )
-from mys3d.operations.call import Allowed, Call, bucket_for_write, is_decided_by_document, object_for_write
+from mys3d.operations.answering import HttpExchange, failure_of
+from mys3d.operations.call import (
+    Allowed,
+    Call,
+    bucket_for_write,
+    check_not_revoked,
+    is_decided_by_document,
+    object_for_write,
+)
 from mys3d.operations.objects import object_key
 from mys3d.operations.payload import Payload, read_document, read_text
 from mys3d.operations.refusals import UNBUILT, refuse_unbuilt
 from mys3d.policy.decide import ANONYMOUS, OF_VERSIONS, Resource
 from mys3d.policy.facts import Context
-from mys3d.ports import SPENT, Event
-from mys3d.registry.codec import RowDamaged
+from mys3d.ports import Event
 from mys3d.s3 import conditions, errors, message, promises, uri, version_ids
 from mys3d.s3.message import BodySource, Request, Response
 from mys3d.s3.router import SUB_RESOURCES, route
@@ -86,95 +95,118 @@ FAMILIES: Final = (
     unset,
 )  # importing them fills the table
 
-ERRORS: Final = Counter("mys3d_s3_errors_total", "Requests that were refused, by the error code of S3.", "code")
-
-log = structlog.get_logger("mys3d.s3")
-
-
-Refuse = Callable[[Services, Request, Exception, Event], Response]
+_PREFLIGHT: Final = Declaration("", Impact.READ)
 
 
 def dispatch(services: Services, request: Request, body: BodySource) -> Awaitable[Response]:
     """Answer one request. Never raises anything but cancellation; a streamed body may still break while it is sent."""
-    event = Event(request.id, request.method, request.remote, "none")
-    is_preflight = request.method == "OPTIONS"
-    making = cors.preflight(services, request) if is_preflight else _answer(services, request, body, event)
-    return answered(services, request, event, making, _refuse)
+    return serve((_Preflight if request.method == "OPTIONS" else _Operation)(services, request, body))
 
 
-async def answered(
-    services: Services, request: Request, event: Event, making: Awaitable[Response], refuse: Refuse
-) -> Response:
-    """Await a response, and tell the audit log of it. `refuse` makes one of an error."""
-    SPENT.get().event = event
-    try:
-        response = await making
-    except RowDamaged as error:
-        response = refuse(services, request, services.ports.registry.distrust(error), event)
-    except Exception as error:  # noqa: BLE001 (one of the four places: a request never takes the node down)
-        response = refuse(services, request, error, event)
-        services.mismatches.explain(request, error, services.ports.clock.now())
-    except BaseException:  # the client left, or the node stops
-        event.message = "it was cancelled, and may have taken effect before"
-        services.ports.audit.note(event)
-        raise
-    origin = request.header(b"origin")
-    if origin is not None and request.method != "OPTIONS":
-        response.headers += cors.answered(services, request, origin)
-    if event.is_charged and response.status < 400:
-        response.headers.append((b"x-amz-request-charged", b"requester"))
-    response.headers += (
-        (b"x-amz-request-id", request.id.encode()),
-        (b"x-amz-id-2", services.host_id.encode()),
-        (b"server", b"mys3d"),
-    )
-    response.operation = event.operation
-    event.status, event.headers = response.status, response.headers
-    services.ports.audit.note(event)
-    if event.place is None or event.place.heeded:
-        access_logging.watch(services, request, event, response)
-    return response
+class S3Exchange(HttpExchange):
+    """A request whose errors are those of S3."""
+
+    decides_on_rows = True
+
+    def translate(self, error: Exception) -> S3Error:
+        match error:
+            case S3Error() if error.code in errors.CATALOGUE:
+                return error
+            case Rejected():
+                fields = {"Condition": error.detail} if error.reason in _OF_CONDITIONS else {}
+                message = error.detail if error.reason is Reason.QUOTA_EXCEEDED else ""
+                return S3Error(errors.code_of(error.reason), message, **fields)
+            case _:
+                return failure_of(self.request, error)
+
+    def render(self, error: S3Error) -> Response:
+        request, status = self.request, errors.status_of(error)
+        headers = [(b"content-type", b"application/xml"), *headers_of(error)]
+        if request.method == "HEAD":  # RFC 9110, 9.3.2: no content, whatever the status
+            return Response(status, headers)
+        error = explained(error, request, self.services.domains)
+        resource = request.raw_path.decode("latin-1")
+        return Response(status, headers, errors.render(error, resource, request.id, self.services.host_id))
 
 
-async def _answer(services: Services, request: Request, body: BodySource, event: Event) -> Response:
-    """Raises all errors of the operation."""
-    way = way_of(request)
-    wire = _wire(request, way, services.domains)
-    target, headers = wire.target, wire.headers
-    event.operation = route(request.method, target, wire.query, headers)
-    event.bucket, event.key = target.bucket, target.key
-    event.agent = headers.get("user-agent", "")[: limits.audit_text_chars_max]
-    signer = await authenticate(services, request, way, wire)
-    event.caller = signer.principal
-    row = TABLE.get(event.operation) or _unknown(event, wire)
-    call = Call(
-        services,
-        signer.principal,
-        row.action,
-        _payload(row, request, wire, signer, body),
-        services.endpoint or f"{request.scheme}://{headers.get('host', '')}",
-        headers.get("x-amz-expected-bucket-owner"),
-        headers.get("x-amz-source-expected-bucket-owner"),
-        target.key,
-        Context(
-            request.remote,
-            request.scheme == "https",
-            headers,
-            wire.query,
-            services.ports.clock.now,
-            request.tls_version,
-            _CREATION.get(event.operation, _NOTHING),
-        ),
-        None,
-        event,
-    )
-    if not target.bucket or row.action == "s3:CreateBucket":
-        await _authorise_without_bucket(call, target.bucket)
-    if row.payload is not None:
-        return await _answer_document(call, row, wire)
-    refuse_unbuilt(headers)
-    record = bind(row, wire)
-    return await (in_room(services.pages, lambda: row.run(call, record)) if row.is_page else row.run(call, record))
+class _Preflight(S3Exchange):
+    """OPTIONS, which is never signed and needs no permission."""
+
+    async def authenticate(self) -> None:
+        self.declaration = _PREFLIGHT
+
+    async def read(self) -> None:
+        """It has headers alone."""
+
+    def run(self) -> Awaitable[Response]:
+        return cors.preflight(self.services, self.request)
+
+
+class _Operation(S3Exchange):
+    """A request for an operation of the table."""
+
+    async def authenticate(self) -> None:
+        services, request, event = self.services, self.request, self.event
+        way = way_of(request)
+        wire = _wire(request, way, services.domains)
+        target, headers = wire.target, wire.headers
+        event.operation = route(request.method, target, wire.query, headers)
+        event.bucket, event.key = target.bucket, target.key
+        event.agent = headers.get("user-agent", "")[: limits.audit_text_chars_max]
+        signer = await authenticate(services, request, way, wire)
+        event.caller = signer.principal
+        row = TABLE.get(event.operation) or _unknown(event, wire)
+        self._row, self._wire, self.declaration = row, wire, row.declaration
+        self._call = Call(
+            services,
+            signer.principal,
+            row.declaration.permission,
+            _payload(row, request, wire, signer, self.body),
+            services.endpoint or f"{request.scheme}://{headers.get('host', '')}",
+            headers.get("x-amz-expected-bucket-owner"),
+            headers.get("x-amz-source-expected-bucket-owner"),
+            target.key,
+            Context(
+                request.remote,
+                request.scheme == "https",
+                headers,
+                wire.query,
+                services.ports.clock.now,
+                request.tls_version,
+                _CREATION.get(event.operation, _NOTHING),
+            ),
+            None,
+            event,
+        )
+
+    async def read(self) -> None:
+        call, row, wire = self._call, self._row, self._wire
+        if not wire.target.bucket or call.action == "s3:CreateBucket":
+            await _authorise_without_bucket(call, wire.target.bucket)
+        if row.payload is None:
+            refuse_unbuilt(wire.headers)
+            self._record = bind(row, wire)
+            return
+        allowed = await _authorise(call, row, wire)
+        refuse_unbuilt(wire.headers)
+        self.held, clock = Reservation(call.services.budget), call.services.ports.clock
+        began = clock.monotonic()
+        document = await _document(row.payload, call.payload, self.held)
+        if clock.monotonic() - began > limits.decision_seconds:
+            check_not_revoked(call)
+            allowed = await _authorise(call, row, wire)
+        self._call, self._record = replace(call, allowed=allowed), bind(row, wire, document)
+
+    async def granted(self) -> Granted:
+        assert self._row.grants is not None, "an operation that grants says what"
+        found: Granted = await self._row.grants(self._call, self._record)
+        return found
+
+    def run(self) -> Awaitable[Response]:
+        row = self._row
+        if row.is_page:
+            return in_room(self.services.pages, partial(row.run, self._call, self._record))
+        return row.run(self._call, self._record)
 
 
 def _unknown(event: Event, wire: Wire) -> NoReturn:
@@ -185,22 +217,6 @@ def _unknown(event: Event, wire: Wire) -> NoReturn:
     marks = "".join([f" ?{mark}" for mark in wire.query if mark in SUB_RESOURCES])
     why = UNBUILT.get(event.operation, "")
     raise S3Error("NotImplemented", f"The operation {event.operation}{marks} is not implemented{why and f': {why}'}.")
-
-
-async def _answer_document(call: Call, row: Row, wire: Wire) -> Response:
-    """Answer a request with a document in its body. Raises all errors of the operation."""
-    assert row.payload is not None
-    allowed = await _authorise(call, row, wire)
-    refuse_unbuilt(wire.headers)
-    held, clock = Reservation(call.services.budget), call.services.ports.clock
-    began = clock.monotonic()
-    try:
-        document = await _document(row.payload, call.payload, held)
-        if clock.monotonic() - began > limits.decision_seconds:
-            allowed = await _authorise(call, row, wire)
-        return await row.run(replace(call, allowed=allowed), bind(row, wire, document))
-    finally:
-        held.give_back()
 
 
 # What policies that demand conditional writes ask. Source: S3 User Guide, "Enforce conditional writes".
@@ -278,57 +294,12 @@ async def _document(field: Field, payload: Payload, held: Reservation) -> object
         raise S3Error(field.place.malformed, error.message) from error
 
 
-@dataclass(frozen=True, slots=True)
-class Refusal:
-    """An error in S3's terms, and the headers that belong to it."""
-
-    error: S3Error
-    headers: tuple[tuple[bytes, bytes], ...] = ()
-
-
 _RETRY: Final = ((b"retry-after", b"1"),)
 _OF_CONDITIONS: Final = frozenset((Reason.PRECONDITION_FAILED, Reason.KEY_CHANGED))
 
 
-def _refuse(services: Services, request: Request, error: Exception, event: Event) -> Response:
-    refusal = translate(request, error)
-    event.code, event.message = refusal.error.code, refusal.error.message or event.message
-    event.claimed_key = refusal.error.fields.get("AWSAccessKeyId", "")[: limits.audit_text_chars_max]
-    ERRORS.add(1, refusal.error.code)
-    status = errors.status_of(refusal.error)
-    headers = [(b"content-type", b"application/xml"), *refusal.headers]
-    if request.method == "HEAD":  # RFC 9110, 9.3.2: no content, whatever the status
-        return Response(status, headers)
-    error = explained(refusal.error, request, services.domains)
-    resource = request.raw_path.decode("latin-1")
-    return Response(status, headers, errors.render(error, resource, request.id, services.host_id))
-
-
-def translate(request: Request, error: Exception) -> Refusal:
-    """Translate an error into S3's terms, and log what operators should know of."""
-    match error:
-        case S3Error() if error.code in errors.CATALOGUE:
-            return Refusal(error, _headers_of(error))
-        case Rejected():
-            fields = {"Condition": error.detail} if error.reason in _OF_CONDITIONS else {}
-            message = error.detail if error.reason is Reason.QUOTA_EXCEEDED else ""
-            refusal = S3Error(errors.code_of(error.reason), message, **fields)
-            return Refusal(refusal, _headers_of(refusal))
-        case Unavailable():
-            log.warning("unavailable", request=request.id, why=str(error))
-            return Refusal(S3Error("SlowDown", "The cluster cannot answer now; nothing was changed."), _RETRY)
-        case OutcomeUnknown():
-            log.warning("outcome unknown", request=request.id, operation=error.operation_id.hex())
-            return Refusal(S3Error("ServiceUnavailable", "It is not known whether the request took effect."), _RETRY)
-        case Damaged():
-            log.error("damaged", request=request.id, why=str(error))
-            return Refusal(S3Error("ServiceUnavailable", "The object cannot be read now."), _RETRY)
-        case _:
-            log.error("internal error", request=request.id, method=request.method, exc_info=error)
-            return Refusal(S3Error("InternalError"))
-
-
-def _headers_of(error: S3Error) -> tuple[tuple[bytes, bytes], ...]:
+def headers_of(error: S3Error) -> tuple[tuple[bytes, bytes], ...]:
+    """The headers that belong to an error."""
     if error.code == "InvalidRange":
         return ((b"content-range", f"bytes */{error.fields['ActualObjectSize']}".encode()),)
     if errors.status_of(error) == 503:

@@ -10,14 +10,16 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
+from mys3d.api.restrictions import Granted
 from mys3d.engine.decisions import in_slices, policy_of
 from mys3d.engine.principals import EXPECTED, named_in, unknown_among
 from mys3d.errors import S3Error
 from mys3d.model.acl import is_public
 from mys3d.model.buckets import Bucket
+from mys3d.operations import granting
 from mys3d.operations.answers import XML_TYPE
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
-from mys3d.policy.language import Policy, PolicyFault, parsing
+from mys3d.policy.language import Policy, PolicyFault, Statement, parsing
 from mys3d.policy.of_buckets import check_of_bucket
 from mys3d.registry import documents
 from mys3d.registry.documents import POLICY
@@ -34,14 +36,31 @@ class PutBucketPolicy(msgspec.Struct, frozen=True):
     confirmed: Annotated[bool, Header("x-amz-confirm-remove-self-bucket-access")] = False  # the owner keeps its access
 
 
-@operation("PUT", "/{Bucket}?policy", PutBucketPolicy)
-async def put_bucket_policy(call: Call, request: PutBucketPolicy) -> Response:
-    bucket = await bucket_for_write(call, request.bucket)
+async def _read(call: Call, bucket: Bucket, text: str) -> Policy:
+    """Raises S3Error MalformedPolicy."""
     try:
-        policy = await in_slices(parsing(request.policy, has_principals=True), call.event.budget)
+        policy = await in_slices(parsing(text, has_principals=True), call.event.budget)
         check_of_bucket(policy, f"arn:aws:s3:::{bucket.name}")
     except PolicyFault as fault:
         raise S3Error("MalformedPolicy", str(fault)) from fault
+    return policy
+
+
+async def _present(call: Call, bucket: Bucket) -> tuple[Statement, ...]:
+    found = policy_of(call.services.ports.registry.view(), bucket)
+    return () if found is None else await in_slices(found.reading(), call.event.budget)
+
+
+async def _granted_by_put(call: Call, request: PutBucketPolicy) -> Granted:
+    bucket = await bucket_for_write(call, request.bucket)
+    policy = await _read(call, bucket, request.policy)
+    return granting.by_policy(bucket.name, await _present(call, bucket), policy.statements)
+
+
+@operation("PUT", "/{Bucket}?policy", PutBucketPolicy, grants=_granted_by_put)
+async def put_bucket_policy(call: Call, request: PutBucketPolicy) -> Response:
+    bucket = await bucket_for_write(call, request.bucket)
+    policy = await _read(call, bucket, request.policy)
     await _check_principals(call, policy)
     if bucket.public_access is not None and bucket.public_access.block_policy and policy.is_public:
         raise S3Error("AccessDenied", "The policy is public, and BlockPublicPolicy is set for this bucket.")
@@ -81,7 +100,12 @@ class DeleteBucketPolicy(msgspec.Struct, frozen=True):
     bucket: Annotated[str, Uri("Bucket")]
 
 
-@operation("DELETE", "/{Bucket}?policy", DeleteBucketPolicy)
+async def _granted_by_delete(call: Call, request: DeleteBucketPolicy) -> Granted:
+    bucket = await bucket_for_write(call, request.bucket)
+    return granting.by_policy(bucket.name, await _present(call, bucket), ())
+
+
+@operation("DELETE", "/{Bucket}?policy", DeleteBucketPolicy, grants=_granted_by_delete)
 async def delete_bucket_policy(call: Call, request: DeleteBucketPolicy) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
     await propose_for(call, bucket, POLICY.drop(bucket.id))

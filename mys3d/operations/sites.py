@@ -13,12 +13,14 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.api import pipeline
 from mys3d.api.services import Services
 from mys3d.errors import S3Error
 from mys3d.operations import objects
+from mys3d.operations.answering import ERRORS
 from mys3d.operations.answers import header
 from mys3d.operations.call import Call, bucket_known
-from mys3d.operations.dispatch import ERRORS, answered, translate
+from mys3d.operations.dispatch import S3Exchange, headers_of
 from mys3d.operations.payload import Payload
 from mys3d.operations.storing import REDIRECT
 from mys3d.operations.website import WEBSITE
@@ -46,8 +48,36 @@ def serve(services: Services, otherwise: Serve, request: Request, body: BodySour
     bucket = uri.site_of(request.header(b"host") or "", services.websites)
     if not bucket:
         return otherwise(request, body)
-    event = Event(request.id, request.method, request.remote, _METHODS.get(request.method, "none"), bucket=bucket)
-    return answered(services, request, event, _answer(services, request, body, event), _refuse)
+    return pipeline.serve(_Visit(services, request, body, bucket))
+
+
+class _Visit(S3Exchange):
+    """A request to a site. Its pages are read by GetObject, which decides on each."""
+
+    def __init__(self, services: Services, request: Request, body: BodySource, bucket: str) -> None:
+        super().__init__(services, request, body)
+        self.event.operation, self.event.bucket = _METHODS.get(request.method, "none"), bucket
+
+    async def authenticate(self) -> None:
+        self.declaration = TABLE["GetObject"].declaration
+
+    async def read(self) -> None:
+        if self.request.method not in _METHODS:
+            raise S3Error("MethodNotAllowed", Method=self.request.method).with_headers(("allow", "GET, HEAD, OPTIONS"))
+
+    def run(self) -> Awaitable[Response]:
+        return _answer(self.services, self.request, self.body, self.event)
+
+    def render(self, error: S3Error) -> Response:
+        status = errors.status_of(error)
+        fields = {
+            "Code": error.code,
+            "Message": error.message or errors.CATALOGUE[error.code].message,
+            "Key": self.event.key,
+            "RequestId": self.request.id,
+            "HostId": self.services.host_id,
+        }
+        return Response(status, [_TYPE, _PLAIN, *headers_of(error)], website.error_page(status, fields))
 
 
 class _Site(msgspec.Struct, frozen=True):
@@ -70,9 +100,7 @@ class _Site(msgspec.Struct, frozen=True):
 
 
 async def _answer(services: Services, request: Request, body: BodySource, event: Event) -> Response:
-    """Raises all errors that `_refuse` knows."""
-    if request.method not in _METHODS:
-        raise S3Error("MethodNotAllowed", Method=request.method).with_headers(("allow", "GET, HEAD, OPTIONS"))
+    """Raises all errors of GetObject."""
     headers = message.texts(request.headers)
     event.key = uri.decode_text(request.raw_path[1:])
     event.agent = headers.get("user-agent", "")[: limits.audit_text_chars_max]
@@ -105,7 +133,7 @@ async def _answer(services: Services, request: Request, body: BodySource, event:
 
 
 async def _page(site: _Site, event: Event, *, is_head: bool) -> Response:
-    """Raises all errors that `_refuse` knows."""
+    """Raises all errors of GetObject."""
     key = event.key
     moved = website.redirected(site.configuration, key, 0, site.origin)
     if moved is not None:
@@ -160,18 +188,3 @@ async def _is_folder(site: _Site, key: str) -> bool:
     except S3Error:
         return False
     return True
-
-
-def _refuse(services: Services, request: Request, error: Exception, event: Event) -> Response:
-    refusal = translate(request, error)
-    status, code = errors.status_of(refusal.error), refusal.error.code
-    event.code, event.message = code, refusal.error.message or event.message
-    ERRORS.add(1, code)
-    fields = {
-        "Code": code,
-        "Message": refusal.error.message or errors.CATALOGUE[code].message,
-        "Key": event.key,
-        "RequestId": request.id,
-        "HostId": services.host_id,
-    }
-    return Response(status, [_TYPE, _PLAIN, *refusal.headers], website.error_page(status, fields))

@@ -23,7 +23,7 @@ from mys3d.model.objects import Checksum, Content
 from mys3d.operations import quotas, replicas
 from mys3d.operations.acls import AclHeaders, object_acl
 from mys3d.operations.answers import header, quoted
-from mys3d.operations.call import Call, bucket_for_write, bucket_now, writing_to
+from mys3d.operations.call import Call, bucket_for_write, bucket_now, check_not_revoked, writing_to
 from mys3d.operations.encryption import Encrypted, encryption_of, sealed_checksums, shown
 from mys3d.operations.lifecycle import expiry_headers
 from mys3d.operations.locking import lock_of
@@ -168,6 +168,7 @@ async def store(call: Call, request: PutObject, what: What = What.PUT) -> Respon
 
     async def check_again() -> None:
         if services.ports.clock.monotonic() - began > limits.decision_seconds:
+            check_not_revoked(call)
             await bucket_now(call, request.bucket)
 
     def command_of(stored: StoredBody) -> commands.PutObject:

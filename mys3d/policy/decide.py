@@ -216,7 +216,7 @@ _OF_LISTS: Final = frozenset(("s3:GetObjectAcl", "s3:PutObjectAcl"))
 
 # What a grant on a bucket allows. S3 lets a caller with WRITE overwrite and delete what others wrote, but no named
 # version.
-_OF_BUCKETS: Final[Mapping[str, Permission]] = {
+OF_BUCKETS: Final[Mapping[str, Permission]] = {
     "s3:ListBucket": Permission.READ,
     "s3:ListBucketVersions": Permission.READ,
     "s3:ListBucketMultipartUploads": Permission.READ,
@@ -258,7 +258,7 @@ def _grants(principal: Principal, action: str, resource: Resource, _: Context, _
     grants: Grants | None
     needed = OF_OBJECTS.get(action)
     if needed is None:
-        needed, grants = _OF_BUCKETS.get(action), bucket.grants
+        needed, grants = OF_BUCKETS.get(action), bucket.grants
         if needed is None:
             return _NOT_GRANTABLE
         if resource.initiator is not None and resource.initiator != principal.user:
@@ -429,7 +429,7 @@ def _names_in(verdict: Verdict, users: Mapping[str, str]) -> dict[str, str]:
     """What the texts of findings may name."""
     principal, action, resource = verdict.principal, verdict.action, verdict.resource
     rulings = verdict.rulings
-    needed = OF_OBJECTS.get(action) or _OF_BUCKETS.get(action)
+    needed = OF_OBJECTS.get(action) or OF_BUCKETS.get(action)
     return {
         "action": action,
         "user": "an unsigned request" if principal == ANONYMOUS else users.get(principal.actor, principal.actor),

@@ -499,6 +499,7 @@ class Event(msgspec.Struct):
     place: Bucket | None = None  # the row of its bucket; None: it was not looked up, or is not there
     is_charged: bool = False  # the bucket is Requester Pays, and the caller agreed
     budget: Budget = msgspec.field(default_factory=Budget)  # of all its access decisions
+    is_read: bool = False  # its call declares that it changes nothing, whatever its method
 
 
 class Spent(msgspec.Struct):

@@ -15,11 +15,12 @@ protects something. A test compares each row with the S3 model of botocore.
 
 import dataclasses
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Annotated, Final, NewType, TypeVar, get_args, get_origin
+from typing import Annotated, Any, Final, NewType, TypeVar, get_args, get_origin
 
 import msgspec
 
 from mys3d.errors import S3Error
+from mys3d.model.declarations import Declaration, Impact
 from mys3d.s3 import conditions, schema
 from mys3d.s3.message import Response
 from mys3d.s3.uri import Target
@@ -94,7 +95,8 @@ class Row:
     method: str
     uri: str
     record: Callable[..., object]
-    action: str  # the right that it needs, as policies name it
+    declaration: Declaration
+    grants: Callable[..., Awaitable[Any]] | None  # of call and record: what a request would grant to others
     fields: tuple[Field, ...]
     payload: Field | None  # None: no document in the body
     headers: Mapping[str, Field]  # of the record, by name in lower case, and the conditions that it does not support
@@ -105,6 +107,10 @@ class Row:
     required: frozenset[str]  # names of fields
     is_page: bool  # it answers with a page of a list
     run: Callable[..., Awaitable[Response]]
+
+    @property
+    def action(self) -> str:
+        return self.declaration.permission
 
 
 class Wire(msgspec.Struct, frozen=True):
@@ -122,11 +128,20 @@ _OVERRIDE: Final = "response-"
 Handler = TypeVar("Handler", bound=Callable[..., Awaitable[Response]])
 
 
-def operation(method: str, uri: str, record: type[object], *, action: str = "") -> Callable[[Handler], Handler]:
+def operation(
+    method: str,
+    uri: str,
+    record: type[object],
+    *,
+    action: str = "",
+    grants: Callable[..., Awaitable[Any]] | None = None,
+) -> Callable[[Handler], Handler]:
     """Put the decorated function into the table, under the name of `record`.
 
-    `action`: the right that it needs, where Amazon names it differently from the operation.
+    `action`: the right that it needs, where Amazon names it differently from the operation. `grants`: the
+    operation can give others access, and this function says which. The audit log gets no field of a record.
     """
+    impact = Impact.GRANT if grants is not None else Impact.READ if method in ("GET", "HEAD") else Impact.CHANGE
 
     def enter(run: Handler) -> Handler:
         assert record.__name__ not in TABLE, f"{record.__name__} is in the table twice"
@@ -137,7 +152,8 @@ def operation(method: str, uri: str, record: type[object], *, action: str = "") 
             method=method,
             uri=uri,
             record=record,
-            action=action or f"s3:{record.__name__}",
+            declaration=Declaration(action or f"s3:{record.__name__}", impact),
+            grants=grants,
             fields=fields,
             payload=next((field for field in fields if isinstance(field.place, XmlBody | TextBody)), None),
             headers=_refused(method, record.__name__)

@@ -10,8 +10,10 @@ from typing import Final
 import msgspec
 from quart import Blueprint, Response, request
 
-from mys3d.admin.calls import CALLS, Call, Request, Right, audited
+from mys3d.admin.calls import CALLS, Call, Request
+from mys3d.admin.exchange import AdminExchange
 from mys3d.admin.fields import refusal
+from mys3d.api.pipeline import serve
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.admin_calls import API_PATH
 from mys3d.ports import ADMIN, Event, NoAudit
@@ -38,19 +40,14 @@ def admin_routes(answer: Answer, calls: Mapping[str, Call] = CALLS, note: Note =
             return _json(HTTPStatus.BAD_REQUEST, {"error": refusal(call.record, error)})
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             return _json(HTTPStatus.BAD_REQUEST, {"error": str(error)})
-        response = await _run(answer, given)
-        if call.changes(given) or call.right is Right.SECRETS:
-            event = Event("", ADMIN, request.remote_addr or "", name, status=response.status_code)
-            event.fields = audited(given)
-            note(event)
-        return response
+        return await _run(AdminExchange(call, given, Event("", ADMIN, request.remote_addr or "", name), answer, note))
 
     return routes
 
 
-async def _run(answer: Answer, given: Request) -> Response:
+async def _run(exchange: AdminExchange) -> Response:
     try:
-        return _answer(await answer(given))
+        return _answer(await serve(exchange))
     except Rejected as error:
         return _json(HTTPStatus.CONFLICT, {"error": str(error)})
     except (Unavailable, OutcomeUnknown) as error:

@@ -8,6 +8,7 @@ import pytest
 
 from mys3d.admin import calls
 from mys3d.admin.calls import CALLS, Right
+from mys3d.model.declarations import without_secrets
 from mys3d.model.scrub import ScrubAction
 
 
@@ -40,5 +41,6 @@ def test_the_table_imports_no_engine() -> None:
 
 @pytest.mark.parametrize("address", ["redis://:hush@host:1", "https://host:1/hush", "http://host:1?token=hush"])
 def test_the_audit_log_gets_no_secret_of_a_target(address: str) -> None:
-    fields = calls.audited(calls.AddTarget("t", "redis", address, ("password=hush",), "hush"))
-    assert fields == {"name": "t", "kind": "redis", "address": "host:1", "options": ["password"]}
+    request = calls.AddTarget("t", "redis", address, ("password=hush",), "hush")
+    fields = without_secrets(CALLS["target-add"].secrets, msgspec.to_builtins(request))
+    assert fields == {"name": "t", "kind": "redis", "address": "host:1", "options": ["password"], "secret": "..."}

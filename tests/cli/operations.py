@@ -113,8 +113,8 @@ def _fields(call: Call) -> Iterator[str]:
 
 
 def _right(call: Call) -> str:
-    is_mixed = call.right is Right.CHANGE and call.reads is not None  # some requests change nothing
-    return "read, change" if is_mixed else call.right.value
+    is_mixed = call.right in (Right.CHANGE, Right.ACCESS) and call.reads is not None  # some requests change nothing
+    return f"read, {call.right.value}" if is_mixed else call.right.value
 
 
 def _answer(call: Call) -> str:

@@ -65,7 +65,7 @@ async def test_what_is_no_form_at_the_root_is_for_s3(iam: Caller) -> None:
 
 
 def test_every_action_has_a_right_or_decides_by_itself() -> None:
-    assert TABLE["CreateUser"].permission == "iam:CreateUser"
+    assert TABLE["CreateUser"].declaration.permission == "iam:CreateUser"
 
 
 async def test_a_form_may_be_signed_for_the_public_address(iam: Caller) -> None:

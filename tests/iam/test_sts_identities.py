@@ -66,6 +66,13 @@ async def test_a_token_gives_a_session_of_the_role(client: Client, sts: Caller, 
     assert await refused(assume(sts, signed(sub="repo:b/a"))) == "AccessDenied"
 
 
+async def test_claims_that_differ_only_in_letter_case_are_refused(sts: Caller, make_role: Make) -> None:
+    await make_role("sts:TagSession", StringEquals={f"{NAME}:sub": "good"})
+    assert await refused(assume(sts, signed(sub="bad", SUB="good"))) == "InvalidIdentityToken"
+    tags = {"https://aws.amazon.com/tags": {"principal_tags": {"team": ["red"], "Team": ["blue"]}}}
+    assert await refused(assume(sts, signed(sub="good", **tags))) == "InvalidIdentityToken"
+
+
 async def test_only_registered_providers_and_audiences_count(sts: Caller, make_role: Make, iam: Caller) -> None:
     assert await refused(assume(sts, signed())) == "InvalidIdentityToken"
     await make_role()

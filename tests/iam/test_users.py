@@ -48,3 +48,19 @@ async def test_a_new_name_or_path_needs_the_right_to_change_what_has_it(
     await carol.update_group(GroupName="staff", NewGroupName="people")
     await carol.update_user(UserName="carol", NewUserName="caroline", NewPath="/team/a/")
     assert (await iam.get_user(UserName="caroline"))["User"]["Path"] == "/team/a/"
+
+
+async def test_an_account_cannot_use_up_the_users_of_the_cluster(iam, as_user, monkeypatch) -> None:
+    for name, value in (("account_users_max", 2), ("users_max", 7), ("users_reserved", 2)):
+        monkeypatch.setattr(f"mys3d.limits.{name}", value)
+    ann, bob = as_user("ANN"), as_user("BOB")
+    for caller, names in ((ann, "ab"), (bob, "a")):
+        for name in names:
+            await caller.create_user(UserName=name)
+        assert await refused(caller.create_user(UserName="more")) == "LimitExceeded"
+    assert (await iam.create_user(UserName="roots"))["User"]["UserName"] == "roots"
+
+
+async def test_a_name_does_not_end_with_a_line_break(iam) -> None:
+    assert await refused(iam.create_user(UserName="ann\n")) == "ValidationError"
+    assert await refused(iam.create_user(UserName="eve", Path="/team/\n")) == "ValidationError"

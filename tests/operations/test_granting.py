@@ -1,5 +1,6 @@
 """The effect of grants: for other users, and for unsigned requests."""
 
+import json
 from typing import Any
 
 import pytest
@@ -231,3 +232,11 @@ async def test_the_owner_that_is_expected_is_compared(ann: Any, bob: Any) -> Non
     for owner, status in ((ANN, 200), (BOB, 403)):
         expected = {**copied, "x-amz-source-expected-bucket-owner": owner}
         assert (await ann("PUT", "/photos/copy", b"", expected)).status == status
+
+
+async def test_an_unsigned_upload_needs_a_permission_for_its_acl_where_only_a_policy_lets_it_in(ann: Any) -> None:
+    await ann("PUT", "/photos")
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::photos/*"}
+    await ann("PUT", "/photos?policy", json.dumps({"Statement": statement}).encode())
+    assert (await nobody(ann, "PUT", "/photos/k", b"found")).status == 200
+    assert (await nobody(ann, "PUT", "/photos/k", b"found", PUBLIC)).code == "AccessDenied"

@@ -8,9 +8,10 @@ from msgspec import Meta
 from mys3d import limits
 from mys3d.admin.calls.table import Bucket, Request, Right, User, call
 from mys3d.model.access import ReadyMade
+from mys3d.model.declarations import hidden
 
 
-@call("user-create", "access.create_user", Right.CHANGE)
+@call("user-create", "access.create_user", Right.ACCESS)
 class CreateUser(Request, frozen=True):
     """Create a user."""
 
@@ -34,7 +35,7 @@ class DeleteUser(Request, frozen=True):
     user: User
 
 
-@call("user-password", "passwords.change_password", Right.CHANGE)
+@call("user-password", "passwords.change_password", Right.ACCESS, secrets=hidden("secret_password"))
 class ChangePassword(Request, frozen=True):
     """Give a user another password for the console, or none. It ends the sessions that the one before began."""
 
@@ -49,7 +50,7 @@ Only = Annotated[ReadyMade | None, Meta(description="It is good for no more than
 KeyPolicy = Annotated[str, Meta(description="A document in place of the two: what it does not allow is refused.")]
 
 
-@call("key-create", "access.create_key", Right.SECRETS)
+@call("key-create", "access.create_key", Right.SECRETS, secrets=hidden("secret_key"))
 class CreateKey(Request, frozen=True):
     """Give a user one more access key. Its secret is not shown again."""
 
@@ -81,7 +82,7 @@ class KeyState(enum.StrEnum):
     DISABLED = "disabled"
 
 
-@call("key-change", "access.change_key", Right.CHANGE)
+@call("key-change", "access.change_key", Right.ACCESS)
 class ChangeKey(Request, frozen=True):
     """Disable or enable an access key, or change its limits or expiry."""
 
@@ -113,7 +114,7 @@ Group = Annotated[str, Meta(description="The name of a group.")]
 PolicyName = Annotated[str, Meta(description="The name of a policy.")]
 
 
-@call("rights", "rights.change_rights", Right.CHANGE, reads=lambda request: not request.changes)
+@call("rights", "rights.change_rights", Right.ACCESS, reads=lambda request: not request.changes)
 class ChangeRights(Request, frozen=True):
     """Show or change what a user or group may do beyond its own buckets."""
 
@@ -153,7 +154,7 @@ class DeleteGroup(Request, frozen=True):
     group: Group
 
 
-@call("policy-put", "rights.put_policy", Right.CHANGE)
+@call("policy-put", "rights.put_policy", Right.ACCESS)
 class PutPolicy(Request, frozen=True):
     """Create a policy that users and groups can share, or replace its text."""
 
@@ -198,7 +199,13 @@ class RotateSecrets(Request, frozen=True):
     ] = 0
 
 
-@call("apply", "apply.apply_document", Right.SECRETS, reads=lambda request: request.dry_run)
+@call(
+    "apply",
+    "apply.apply_document",
+    Right.SECRETS,
+    secrets=hidden("secret_document"),
+    reads=lambda request: request.dry_run,
+)
 class Apply(Request, frozen=True):
     """Add the buckets, policies, groups, users and keys that a document declares and the cluster lacks."""
 

@@ -48,7 +48,7 @@ class Simulate(Request, frozen=True):
     prefix: Annotated[str, Meta(description="Of a list of keys.")] = ""
 
 
-@call("history", "live.history", Right.READ)
+@call("history", "live.history", Right.READ, needs_majority=False)
 class History(Request, frozen=True):
     """Show throughput, latency, errors and disk space of the last minutes or days, as columns of a chart."""
 
@@ -69,7 +69,7 @@ class Shown(enum.StrEnum):
     ALL = "all"
 
 
-@call("requests", "live.requests", Right.READ)
+@call("requests", "live.requests", Right.READ, needs_majority=False)
 class RecentRequests(Request, frozen=True):
     """Show the last slow requests to S3, or watch all of them."""
 
@@ -81,6 +81,6 @@ class RecentRequests(Request, frozen=True):
     node: AnyNode = None
 
 
-@call("forecast", "live.forecast", Right.READ)
+@call("forecast", "live.forecast", Right.READ, needs_majority=False)
 class Forecast(Request, frozen=True):
     """Say when the disks of the cluster will be full, if they fill as in the last days."""

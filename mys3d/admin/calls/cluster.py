@@ -11,7 +11,7 @@ from mys3d.cluster_settings import CLUSTER_SETTINGS, ClusterSetting
 from mys3d.model.scrub import ScrubAction
 
 
-@call("status", "status.cluster_status", Right.READ, method="GET")
+@call("status", "status.cluster_status", Right.READ, needs_majority=False, method="GET")
 class Status(Request, frozen=True):
     """Show the nodes, the copies, and what can be lost now."""
 

@@ -7,7 +7,7 @@ from msgspec import Meta
 from mys3d.admin.calls.table import Request, Right, call
 
 EncryptionKeyName = Annotated[
-    str, Meta(pattern=r"^[A-Za-z0-9/_.-]{1,128}$", description="Its name, as clients say it in SSEKMSKeyId.")
+    str, Meta(pattern=r"^[A-Za-z0-9/_.-]{1,128}\Z", description="Its name, as clients say it in SSEKMSKeyId.")
 ]
 
 

@@ -6,15 +6,16 @@ from msgspec import Meta
 
 from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
 from mys3d.admin.calls.targets import TargetName
+from mys3d.model.declarations import Secrecy, hidden
 
 
-@call("replication-add", "replication.add", Right.CHANGE)
+@call("replication-add", "replication.add", Right.ACCESS, secrets=hidden("secret") | {"url": Secrecy.URL})
 class AddReplication(Request, frozen=True):
     """Replicate a bucket to another store: define the target, enable versioning, and add a rule."""
 
     bucket: Bucket
     url: Annotated[str, Meta(max_length=2048, description="The other bucket, as https://HOST:PORT/BUCKET.")]
-    access_key: Annotated[str, Meta(pattern="^[!-~]{1,256}$", description="An access key of the other store.")]
+    access_key: Annotated[str, Meta(pattern=r"^[!-~]{1,256}\Z", description="An access key of the other store.")]
     secret: Annotated[str, Meta(max_length=4096, description="The secret of that key.")]
     region: Annotated[str, Meta(max_length=64, description="The region of the other bucket.")] = "us-east-1"
     authority: Annotated[str, Meta(description="PEM certificates to trust. Without it: those of the system.")] = ""

@@ -1,12 +1,14 @@
 """What a call is, and the fields that many calls have.        Floor: admin (pure)."""
 
 import enum
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from typing import Annotated, Any, Final, TypeVar
 
 import msgspec
 from msgspec import Meta
+
+from mys3d.model.declarations import Declaration, Impact, Secrecy, check_secrets
 
 
 class Right(enum.StrEnum):
@@ -14,7 +16,8 @@ class Right(enum.StrEnum):
 
     READ = "read"
     CHANGE = "change"
-    SECRETS = "secrets"  # the answer contains a secret
+    ACCESS = "access"  # it can give someone access
+    SECRETS = "secrets"  # so can its answer, which contains a secret
 
 
 class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -32,6 +35,8 @@ class Call:
     reads: Callable[[Any], bool] | None  # True for requests that change nothing; None: right_for is the same for all
     method: str = "POST"
     has_bytes: bool = False  # the answer is not JSON
+    secrets: Mapping[str, Secrecy] = field(default_factory=dict)  # fields that logs and terminals do not show
+    needs_majority: bool = True  # as in `Declaration`
 
     def changes(self, request: Request) -> bool:
         return self.right is not Right.READ and not (self.reads is not None and self.reads(request))
@@ -39,14 +44,22 @@ class Call:
     def right_for(self, request: Request) -> Right:
         return self.right if self.changes(request) or self.right is Right.SECRETS else Right.READ
 
-    @property
-    def gives_access(self) -> bool:
-        """True when it can give someone access to the cluster, or take it."""
-        return self.right is Right.SECRETS or self.function.startswith(
-            ("access.", "passwords.", "rights.", "replication.add", "targets.add")
-        )
+    def declaration(self, request: Request | None = None) -> Declaration:
+        """For the pipeline. `request`: None: the most that any request of this call can do."""
+        right = self.right if request is None else self.right_for(request)
+        return Declaration(right_to(self.record), _IMPACTS[right], self.secrets, self.needs_majority)
+
+    def is_secret(self, name: str) -> bool:
+        """True for a field that command lines and forms must not show."""
+        return self.secrets.get(name) is Secrecy.WHOLE
 
 
+_IMPACTS: Final = {
+    Right.READ: Impact.READ,
+    Right.CHANGE: Impact.CHANGE,
+    Right.ACCESS: Impact.GRANT,
+    Right.SECRETS: Impact.GRANT,
+}
 CALLS: Final[dict[str, Call]] = {}
 BY_RECORD: Final[dict[type[Request], Call]] = {}
 
@@ -61,12 +74,16 @@ def call(
     reads: Callable[[Any], bool] | None = None,
     method: str = "POST",
     has_bytes: bool = False,
+    secrets: Mapping[str, Secrecy] | None = None,
+    needs_majority: bool = True,
 ) -> Callable[[Record], Record]:
     """Put the decorated record into the table."""
 
     def enter(record: Record) -> Record:
         assert name not in CALLS, f"{name} is in the table twice"
-        CALLS[name] = BY_RECORD[record] = Call(name, record, function, right, reads, method, has_bytes)
+        made = Call(name, record, function, right, reads, method, has_bytes, secrets or {}, needs_majority)
+        check_secrets(made.secrets, record.__struct_fields__)
+        CALLS[name] = BY_RECORD[record] = made
         return record
 
     return enter
@@ -87,18 +104,3 @@ def call_of(request: Request) -> Call:
 def right_to(record: type[Request]) -> str:
     """What policies call the right to a call."""
     return f"mys3d:{record.__name__}"
-
-
-def is_secret(name: str) -> bool:
-    """True for a field that neither logs nor command lines may show."""
-    return "secret" in name
-
-
-def audited(request: Request) -> dict[str, Any]:
-    """The fields for the audit log. URLs and options of targets often hold a token, so only hosts and names stay."""
-    fields = {name: value for name, value in msgspec.to_builtins(request).items() if not is_secret(name)}
-    for name in fields.keys() & {"address", "url"}:
-        fields[name] = fields[name].rpartition("@")[2].split("://", 1)[-1].split("/")[0].split("?")[0]
-    if "options" in fields:
-        fields["options"] = [option.partition("=")[0] for option in fields["options"]]
-    return fields

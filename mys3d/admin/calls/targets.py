@@ -6,12 +6,18 @@ from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.calls.table import Request, Right, call
+from mys3d.model.declarations import Secrecy, hidden
 from mys3d.model.targets import Kind
 
 TargetName = Annotated[str, Meta(min_length=1, max_length=64, description="The name of the target.")]
 
 
-@call("target-add", "targets.add", Right.CHANGE)
+@call(
+    "target-add",
+    "targets.add",
+    Right.ACCESS,
+    secrets=hidden("secret") | {"address": Secrecy.URL, "options": Secrecy.OPTIONS},
+)
 class AddTarget(Request, frozen=True):
     """Define a server that receives events or replicas."""
 

@@ -10,7 +10,7 @@ import msgspec
 from msgspec import inspect
 from quart import Response
 
-from mys3d.admin.calls import CALLS, Call, Request, is_secret
+from mys3d.admin.calls import CALLS, Call, Request
 from mys3d.admin.fields import fields_of, help_of, kind_of, refusal
 from mys3d.errors import Reason, Rejected
 from mys3d.web.console.frame import Visit, page
@@ -29,7 +29,9 @@ async def show(visit: Visit) -> Response:
 async def show_one(visit: Visit) -> Response:
     """The form of one call."""
     call = _named(visit)
-    return visit.show("call.html", section="nodes", call=call, fields=[*map(_field, _fields(call))], answer=None)
+    return visit.show(
+        "call.html", section="nodes", call=call, fields=[_field(call, each) for each in _fields(call)], answer=None
+    )
 
 
 @page("/call", "POST")
@@ -38,7 +40,9 @@ async def make(visit: Visit) -> Response:
     call = _named(visit)
     answer = await visit.visitor.ask(_record(visit, call))
     text = msgspec.json.format(msgspec.json.encode(answer)).decode()
-    return visit.show("call.html", section="nodes", call=call, fields=[*map(_field, _fields(call))], answer=text)
+    return visit.show(
+        "call.html", section="nodes", call=call, fields=[_field(call, each) for each in _fields(call)], answer=text
+    )
 
 
 def _named(visit: Visit) -> Call:
@@ -52,7 +56,7 @@ def _fields(call: Call) -> Iterable[inspect.Field]:
     return fields_of(call.record)
 
 
-def _field(field: inspect.Field) -> dict[str, Any]:
+def _field(call: Call, field: inspect.Field) -> dict[str, Any]:
     kind = kind_of(field)
     choices: tuple[str, ...] = ()
     if isinstance(kind, inspect.EnumType):
@@ -63,7 +67,7 @@ def _field(field: inspect.Field) -> dict[str, Any]:
         "name": field.name,
         "help": help_of(field),
         "is_needed": field.required,
-        "is_secret": is_secret(field.name),
+        "is_secret": call.is_secret(field.name),
         "is_list": isinstance(kind, inspect.VarTupleType),
         "choices": choices,
         "given": "true" if field.name == _DRY else "",

@@ -6,7 +6,7 @@ way of all others, and a call of the admin API needs the right `mys3d:` and the 
 
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Awaitable, Iterable, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Any, Final, TypeVar
@@ -14,13 +14,14 @@ from typing import Any, Final, TypeVar
 from msgspec import ValidationError, convert, to_builtins
 
 from mys3d import limits
-from mys3d.admin.calls import Forecast, History, RecentRequests, Right, Status, audited, call_of, right_to
 from mys3d.admin.calls import Request as Record
+from mys3d.admin.calls import call_of, right_to
+from mys3d.admin.exchange import AdminExchange
 from mys3d.admin.fields import refusal
-from mys3d.engine import sessions
+from mys3d.api.pipeline import Demand, serve
 from mys3d.engine.authors import author_of
 from mys3d.engine.decisions import decide_at_once, decide_now
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.access import bare
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import AccessKey, BucketName, UserId
@@ -30,7 +31,6 @@ from mys3d.policy.facts import Context, Principal
 from mys3d.policy.work import Budget, Exhausted
 from mys3d.ports import ADMIN, Event, Ports
 from mys3d.registry import queries
-from mys3d.s3 import errors
 from mys3d.s3.message import Request, Response
 from mys3d.s3.signer import Signer, path_of, query_of
 from mys3d.web.console.parts import Parts
@@ -38,7 +38,6 @@ from mys3d.web.console.replies import Given, Refusal, Reply, reply_of
 
 _AGENT: Final = "mys3d console"
 _HOST: Final = "console.invalid"  # no domain of buckets, so that requests are in path style
-_OF_OUTAGES: Final = (Status, History, RecentRequests, Forecast)  # answered without a majority of the voters, too
 _NOTHING: Final[Mapping[str, str]] = {}
 _TEXT: Final = re.compile(r"[\t\x20-\x7e\x80-\xff]*")  # what a client can send in a header: RFC 9110, 5.5
 Answer = TypeVar("Answer")
@@ -121,53 +120,20 @@ class Visitor:
     async def ask(self, record: Record) -> Any:
         """Make a call of the admin API as the visitor. Raises S3Error (AccessDenied, ExpiredToken), Rejected,
         Unavailable, OutcomeUnknown."""
-        call, said = call_of(record), to_builtins(record)
+        call, context = call_of(record), self._context()
         event = Event(os.urandom(8).hex().upper(), ADMIN, self.remote, call.name, self.principal, agent=_AGENT)
-        event.fields = {key: _noted(value) for key, value in audited(record).items()}
-        is_kept = call.changes(record) or call.right is Right.SECRETS
-        try:
-            try:
-                await self.ports.registry.barrier()
-            except Unavailable:  # then the rights that this node knows last decide who may see why
-                if type(record) not in _OF_OUTAGES:
-                    raise
-            self._check(record, event)
-            if is_kept and call.gives_access:
-                self._check_key()
-            caller = author_of(self.ports.registry.view(), self.principal, self._context())
-            answer = await self.parts.calls.answer(_checked(type(record), said), caller)
-            event.status = HTTPStatus.OK
-        except S3Error as error:
-            event.status, event.code, event.message = errors.status_of(error), error.code, error.message
-            raise
-        except Rejected as error:
-            event.status, event.message = HTTPStatus.CONFLICT, str(error)
-            raise
-        except BaseException as error:  # it may have taken effect
-            event.status, event.message = HTTPStatus.SERVICE_UNAVAILABLE, str(error)
-            raise
-        finally:
-            if is_kept or event.refusal is not None:
-                self.ports.audit.note(event)
-        return answer
+        missing = f"You need the permission {right_to(call.record)}."
+        demand = Demand(
+            Resource(arn=CLUSTER), context, Refusal(HTTPStatus.FORBIDDEN, "AccessDenied", missing, event.request)
+        )
 
-    def _check(self, record: Record, event: Event) -> None:
-        """Raises S3Error: ExpiredToken, AccessDenied."""
-        view, now = self.ports.registry.view(), self.ports.clock.now()
-        if not sessions.is_alive(view, self.parts.services.vault, self.session, now):
-            raise S3Error("ExpiredToken", "This session has ended: sign in again.")
-        verdict = self._decided(right_to(type(record)), Resource(arn=CLUSTER))
-        if not verdict.is_allowed:
-            event.refusal = verdict
-            raise Refusal(
-                HTTPStatus.FORBIDDEN, "AccessDenied", f"You need the permission {verdict.action}.", event.request
-            )
+        def answer(request: Record) -> Awaitable[object]:
+            caller = author_of(self.ports.registry.view(), self.principal, context)
+            return self.parts.calls.answer(_checked(call.record, to_builtins(request)), caller)
 
-    def _check_key(self) -> None:
-        """Raises S3Error AccessDenied for someone whose access ends: it could make one that lasts."""
-        key = queries.credential(self.ports.registry.view(), self.session.key) if self.session.key else None
-        if key is not None and key.expires_at is not None:
-            raise S3Error("AccessDenied", "You signed in by an access key that expires: it could make one that lasts.")
+        return await serve(
+            AdminExchange(call, record, event, answer, self.ports.audit.note, (self.parts.services, demand))
+        )
 
     def lacks(self, action: str | type[Record], bucket: str = "", key: str = "") -> str:
         """The permission that the visitor would need for an action. Empty: nothing is missing.
@@ -237,10 +203,3 @@ def _checked(kind: type[Record], said: object) -> Record:
         return convert(said, kind)
     except ValidationError as error:
         raise Rejected(Reason.INVALID_COMMAND, refusal(kind, error)) from error
-
-
-def _noted(value: object) -> object:
-    """A field as the audit log has it: not as long as a visitor likes."""
-    if isinstance(value, list | tuple):
-        return [_noted(each) for each in value[: limits.audit_statements_max]]
-    return value[: limits.audit_text_chars_max] if isinstance(value, str) else value

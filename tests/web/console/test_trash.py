@@ -10,8 +10,10 @@ import pytest
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import CreateUser
+from mys3d.engine.authors import author_of
 from mys3d.engine.sessions import principal_of
 from mys3d.errors import S3Error
+from mys3d.policy.facts import Context
 
 
 async def test_a_bucket_and_its_objects_come_back(root: Any, visitor: Any, monkeypatch: Any) -> None:
@@ -64,8 +66,12 @@ async def test_a_call_on_objects_needs_the_s3_permissions_of_its_visitor(
         await visitor.s3("PUT", name, "gone", headers={"x-amz-acl": "public-read"})
         await visitor.s3("DELETE", name, "gone")
     await visitor.s3("DELETE", "old")
-    with pytest.raises(S3Error, match=f"lacks the permission {action} for"):
+    grants = isinstance(record, calls.AddReplication)  # a limited session may not make such a call at all
+    with pytest.raises(S3Error, match="is limited by" if grants else f"lacks the permission {action} for"):
         await denied(visitor, action).ask(record)
+    caller = author_of(visitor.ports.registry.view(), denied(visitor, action).principal, Context())
+    with pytest.raises(S3Error, match=f"lacks the permission {action} for"):
+        await visitor.parts.calls.answer(record, caller)
     assert [each.key for each in (await visitor.ask(calls.ListTrash("pictures"))).objects] == ["gone"]
 
 

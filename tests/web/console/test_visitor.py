@@ -6,7 +6,6 @@ import pytest
 
 from mys3d.admin.access import change_key, create_key, create_user
 from mys3d.admin.calls import (
-    CALLS,
     ChangeKey,
     ChangeRights,
     CreateKey,
@@ -140,17 +139,10 @@ async def test_a_key_that_expires_makes_no_access_that_lasts(stranger: Any, visi
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann", expires_seconds=3600))
     brief = await visitor_of(made["access_key"], made["secret_key"])
     for record in (CreateKey("ann"), NewConsoleLink(), ChangeKey(made["access_key"], expires_seconds=0)):
-        with pytest.raises(S3Error, match="an access key that expires"):
+        with pytest.raises(S3Error, match="An access key that expires"):
             await brief.ask(record)
     assert await brief.ask(ListUsers())
     assert await ann.ask(NewConsoleLink())
-
-
-def test_every_call_that_may_give_access_is_known() -> None:
-    found = {name for name, call in CALLS.items() if call.gives_access}
-    assert {"token", "console-link", "handover", "key-create", "user-password", "rights", "policy-put"} <= found
-    assert {"replication-add", "target-add"} <= found
-    assert not {"status", "depart", "scrub", "bucket-empty"} & found
 
 
 async def test_a_call_is_refused_once_its_session_has_ended(stranger: Any, visitor_of: Any, ann: Visitor) -> None:
