@@ -140,6 +140,8 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
     by_version = call.acting(_OF_VERSIONS)
     is_by_key = is_decided_by_key(call, bucket)  # else one decision holds for all: a thousand of them take 2 ms
+    if not is_by_key:  # it may have been when the bucket was looked up, and then nothing is decided yet
+        await call.check(Resource(bucket))
     await check_bypass(call, bucket, bypasses=request.bypasses and not is_by_key)
     may_remove_versions = is_by_key or await by_version.may(Resource(bucket))
     asks_for_tags = is_by_key and asks(call, bucket, TAGS_KEPT)

@@ -1,5 +1,6 @@
 """DeleteObject and DeleteObjects through dispatch."""
 
+import json
 from typing import Any
 
 import pytest
@@ -7,9 +8,11 @@ import pytest
 from mys3d.errors import OutcomeUnknown, Unavailable
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import NULL_VERSION, ObjectKey
+from mys3d.operations.dispatch import dispatch
 from mys3d.operations.removing import named
 from mys3d.registry.commands import DeleteObjects, SetVersioning, Wanted
 from mys3d.registry.removals import Removal
+from tests.operations.conftest import Body, read_answer
 
 
 def listed(*keys: str, quiet: bool = False) -> bytes:
@@ -205,3 +208,20 @@ async def test_keys_of_a_bucket_that_keeps_versions_since_a_moment_ago_are_not_c
 def test_a_removal_knows_its_version_as_the_client_named_it() -> None:
     assert named(Removal(ObjectKey("k"))) is None
     assert named(Removal(ObjectKey("k"), Wanted(NULL_VERSION))) == "null"
+
+
+async def test_keys_are_not_removed_undecided_when_the_policy_goes_while_they_arrive(bucket: Any, ann: Any) -> None:
+    await bucket("PUT", "/photos/k", b"kept")
+    denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:DeleteObject", "Resource": "arn:aws:s3:::photos/*"}
+    assert (await bucket("PUT", "/photos?policy", json.dumps({"Statement": denial}).encode())).status == 204
+    document = b"<Delete><Object><Key>k</Key></Object></Delete>"
+
+    class Late(Body):
+        async def read(self) -> bytes:
+            await bucket("DELETE", "/photos?policy")
+            return await super().read()
+
+    answer = await read_answer(
+        await dispatch(ann.services, ann.signed("POST", "/photos?delete", document), Late(document))
+    )
+    assert (answer.status, (await bucket("GET", "/photos/k")).body) == (403, b"kept")
