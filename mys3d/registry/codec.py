@@ -35,6 +35,7 @@ _GROWN: Final[Mapping[str, int]] = {
     "Member": 10,
     "NamedPolicy": 11,
     "Part": 6,
+    "Replication": 2,
     "Rights": 13,
     "Upload": 10,
     "User": 5,

@@ -15,7 +15,7 @@ import msgspec
 from mys3d.model.names import BucketId
 from mys3d.registry import buckets
 from mys3d.registry.buckets import PutDocument
-from mys3d.registry.codec import RowDamaged
+from mys3d.registry.codec import RowDamaged, encode
 from mys3d.registry.rights import are_policies_strict
 from mys3d.registry.transaction import Reader
 
@@ -64,7 +64,9 @@ class Document(Generic[T]):
 
     def put(self, bucket: BucketId, record: T, name: str = "") -> PutDocument:
         """The command that gives a bucket this document in place of the one it has."""
-        data = bytes([self._version]) + msgspec.msgpack.encode(record)
+        # `apply` stores some documents itself, so during an upgrade their bytes must not depend on the release.
+        packed = encode(record) if isinstance(record, msgspec.Struct) else msgspec.msgpack.encode(record)
+        data = bytes([self._version]) + packed
         return PutDocument(bucket, self._row(name), data, is_heeded=self._is_heeded)
 
     def drop(self, bucket: BucketId, name: str = "") -> PutDocument:

@@ -7,8 +7,10 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.replication import resync
 from mys3d.duties.lifecycle import run_due
+from mys3d.model.replication import Replication
 from mys3d.registry import keys, replication, trash, undo
 from mys3d.registry.commands import RecordCopies, SetTrash, UndoBucket
+from mys3d.registry.replication import REPLICATION
 from mys3d.registry.transaction import Overlay
 from tests.aging import document, el
 from tests.sites import VERSIONED
@@ -114,3 +116,7 @@ async def test_an_undo_brings_back_a_deleted_copy(sites, autojump_clock, is_fore
     await a.ports.registry.propose(undo.undo_of(a.ports.registry.view(), entry.item))
     await sites.settle()
     assert (await a.status("/k"), b.contents()) == ("COMPLETED", a.contents())
+
+
+def test_a_document_without_authors_has_the_bytes_that_release_0_2_writes_in_its_apply():
+    assert REPLICATION.put(2, Replication((), b"x")).data.hex() == "019290c40178"
