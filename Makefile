@@ -31,7 +31,7 @@ FAST := $(addprefix tests/,api config engine iam minio model operations policy s
 test-fast: setup ## Run the tests of the request path, in under a minute
 	@$(in_workers) -q $(FAST) $(ARGS)
 
-test-slow: setup browser ## Run the slow tests, which `make test` leaves out and CI runs too
+test-slow: setup browser ## Run the slow tests, which `make test` leaves out
 	@$(in_workers) -m "slow and not campaign" $(ARGS)
 
 .PHONY: browser

@@ -69,12 +69,12 @@ def finish_the_upload_and_restart(opened: Opened, before_the_stop: Callable[[], 
     assert root.get_object(Bucket=UPLOADS, Key=OPEN_KEY)["Body"].read() == PART + b"last"
 
 
-@pytest.fixture(scope="module", params=[pytest.param(STOPPED, marks=pytest.mark.slow), KILLED])
+@pytest.fixture(scope="module", params=[STOPPED, KILLED])
 def of_first(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Opened]:
     yield from open_directory(FIRST, request.param, tmp_path_factory.mktemp("first"))
 
 
-@pytest.fixture(scope="module", params=[pytest.param(STOPPED, marks=pytest.mark.slow), KILLED, BACKUP])
+@pytest.fixture(scope="module", params=[STOPPED, KILLED, BACKUP])
 def of_second(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Opened]:
     yield from open_directory(SECOND, request.param, tmp_path_factory.mktemp("second"))
 
@@ -83,7 +83,6 @@ def test_todays_software_answers_as_release_0_1_did(of_first: Opened) -> None:
     check_answers(of_first)
 
 
-@pytest.mark.slow
 def test_an_upload_of_release_0_1_is_finished_and_all_stays_under_new_keys(of_first: Opened) -> None:
     node = of_first.node
 
@@ -123,7 +122,6 @@ def test_events_that_waited_are_sent_as_release_0_2_sent_them(of_second: Opened)
     assert list(lost(of_second.document["events"], delivered(of_second.node))) == []
 
 
-@pytest.mark.slow
 def test_an_upload_of_release_0_2_is_finished_and_secrets_survive_a_rotation(of_second: Opened) -> None:
     node = of_second.node
     finish_the_upload_and_restart(of_second, lambda: node.ask("rotate"))
