@@ -11,7 +11,8 @@ from mys3d.admin import calls
 from mys3d.duties.events import discard_oldest, publisher_for
 from mys3d.engine.targets import seal, secret_of
 from mys3d.engine.vault import Vault
-from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.model.authors import Author
 from mys3d.model.changes import Stream
 from mys3d.model.targets import Kind, Target, mistake
 from mys3d.ports import Ports
@@ -102,8 +103,13 @@ async def _receiver(ports: Ports, name: str) -> Target:
     return target
 
 
-async def skip(ports: Ports, request: calls.SkipEvents) -> Skipped:
-    """Raises as `_receiver`, and OutcomeUnknown."""
+async def skip(ports: Ports, request: calls.SkipEvents, caller: Author | None = None) -> Skipped:
+    """Raises as `_receiver`, and OutcomeUnknown; S3Error AccessDenied for a visitor other than root.
+
+    The answer is the only copy of the messages, and they tell of objects in any bucket.
+    """
+    if caller is not None and not caller.is_root:
+        raise S3Error("AccessDenied", "These events tell of objects in any bucket. Use: mys3d target skip")
     skipped = await discard_oldest(ports, queue_of(await _receiver(ports, request.name)), request.count)
     return {"name": request.name, "messages": [each.body.decode() for each in skipped]}
 

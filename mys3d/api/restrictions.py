@@ -38,6 +38,11 @@ class ToIdentity:
 
 
 @dataclass(frozen=True, slots=True)
+class ToAccount:
+    """Permissions for any users and roles of the caller's account, whatever their boundaries."""
+
+
+@dataclass(frozen=True, slots=True)
 class ToBucket:
     """Access to a bucket or its objects for others."""
 
@@ -61,7 +66,7 @@ class Unspecified:
 
 
 # None: this request of a granting call only takes access away.
-Granted = ToIdentity | ToBucket | ToRole | Unspecified | None
+Granted = ToIdentity | ToAccount | ToBucket | ToRole | Unspecified | None
 
 
 class _Limit(NamedTuple):
@@ -90,21 +95,24 @@ class Restrictions(NamedTuple):
             if why := self._excess(limit, granted):
                 raise S3Error("AccessDenied", f"This credential is limited by {limit.place}, {why}.")
 
-    def _excess(self, limit: _Limit, granted: ToIdentity | ToBucket | ToRole | Unspecified) -> str:
+    def _excess(self, limit: _Limit, granted: ToIdentity | ToAccount | ToBucket | ToRole | Unspecified) -> str:
         """The rest of a sentence that says how `granted` exceeds a limit. Empty: it does not."""
         match granted:
             case ToBucket():
                 found = uncovered(limit.policy, granted.access, whole_bucket(granted.bucket_arn))
                 return "" if found is None else f"so it cannot give others {_words(found)}"
             case ToIdentity():
-                is_own = granted.is_own_credential and limit.boundary != ""
-                if limit.is_inherited or is_own or _is_kept(limit, granted.boundaries):
+                is_own = granted.is_own_credential and (limit.boundary != "" or limit.is_inherited)
+                if is_own or _is_kept(limit, granted.boundaries, is_in_account=True):
                     return ""
             case ToRole():
-                is_inherited = limit.is_inherited and granted.account == self.account
-                if is_inherited or _is_kept(limit, (granted.boundary,)) or _names_role(limit.policy, granted.arn):
+                is_kept = _is_kept(limit, (granted.boundary,), is_in_account=granted.account == self.account)
+                if is_kept or _names_role(limit.policy, granted.arn):
                     return ""
                 return "which has to allow sts:AssumeRole by name, and deny nothing, before a role may replace it"
+            case ToAccount():
+                if _is_kept(limit, ("",), is_in_account=True):
+                    return ""
             case Unspecified():
                 pass
             case _:
@@ -149,10 +157,10 @@ def _called(boundary: str) -> str:
     return f"the permissions boundary {bare(boundary.removeprefix(READY_MADE))}"
 
 
-def _is_kept(limit: _Limit, boundaries: tuple[str, ...]) -> bool:
-    """True when the limit is a boundary, and means the same for the user or role that gains."""
-    is_same = all(each == limit.boundary for each in boundaries)
-    return limit.boundary != "" and is_same and not (boundaries and limit.policy.may_ask(_PERSONAL))
+def _is_kept(limit: _Limit, boundaries: tuple[str, ...], *, is_in_account: bool) -> bool:
+    """True when the limit is a boundary, and means the same for the users or roles that gain."""
+    is_same = limit.boundary != "" and all(each == limit.boundary for each in boundaries)
+    return (is_same or (limit.is_inherited and is_in_account)) and not limit.policy.may_ask(_PERSONAL)
 
 
 def _names_role(policy: Policy, arn: str) -> bool:

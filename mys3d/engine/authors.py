@@ -38,12 +38,12 @@ def author_of(reader: Reader, caller: Principal, context: Context) -> Author:
     facts = facts_of(caller, "", (), context)
     said = tuple((name, values[0][: limits.audit_text_chars_max]) for name in _OF_REQUESTS if (values := facts(name)))
     session = caller.via or _session(Author(caller.user), caller.access_key, Instant(0))
-    has_key = session.key and not (caller.is_root or caller.session)
+    key = _key_of(reader, session.key) if session.key and not caller.is_root else None
     return Author(
         caller.user,
         caller.is_root,
         caller.member,
-        _key_of(reader, session.key) if has_key else None,
+        None if caller.session and key is not None and not key.expires else key,  # a role outlives a key that lasts
         has_password=bool(session.login) and not caller.session,
         role=session.role,
         role_created_at=session.made_at,

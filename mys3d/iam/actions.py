@@ -49,7 +49,7 @@ class Row:
     is_signed: bool  # False: it is for people who have no key yet
     declaration: Declaration
     said: Callable[[Call, Any], Mapping[str, str]] | None  # what conditions may ask about it, as `Context.said`
-    grants: Grants | None  # of a granting action: to whom. None: anything to anyone
+    grants: Grants | None  # of a granting action: to whom. None: to anyone in the account
 
 
 TABLE: Final[dict[str, Row]] = {}

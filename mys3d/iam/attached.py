@@ -8,7 +8,7 @@ import re
 from typing import Any, Final
 from urllib.parse import quote
 
-from mys3d.api.restrictions import Granted, ToIdentity, Unspecified
+from mys3d.api.restrictions import Granted, ToAccount, ToIdentity
 from mys3d.errors import S3Error
 from mys3d.iam.account import READY_MADE_ARN, Entity, Kind, arn_of_policy
 from mys3d.iam.entities import Name, OfEntity, PagedOfEntity, change, for_each, page
@@ -160,6 +160,6 @@ async def put_boundary(call: Call, who: Entity, request: PutBoundary) -> None:
     await change(call, who, boundary=stored_policy(call, request.permissions_boundary))
 
 
-@for_each("Delete{}PermissionsBoundary", OfEntity, Impact.GRANT, _LIMITED, grants=lambda *_: Unspecified())
+@for_each("Delete{}PermissionsBoundary", OfEntity, Impact.GRANT, _LIMITED, grants=lambda *_: ToAccount())
 async def delete_boundary(call: Call, who: Entity, _: OfEntity) -> None:
     await change(call, who, boundary="")

@@ -14,7 +14,7 @@ from msgspec import UNSET, Meta, UnsetType
 
 from mys3d import limits
 from mys3d.admin.policy_sizes import propose_within_limit
-from mys3d.api.restrictions import Granted, ToIdentity, Unspecified
+from mys3d.api.restrictions import Granted, ToAccount, ToIdentity
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, arn_of_policy, find, look_up
 from mys3d.iam.actions import IAM, Grants, action
@@ -82,7 +82,7 @@ def for_each(
 
 def gained_by(who: Entity) -> Granted:
     """Permissions for a user or role. Those of a group reach members with any boundary, also later ones."""
-    return Unspecified() if who.kind is Kind.GROUP else ToIdentity((who.rights.boundary,))
+    return ToAccount() if who.kind is Kind.GROUP else ToIdentity((who.rights.boundary,))
 
 
 def _granted(kind: Kind, grants: Gains) -> Grants:

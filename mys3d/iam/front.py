@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.api import pipeline
 from mys3d.api.authenticate import verify_claim
-from mys3d.api.restrictions import Granted
+from mys3d.api.restrictions import Granted, ToAccount
 from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
 from mys3d.errors import Rejected, S3Error
@@ -125,7 +125,7 @@ class _Action(HttpExchange):
 
     async def granted(self) -> Granted:
         grants = self._row.grants
-        return await (super().granted() if grants is None else grants(self._call, self._record))
+        return ToAccount() if grants is None else await grants(self._call, self._record)
 
     async def run(self) -> Response:
         row = self._row

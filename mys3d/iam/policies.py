@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin.policy_sizes import propose_within_limit
-from mys3d.api.restrictions import Granted, ToIdentity
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, arn_of_policy, everyone, identifier, is_in, of_holder
 from mys3d.iam.actions import IAM, action
@@ -106,16 +105,11 @@ def _on(_: Call, request: GetPolicy) -> str:
     return request.policy_arn
 
 
-async def _to_no_one(_: Call, __: CreatePolicy) -> Granted:
-    """No user has a new policy. A session may still name one that was deleted, so it is not harmless for sessions."""
-    return ToIdentity(())
-
-
+# It grants, because a session may still name a deleted policy of this name.
 @action(
     IAM,
     CreatePolicy,
     Impact.GRANT,
-    grants=_to_no_one,
     on=lambda call, request: arn(call, f"policy{request.path}{request.policy_name}"),
 )
 async def create_policy(call: Call, request: CreatePolicy) -> Tree:

@@ -84,7 +84,7 @@ async def credential_for(call: Call, request: Any) -> Granted:
     """What a new key or password grants. `request.user_name`: None: it is the caller's own."""
     name = request.user_name or caller_name(call)
     if name is None:  # the head of an account, or a role, which has neither
-        return ToIdentity(("",))
+        return ToIdentity(("",), is_own_credential=not call.caller.member)
     user = find(call, Kind.USER, name)
     return ToIdentity((user.rights.boundary,), is_own_credential=user.holder == call.caller.member)
 

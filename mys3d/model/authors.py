@@ -26,7 +26,7 @@ class Author(msgspec.Struct, frozen=True, array_like=True):
     user: UserId  # the head of its account; empty: the request was not signed
     is_root: bool = False
     member: str = ""  # who acts in the account, as a holder of rights; empty: its head
-    key: AuthorKey | None = None  # None: root, a role, or a user who signed in with a password
+    key: AuthorKey | None = None  # None: root, a password, or a role unless an expiring key assumed it
     has_password: bool = False  # it signed in with one
     role: str = ""  # the name of the role, as it was written; empty: it is a user
     role_created_at: Instant = Instant(0)

@@ -278,7 +278,8 @@ async def _granted_on_object(call: Call, request: PutObjectAcl) -> Granted:
     bucket, version = await object_for_write(call, request.bucket, key, named)
     before = bucket.acl_of(version.acl)
     grants = await _wanted(call, request, before, lambda name: canned.of_object(name, before.owner, bucket.owner))
-    return granting.by_object_acl(bucket.name, key, (before.owner, bucket.owner), before.grants, grants)
+    owners = (before.owner, bucket.owner)
+    return granting.by_object_acl(bucket.name, key, owners, before.grants, grants, is_by_version=named is not None)
 
 
 @operation("PUT", "/{Bucket}/{Key+}?acl", PutObjectAcl, grants=_granted_on_object)

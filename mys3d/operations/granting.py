@@ -4,7 +4,8 @@ Called by: acls, buckets, policies.
 Law: only what is new counts, so a restricted credential can always keep or narrow what a bucket shares.
 """
 
-from collections.abc import Iterable, Mapping
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -12,10 +13,10 @@ from mys3d.api.restrictions import ToBucket
 from mys3d.model.acl import Grants, Permission
 from mys3d.model.names import UserId
 from mys3d.policy.coverage import Access, access_in, whole_bucket
-from mys3d.policy.decide import OF_BUCKETS, OF_OBJECTS
+from mys3d.policy.decide import OF_BUCKETS, OF_VERSIONS
 from mys3d.policy.language import Statement
 from mys3d.policy.of_buckets import OF_OBJECTS as ON_OBJECTS
-from mys3d.policy.wildcards import MANY
+from mys3d.policy.wildcards import MANY, Pattern
 
 _ADMINISTERING: Final = (Permission.WRITE_ACP, Permission.FULL_CONTROL)
 
@@ -24,12 +25,28 @@ def everything_in(bucket: str) -> ToBucket:
     return ToBucket(_arn(bucket), whole_bucket(_arn(bucket)))
 
 
-def by_policy(bucket: str, before: Iterable[Statement], after: Iterable[Statement]) -> ToBucket:
+def by_policy(bucket: str, before: Sequence[Statement], after: Sequence[Statement]) -> ToBucket:
     """What is newly allowed, and what is no longer denied."""
-    old, new = (dict.fromkeys(replace(each, name="") for each in found) for found in (before, after))
-    opened = [each for each in new if not each.is_deny and each not in old]
-    opened += [each for each in old if each.is_deny and each not in new]
+    opened = [*_not_in(after, before, is_deny=False), *_not_in(before, after, is_deny=True)]
     return ToBucket(_arn(bucket), access_in(opened, _arn(bucket)))
+
+
+def _not_in(found: Sequence[Statement], others: Sequence[Statement], *, is_deny: bool) -> Iterator[Statement]:
+    """The statements of one effect that say more than each of the others, which may list more actions and resources."""
+    alike: defaultdict[Statement, list[tuple[frozenset[str], frozenset[Pattern]]]] = defaultdict(list)
+    for each in others:
+        alike[_without_lists(each)].append((frozenset(each.actions), frozenset(each.resources)))
+    for each in found:
+        actions, resources = frozenset(each.actions), frozenset(each.resources)
+        if each.is_deny == is_deny and not any(actions <= a and resources <= r for a, r in alike[_without_lists(each)]):
+            yield each
+
+
+def _without_lists(statement: Statement) -> Statement:
+    """Lists of exceptions stay: a shorter one says more."""
+    actions = statement.actions if statement.is_not_actions else ()
+    resources = statement.resources if statement.is_not_resources else ()
+    return replace(statement, name="", actions=actions, resources=resources, keys=frozenset())
 
 
 def by_bucket_acl(bucket: str, owner: UserId, before: Grants, after: Grants) -> ToBucket:
@@ -37,26 +54,24 @@ def by_bucket_acl(bucket: str, owner: UserId, before: Grants, after: Grants) -> 
     if not given.isdisjoint(_ADMINISTERING):
         return everything_in(bucket)
     arn = _arn(bucket)
-    actions = _actions(OF_BUCKETS, given)
+    actions = [action.lower() for action, permission in OF_BUCKETS.items() if permission in given]
     return ToBucket(arn, tuple(Access(each, f"{arn}/{MANY}" if each in ON_OBJECTS else arn) for each in actions))
 
 
-def by_object_acl(bucket: str, key: str, owners: tuple[UserId, ...], before: Grants, after: Grants) -> ToBucket:
-    """Who may change the ACL of an object can read it."""
+def by_object_acl(
+    bucket: str, key: str, owners: tuple[UserId, ...], before: Grants, after: Grants, *, is_by_version: bool
+) -> ToBucket:
+    """Who may change the ACL of an object can read it. `is_by_version`: the request names a version."""
     given = _given(before, after, owners)
-    if Permission.READ in given or not given.isdisjoint(_ADMINISTERING):
-        actions = ["s3:getobject"]
-    else:
-        actions = _actions(OF_OBJECTS, given)
-    return ToBucket(_arn(bucket), tuple(Access(each, f"{_arn(bucket)}/{key}") for each in actions), is_one_version=True)
+    is_readable = Permission.READ in given or not given.isdisjoint(_ADMINISTERING)
+    actions = ["s3:GetObject"] if is_readable else ["s3:GetObjectAcl"] if given else []
+    actions += [OF_VERSIONS[each] for each in actions if is_by_version]
+    access = tuple(Access(each.lower(), f"{_arn(bucket)}/{key}") for each in actions)
+    return ToBucket(_arn(bucket), access, is_one_version=True)
 
 
 def _given(before: Grants, after: Grants, owners: tuple[UserId, ...]) -> set[Permission]:
     return {grant.permission for grant in after if grant not in before and grant.grantee not in owners}
-
-
-def _actions(needed: Mapping[str, Permission], given: set[Permission]) -> list[str]:
-    return [action.lower() for action, permission in needed.items() if permission in given]
 
 
 def _arn(bucket: str) -> str:

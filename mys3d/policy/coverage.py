@@ -14,7 +14,15 @@ from mys3d.policy.wildcards import MANY, ONE, Pattern, matches, matches_arn
 
 _ALL_OF_S3: Final = f"s3:{MANY}"
 # Who may do one of these can give itself the rest.
-_GRANTING: Final = ("s3:putbucketpolicy", "s3:deletebucketpolicy", "s3:putbucketacl", "s3:putobjectacl")
+_GRANTING: Final = (
+    "s3:putbucketpolicy",
+    "s3:deletebucketpolicy",
+    "s3:putbucketacl",
+    "s3:putobjectacl",
+    "s3:putobjectversionacl",
+    "s3:putbucketpublicaccessblock",
+    "s3:putbucketownershipcontrols",
+)
 
 
 class Access(NamedTuple):

@@ -6,10 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from mys3d.admin import calls
-from mys3d.admin.targets import add, ensure_webhook, list_all, remove, try_out
+from mys3d.admin.targets import add, ensure_webhook, list_all, remove, skip, try_out
 from mys3d.engine.targets import secret_of
 from mys3d.engine.vault import Vault, opener_of
-from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.model.authors import Author
 from mys3d.model.targets import Kind
 from mys3d.node.refounding import with_targets
 from mys3d.ports import Ports
@@ -91,3 +92,9 @@ async def test_a_webhook_of_the_environment_is_written_once_and_keeps_its_bucket
         await ensure_webhook(ports, VAULT, "site", SITE.address, "new")
     (found,) = targets.targets(ports.registry.view())
     assert (await ports.registry.barrier(), found.buckets, secret_of(VAULT, found)) == (before + 1, ("a*",), "new")
+
+
+async def test_a_visitor_of_the_console_is_not_shown_the_events_of_all_buckets(make_grid) -> None:
+    ports = (await make_grid(1))[0].ports
+    with pytest.raises(S3Error, match="mys3d target skip"):
+        await skip(ports, calls.SkipEvents("any"), Author("a" * 64))

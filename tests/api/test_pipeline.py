@@ -162,7 +162,7 @@ async def test_an_unrestricted_credential_may_make_every_granting_call(world: Wo
 @pytest.mark.parametrize("kind", [*TEMPORARY, *LIMITED])
 async def test_a_restricted_credential_grants_nothing_and_may_do_the_rest(world: World, kind: str) -> None:
     is_user_session = kind in ("session of a user", "session policy")
-    allowed = {*(NOT_LASTING if kind in TEMPORARY else ()), *(("CreatePolicy",) if kind == "boundary" else ())}
+    allowed = NOT_LASTING if kind in TEMPORARY else ()
     # A session of a user that has no policy does not reach the console: there the cookie is the user's credential.
     cases = [case for case in GRANTING if (kind, case.api) != ("session of a user", "console")]
     async for case, status, written in world.walk(kind, cases):

@@ -6,8 +6,13 @@ from typing import Any
 import pytest
 
 from mys3d.admin import calls
-from mys3d.admin.access import create_key
-from mys3d.admin.rights import change_rights
+from mys3d.admin.access import create_key, delete_key
+from mys3d.admin.rights import change_rights, put_policy
+from mys3d.engine.authors import author_of, check
+from mys3d.engine.sessions import principal_of, unseal
+from mys3d.errors import S3Error
+from mys3d.model.declarations import Impact
+from mys3d.policy.facts import Context
 from tests.api.calls import ALL, policy
 from tests.iam.conftest import READER, ROOT, Caller, assume, caller_within, iam, make_key, make_role, refused, trust
 from tests.operations.conftest import SECRET, Client
@@ -23,7 +28,7 @@ async def key(client: Client, user: str = "ann", **limits: Any) -> Client:
     return replace(client, access_key=made["access_key"], secret=made["secret_key"])
 
 
-def public(action: str, effect: str = "Allow") -> dict[str, Any]:
+def public(action: Any, effect: str = "Allow") -> dict[str, Any]:
     return {"Effect": effect, "Principal": "*", "Action": action, "Resource": "arn:aws:s3:::anns/*"}
 
 
@@ -103,3 +108,58 @@ async def test_a_role_session_ends_with_the_session_that_asked_for_it(iam: Calle
     first = await Caller(await key(iam.store, "job"), "sts").get_session_token(DurationSeconds=900)
     second = await assume(caller_within(iam.store, first))
     assert second["Credentials"]["Expiration"] == first["Credentials"]["Expiration"]
+
+
+async def test_the_head_of_an_account_creates_no_user_whose_name_would_lift_its_boundary(
+    client: Client, ann: Client
+) -> None:
+    home = {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::anns/${aws:username}/*"}
+    await put_policy(client.services.ports, calls.PutPolicy("home", policy(home, ALL | {"Action": "iam:*"})))
+    await change_rights(client.services.ports, calls.ChangeRights("ann", boundary="home"))
+    assert await refused(Caller(ann).create_user(UserName="carl")) == "AccessDenied"
+    assert (await Caller(ann).create_access_key())["AccessKey"]["UserName"] == "ann"
+
+
+async def test_a_key_publishes_no_version_that_it_may_not_read(client: Client, ann: Client) -> None:
+    await ann("PUT", "/anns")
+    await ann("PUT", "/anns/k", b"x")
+    limited = await key(
+        client, policy=policy(ALL, {"Effect": "Deny", "Action": "s3:GetObjectVersion", "Resource": "*"})
+    )
+    acl = {"x-amz-acl": "public-read"}
+    assert "cannot give others" in (await limited("PUT", "/anns/k?acl&versionId=null", headers=acl)).message
+    delegating = policy(public("s3:PutObjectVersionAcl")).encode()
+    assert "cannot give others" in (await limited("PUT", "/anns?policy", delegating)).message
+
+
+async def test_an_expiring_key_shortens_the_lists_of_an_allow_and_not_those_of_a_deny(
+    client: Client, ann: Client
+) -> None:
+    await ann("PUT", "/anns")
+    both, brief = ["s3:GetObject", "s3:PutObject"], await key(client, expires_seconds=60)
+    for effect, status in (("Allow", 204), ("Deny", 403)):
+        await ann("PUT", "/anns?policy", policy(public(both, effect)).encode())
+        assert (await brief("PUT", "/anns?policy", policy(public(both[:1], effect)).encode())).status == status
+
+
+async def test_work_that_a_role_saves_ends_with_the_expiring_key_that_assumed_it(iam: Caller, make_role: Any) -> None:
+    await iam.create_user(UserName="job")
+    await make_role(trust(f"{ROOT}:user/job"))
+    services, authors = iam.store.services, []
+    for limits in ({}, {"expires_seconds": 7200}):
+        made = await key(iam.store, "job", **limits)
+        found = (await assume(Caller(made, "sts")))["Credentials"]
+        session = unseal(services.vault, found["AccessKeyId"], found["SessionToken"], services.ports.clock.now())
+        authors.append(
+            author_of(services.ports.registry.view(), principal_of(found["AccessKeyId"], session), Context())
+        )
+        await delete_key(services.ports, calls.DeleteKey(made.access_key))
+    await check(services.ports, authors[0], ())
+    with pytest.raises(S3Error, match="access key"):
+        await check(services.ports, authors[1], ())
+
+
+def test_disabling_a_key_in_the_console_grants_nothing() -> None:
+    call, off = calls.CALLS["key-change"], calls.KeyState.DISABLED
+    assert call.declaration(calls.ChangeKey("K", off)).impact is Impact.CHANGE
+    assert call.declaration(calls.ChangeKey("K", off, drop_limits=True)).impact is Impact.GRANT

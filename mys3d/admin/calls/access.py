@@ -82,7 +82,12 @@ class KeyState(enum.StrEnum):
     DISABLED = "disabled"
 
 
-@call("key-change", "access.change_key", Right.ACCESS)
+@call(
+    "key-change",
+    "access.change_key",
+    Right.ACCESS,
+    revokes=lambda request: request == ChangeKey(request.access_key, KeyState.DISABLED),
+)
 class ChangeKey(Request, frozen=True):
     """Disable or enable an access key, or change its limits or expiry."""
 

@@ -37,11 +37,14 @@ class Call:
     has_bytes: bool = False  # the answer is not JSON
     secrets: Mapping[str, Secrecy] = field(default_factory=dict)  # fields that logs and terminals do not show
     needs_majority: bool = True  # as in `Declaration`
+    revokes: Callable[[Any], bool] | None = None  # True for requests that only take access away
 
     def changes(self, request: Request) -> bool:
         return self.right is not Right.READ and not (self.reads is not None and self.reads(request))
 
     def right_for(self, request: Request) -> Right:
+        if self.revokes is not None and self.revokes(request):
+            return Right.CHANGE
         return self.right if self.changes(request) or self.right is Right.SECRETS else Right.READ
 
     def declaration(self, request: Request | None = None) -> Declaration:
@@ -76,12 +79,13 @@ def call(
     has_bytes: bool = False,
     secrets: Mapping[str, Secrecy] | None = None,
     needs_majority: bool = True,
+    revokes: Callable[[Any], bool] | None = None,
 ) -> Callable[[Record], Record]:
     """Put the decorated record into the table."""
 
     def enter(record: Record) -> Record:
         assert name not in CALLS, f"{name} is in the table twice"
-        made = Call(name, record, function, right, reads, method, has_bytes, secrets or {}, needs_majority)
+        made = Call(name, record, function, right, reads, method, has_bytes, secrets or {}, needs_majority, revokes)
         check_secrets(made.secrets, record.__struct_fields__)
         CALLS[name] = BY_RECORD[record] = made
         return record
