@@ -1,7 +1,7 @@
 """Who sent this request?        Floor: api. Called by: dispatch, iam, minio.
 
 Law: the signature of a request is verified before anything in it is used. An unknown access key costs the same work as
-a wrong signature, so that timing does not reveal which keys exist.
+a wrong signature, though the error code tells them apart, as in S3.
 """
 
 from collections.abc import Callable, Mapping

@@ -109,7 +109,7 @@ class Restrictions(NamedTuple):
                 is_kept = _is_kept(limit, (granted.boundary,), is_in_account=granted.account == self.account)
                 if is_kept or _names_role(limit.policy, granted.arn):
                     return ""
-                return "which has to allow sts:AssumeRole by name, and deny nothing, before a role may replace it"
+                return "which has to allow sts:AssumeRole by name, without a Condition, and have no Deny"
             case ToAccount():
                 if _is_kept(limit, ("",), is_in_account=True):
                     return ""
@@ -139,7 +139,9 @@ def _why_temporary(reader: Reader, caller: Principal) -> str:
     key = queries.credential(reader, name) if name else None
     if key is not None and key.expires_at is not None:
         return "An access key that expires"
-    return "A temporary credential" if session is not None and not (session.name or session.is_console) else ""
+    if session is not None and (session.is_derived or not (session.name or session.is_console)):
+        return "A temporary credential of a user"
+    return ""
 
 
 def _limits(reader: Reader, caller: Principal) -> Iterator[_Limit]:

@@ -71,7 +71,15 @@ async def check(ports: Ports, author: Author | None, needs: Iterable[Need], even
         if not verdict.is_allowed:
             if event is not None:
                 event.refusal = verdict
-            raise S3Error("AccessDenied", f"The caller who asked for this lacks the permission {need}.")
+            raise S3Error("AccessDenied", f"{_called(ports.registry.view(), caller)} lacks the permission {need}.")
+
+
+def _called(reader: Reader, caller: Principal) -> str:
+    """Whose permission an operator has to restore."""
+    if caller.session:
+        return f"The role session {caller.actor}"
+    user = queries.user(reader, UserId(caller.actor))
+    return "The caller who asked for this" if user is None else f"The user {user.name}"
 
 
 def _key_of(reader: Reader, access_key: AccessKey) -> AuthorKey:

@@ -11,7 +11,7 @@ from urllib.parse import quote
 from mys3d.api.restrictions import Granted, ToAccount, ToIdentity
 from mys3d.errors import S3Error
 from mys3d.iam.account import READY_MADE_ARN, Entity, Kind, arn_of_policy
-from mys3d.iam.entities import Name, OfEntity, PagedOfEntity, change, for_each, page
+from mys3d.iam.entities import Name, OfEntity, PagedOfEntity, change, for_each, gained_by, page
 from mys3d.model.access import bare, scoped
 from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
@@ -70,7 +70,13 @@ class OfInline(OfEntity, frozen=True):
     policy_name: Name
 
 
-@for_each("Put{}Policy", PutInline, Impact.GRANT)
+def _by_inline(_: Call, who: Entity, request: PutInline) -> Granted:
+    """A further policy that only denies grants nothing, so every credential can revoke sessions with one."""
+    only_denies = all(each.is_deny for each in parsed(checked(request.policy_document)).statements)
+    return None if only_denies and request.policy_name not in dict(who.rights.inline) else gained_by(who)
+
+
+@for_each("Put{}Policy", PutInline, Impact.GRANT, grants=_by_inline)
 async def put_inline(call: Call, who: Entity, request: PutInline) -> None:
     own = dict(who.rights.inline) | {request.policy_name: checked(request.policy_document)}
     await change(call, who, inline=tuple(own.items()))

@@ -45,6 +45,7 @@ def begin(call: Call, seconds: int, **about: Any) -> Session:
     if caller.via is not None:
         key, mark = caller.via.key, caller.via.key_mark
         itself["login"] = caller.via.login
+        itself["is_derived"] = caller.via.is_derived or not caller.via.name
         ends_at = min(ends_at, caller.via.ends_at)
     elif caller.access_key:
         found = _credential(call)

@@ -28,3 +28,4 @@ class Session(msgspec.Struct, frozen=True, array_like=True):
     role: str = ""  # the name of its role, as it was written
     login: UserId = UserId("")  # whose password began it, of which `key_mark` is then. Empty: none did
     is_console: bool = False  # its secret stays inside the cookie of the console, and signing out ends it
+    is_derived: bool = False  # of a role, and a temporary credential of a user asked for it, directly or through roles

@@ -98,10 +98,7 @@ class Call(msgspec.Struct, frozen=True):
         await replace(self.acting("s3:PutObjectTagging"), context=context).check(Resource(bucket, self.key))
 
     async def check_not_denied(self, action: str, resource: Resource) -> None:
-        """Raise S3Error AccessDenied when a policy denies `action`, which the request does beside its own.
-
-        S3 wants it to be allowed; ceph/s3-tests wants the right to upload to be enough.
-        """
+        """Raise S3Error AccessDenied when a policy denies `action`, which the request does beside its own."""
         verdict = await decide_now(self.services.ports, self.caller, action, resource, self.context, self.event.budget)
         if verdict.is_denied:
             self.event.refusal = verdict
@@ -311,9 +308,9 @@ async def object_for_write(call: Call, name: str, key: ObjectKey, named: Version
     return await object_now(call, name, key, named, bearer_meant)
 
 
-async def check_allowed(call: Call, bucket: Bucket, version: Version) -> None:
+def check_allowed(call: Call, bucket: Bucket, version: Version) -> Awaitable[None]:
     """Raise S3Error AccessDenied unless the caller may do with this object what it asks for."""
-    await call.check(Resource(bucket, call.key, version.acl, version.content.tags))
+    return call.check(Resource(bucket, call.key, version.acl, version.content.tags))
 
 
 async def unseen(call: Call, bucket: Bucket, error: S3Error) -> S3Error:

@@ -24,7 +24,7 @@ __all__ = ["finisher", "make_grid", "make_keychain", "paper", "papers_of", "piec
 CASES = all_cases()
 DENYING = policy(ALL, {"Effect": "Deny", "Action": ["s3:DeleteObject*", "s3:GetObject"], "Resource": "*"})
 EXCEPTING = policy({"Effect": "Allow", "NotAction": ["s3:DeleteObject*", "s3:GetObject"], "Resource": "*"})
-TEMPORARY = ("expiring key", "session of a user", "role of an expiring key")
+TEMPORARY = ("expiring key", "session of a user", "role of an expiring key", "role of a session")
 LIMITED = ("key with a Deny", "key with NotAction", "session policy", "role with a session policy", "boundary")
 # What a temporary credential may do although it grants: neither gives anything that outlasts it.
 NOT_LASTING = ("AssumeRole", "PutObjectAcl")
@@ -94,6 +94,7 @@ async def _callers(node: Node, root: Client) -> dict[str, Client]:
         "expiring key": expiring,
         "session of a user": await session(whole),
         "role of an expiring key": await session(expiring, **role),
+        "role of a session": await session(await session(whole), **role),
         "key with a Deny": await key("ann", "DENY", policy=DENYING),
         "key with NotAction": await key("ann", "NOT", policy=EXCEPTING),
         "session policy": await session(whole, Policy=DENYING),

@@ -163,3 +163,16 @@ def test_disabling_a_key_in_the_console_grants_nothing() -> None:
     call, off = calls.CALLS["key-change"], calls.KeyState.DISABLED
     assert call.declaration(calls.ChangeKey("K", off)).impact is Impact.CHANGE
     assert call.declaration(calls.ChangeKey("K", off, drop_limits=True)).impact is Impact.GRANT
+
+
+async def test_an_expiring_key_adds_a_policy_that_only_denies_and_replaces_none(iam: Caller) -> None:
+    await iam.create_user(UserName="job")
+    await iam.attach_user_policy(UserName="job", PolicyArn="arn:aws:iam::aws:policy/AdministratorAccess")
+    brief = Caller(await key(iam.store, "job", expires_seconds=60))
+    denial = policy({"Effect": "Deny", "Action": "s3:*", "Resource": "*"})
+    await brief.put_user_policy(UserName="job", PolicyName="stop", PolicyDocument=denial)
+    narrower = denial.replace("s3:*", "s3:PutObject")
+    assert (
+        await refused(brief.put_user_policy(UserName="job", PolicyName="stop", PolicyDocument=narrower))
+        == "AccessDenied"
+    )
