@@ -7,7 +7,7 @@ noted, also one that fails or is cancelled.
 
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Mapping
-from typing import Generic, NamedTuple, TypeVar
+from typing import Final, Generic, NamedTuple, TypeVar
 
 from mys3d import limits
 from mys3d.api.restrictions import Granted, Unspecified, restrictions_of
@@ -21,6 +21,8 @@ from mys3d.policy.facts import Context
 from mys3d.ports import Event
 
 Answer = TypeVar("Answer")
+_READ: Final = Impact.READ  # looked up for each request, which costs less here
+_GRANT: Final = Impact.GRANT
 
 
 class Demand(NamedTuple):
@@ -75,14 +77,14 @@ async def serve(exchange: Exchange[Answer]) -> Answer:
     event, answer = exchange.event, None
     try:
         await exchange.authenticate()
-        event.is_read = exchange.declaration.impact is Impact.READ
+        event.is_read = exchange.declaration.impact is _READ
         if exchange.is_costly_to_read:
             await _authorise(exchange)
         fields, declared = await exchange.read(), exchange.declaration
         if fields is not None:
-            event.is_read = declared.impact is Impact.READ
+            event.is_read = declared.impact is _READ
             event.fields = {name: _cut(value) for name, value in without_secrets(declared.secrets, fields).items()}
-        is_direct = exchange.decides_on_rows and declared.impact is not Impact.GRANT
+        is_direct = exchange.decides_on_rows and declared.impact is not _GRANT
         answer = await (exchange.run() if is_direct else _run_authorised(exchange))
     except Exception as error:  # noqa: BLE001 (one of the four places: a request never takes the node down)
         answer = exchange.refuse(error)
@@ -108,7 +110,7 @@ async def _run_authorised(exchange: Exchange[Answer]) -> Answer:
 async def _attempt(exchange: Exchange[Answer]) -> Answer:
     await _authorise(exchange)
     services, event = exchange.services, exchange.event
-    if services is not None and exchange.declaration.impact is Impact.GRANT:
+    if services is not None and exchange.declaration.impact is _GRANT:
         restrictions = await restrictions_of(services.ports.registry.view(), event.caller, event.budget)
         if restrictions is not None:
             restrictions.check(await exchange.granted())

@@ -186,12 +186,16 @@ class _Operation(S3Exchange):
         if row.payload is None:
             refuse_unbuilt(wire.headers)
             self._record = bind(row, wire)
-            return
+        else:
+            await self._read_document(row.payload)
+
+    async def _read_document(self, field: Field) -> None:
+        call, row, wire = self._call, self._row, self._wire
         allowed = await _authorise(call, row, wire)
         refuse_unbuilt(wire.headers)
         self.held, clock = Reservation(call.services.budget), call.services.ports.clock
         began = clock.monotonic()
-        document = await _document(row.payload, call.payload, self.held)
+        document = await _document(field, call.payload, self.held)
         if clock.monotonic() - began > limits.decision_seconds:
             check_not_revoked(call)
             allowed = await _authorise(call, row, wire)

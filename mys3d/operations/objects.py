@@ -5,7 +5,7 @@ can fail come before the first header is sent. Checksums and counts of parts in 
 Source: S3 API, GetObject, HeadObject, GetObjectAttributes, GetObjectTorrent.
 """
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable
 from functools import partial
 from itertools import starmap
 from typing import Annotated, Final
@@ -156,8 +156,8 @@ async def get_object(call: Call, request: Read) -> Response:
 
 
 @operation("HEAD", "/{Bucket}/{Key+}", HeadObject, action="s3:GetObject")
-async def head_object(call: Call, request: HeadObject) -> Response:
-    return await get_object(call, request)
+def head_object(call: Call, request: HeadObject) -> Awaitable[Response]:
+    return get_object(call, request)
 
 
 async def _opened(call: Call, request: Read, version: Version) -> Encrypted | None:
