@@ -6,7 +6,7 @@ elsewhere; only the S3 port may be asked for more.
 
 import hashlib
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import cache
 from pathlib import Path
 from typing import Any, Final, Protocol
@@ -63,13 +63,10 @@ def _templates() -> Environment:
     return found
 
 
-def draw(template: str, visit: Drawn, values: Mapping[str, Any]) -> str:
-    """The text of a page, or of a piece of one."""
-    return (
-        _templates()
-        .get_template(template)
-        .render(values, visit=visit, t=visit.t, size=lambda count: size(count, visit.language))
-    )
+def draw(template: str, visit: Drawn, values: Mapping[str, Any]) -> Iterator[str]:
+    """The text of a page, or of a part of one, piece by piece."""
+    found = _templates().get_template(template)
+    return found.generate(values, visit=visit, t=visit.t, size=lambda count: size(count, visit.language))
 
 
 def size(count: float, language: str = words.ENGLISH) -> str:

@@ -39,6 +39,7 @@ from mys3d.s3 import errors
 from mys3d.web.console import drawing, entry
 from mys3d.web.console.parts import Parts
 from mys3d.web.console.replies import Refusal
+from mys3d.web.console.slices import in_slices
 from mys3d.web.console.visitor import Visitor
 from mys3d.web.console.words import language_of, translate
 
@@ -104,7 +105,14 @@ class Visit:
 
     def show(self, template: str, code: int = 200, **values: object) -> Response:
         """Draw a page, or a piece of one."""
-        response = Response(drawing.draw(template, self, values), code, content_type="text/html; charset=utf-8")
+        return self._html("".join(drawing.draw(template, self, values)), code)
+
+    async def show_list(self, template: str, **values: object) -> Response:
+        """The same for a page with many keys, which takes long to draw."""
+        return self._html("".join([each async for each in in_slices(drawing.draw(template, self, values))]), 200)
+
+    def _html(self, text: str, code: int) -> Response:
+        response = Response(text, code, content_type="text/html; charset=utf-8")
         if self.said and not self.is_part:
             response.delete_cookie(_SAID)
         return response

@@ -5,22 +5,20 @@ of code points, folders among them.
 Source: S3 API, ListObjectsV2, ListObjectVersions.
 """
 
-from collections.abc import AsyncIterator, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Final, TypeVar
+from typing import Final
 from urllib.parse import unquote
 from xml.etree import ElementTree
-
-import trio
 
 from mys3d import limits
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import BucketName
 from mys3d.registry import queries
 from mys3d.s3.xml import S3_NAMESPACE
+from mys3d.web.console.slices import in_slices
 from mys3d.web.console.visitor import Visitor
 
-T = TypeVar("T")
 _SPACE: Final = f"{{{S3_NAMESPACE}}}"
 _ROWS: Final = ("Contents", "Version", "DeleteMarker")
 
@@ -52,12 +50,12 @@ async def objects(visitor: Visitor, bucket: str, prefix: str, after: str = "", *
     """Objects and folders. `after`: a continuation token. `deep`: all objects below, without folders; `after` is a
     key then. Raises Refusal."""
     if deep:
-        tree = _read(await keys(visitor, bucket, prefix, after))
+        tree = await _read(await keys(visitor, bucket, prefix, after))
         rows = await _rows(tree)
         return Listed(rows, {"after": rows[-1].key} if _text(tree, "IsTruncated") == "true" else {})
     query = {"list-type": "2", "prefix": prefix, "encoding-type": "url", "delimiter": "/"}
     query |= {"max-keys": str(limits.console_rows), **({"continuation-token": after} if after else {})}
-    tree = _read((await visitor.s3("GET", bucket, query=query)).body)
+    tree = await _read((await visitor.s3("GET", bucket, query=query)).body)
     token = _text(tree, "NextContinuationToken")
     return Listed(await _rows(tree), {"after": token} if token else {})
 
@@ -69,16 +67,8 @@ async def keys(visitor: Visitor, bucket: str, prefix: str, after: str) -> bytes:
     return (await visitor.s3("GET", bucket, query=query | ({"start-after": after} if after else {}))).body
 
 
-async def in_slices(items: Iterable[T]) -> AsyncIterator[T]:
-    """Let other tasks run between the items: a key of a thousand escapes takes a third of a millisecond."""
-    for index, item in enumerate(items, 1):
-        yield item
-        if index % limits.console_slice_rows == 0:
-            await trio.lowlevel.checkpoint()
-
-
 async def rows_of(document: bytes) -> list[Row]:
-    return await _rows(_read(document))
+    return await _rows(await _read(document))
 
 
 async def versions(
@@ -89,14 +79,18 @@ async def versions(
     query |= {name: text for name, text in (("key-marker", after), ("version-id-marker", version)) if text}
     if not deep:
         query["delimiter"] = "/"
-    tree = _read((await visitor.s3("GET", bucket, query=query)).body)
+    tree = await _read((await visitor.s3("GET", bucket, query=query)).body)
     more = {"after": unquote(_text(tree, "NextKeyMarker")), "version": _text(tree, "NextVersionIdMarker")}
     return Listed(await _rows(tree), more if _text(tree, "IsTruncated") == "true" else {})
 
 
-def _read(document: bytes) -> ElementTree.Element:
+async def _read(document: bytes) -> ElementTree.Element:
     """A document of our own: a list has thousands of elements, and this reads it ten times as fast as xmltodict."""
-    return ElementTree.fromstring(document)
+    parser = ElementTree.XMLParser()
+    async for start in in_slices(range(0, len(document), limits.read_piece_bytes)):
+        parser.feed(document[start : start + limits.read_piece_bytes])
+    root: ElementTree.Element = parser.close()
+    return root
 
 
 def _text(element: ElementTree.Element, name: str) -> str:
@@ -105,7 +99,10 @@ def _text(element: ElementTree.Element, name: str) -> str:
 
 async def _rows(tree: ElementTree.Element) -> list[Row]:
     found = [_row(each) async for each in in_slices(tree) if each.tag.removeprefix(_SPACE) in _ROWS]
-    folders = [Row(unquote(_text(each, "Prefix")), is_folder=True) for each in tree.iter(f"{_SPACE}CommonPrefixes")]
+    folders = [
+        Row(unquote(_text(each, "Prefix")), is_folder=True)
+        async for each in in_slices(tree.iter(f"{_SPACE}CommonPrefixes"))
+    ]
     return sorted([*found, *folders], key=lambda row: row.key) if folders else found
 
 

@@ -17,6 +17,7 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.s3.uri import encode
 from mys3d.web.console.replies import Refusal, Reply
+from mys3d.web.console.slices import pause
 
 S3 = Callable[..., Awaitable[Reply]]  # Visitor.s3
 IN_THE_WAY: Final = "PreconditionFailed"  # there is an object of the new name
@@ -71,6 +72,7 @@ async def move_folder(s3: S3, bucket: str, folder: str, target: str, after: str 
             kept.append(Kept(key, new, _WITHIN))
             return
         async with places:
+            await pause()  # a rename that is refused at once waits for nothing
             try:
                 await rename(s3, bucket, key, new, etag)
                 moved_count += 1

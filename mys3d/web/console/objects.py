@@ -16,7 +16,7 @@ async def show(visit: Visit) -> Response:
     else:
         found = await listing.objects(visit.visitor, bucket, prefix, after)
     here = {"bucket": bucket, "prefix": prefix, "deleted": "on" if with_deleted else ""}
-    return visit.show(
+    return await visit.show_list(
         "object_rows.html" if visit.is_part else "objects.html",
         bucket=bucket,
         prefix=prefix,

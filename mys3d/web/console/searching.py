@@ -15,6 +15,7 @@ from mys3d import limits
 from mys3d.web.console import listing
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.listing import Row
+from mys3d.web.console.slices import in_slices
 from mys3d.web.console.visitor import Visitor
 
 _KEY: Final = re.compile(rb"<Key>([^<]*)</Key>")
@@ -36,7 +37,7 @@ async def show(visit: Visit) -> Response:
     found = await search(visit.visitor, bucket, prefix, text, visit.given.get("after", ""))
     before = int(visit.given.get("looked", "0"))
     following = {"bucket": bucket, "prefix": prefix, "text": text, "after": found.after}
-    return visit.show(
+    return await visit.show_list(
         "object_found.html" if visit.is_part else "objects_search.html",
         bucket=bucket,
         prefix=prefix,
@@ -53,7 +54,7 @@ async def search(visitor: Visitor, bucket: str, prefix: str, text: str, after: s
     wanted, rows, looked_count = text.casefold(), list[Row](), 0
     for _ in range(limits.console_search_pages):
         document = await listing.keys(visitor, bucket, prefix, after)
-        keys = [unquote(key.decode()) async for key in listing.in_slices(_KEY.findall(document))]
+        keys = [unquote(key.decode()) async for key in in_slices(_KEY.findall(document))]
         found = {key for key in keys if wanted in key[len(prefix) :].casefold()}
         if found:  # only then it is worth reading the rest of the rows
             rows += [row for row in await listing.rows_of(document) if row.key in found]

@@ -29,6 +29,7 @@ from mys3d.web.console import listing
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.listing import Row
 from mys3d.web.console.replies import Refusal, length_of, pieces_of
+from mys3d.web.console.slices import in_slices
 from mys3d.web.console.visitor import Visitor
 
 _UNSAFE: Final = re.compile(r"[\x00-\x1f\x7f\\]")  # in names of files; Windows takes \ for a separator
@@ -85,10 +86,10 @@ async def _rows(visit: Visit, bucket: str, prefix: str) -> list[Row]:
 async def named(rows: Sequence[Row], prefix: str, folder: str) -> list[tuple[str, Row]]:
     """Rows with the names of their files, which no program takes for a place outside of `folder`. Each is unique."""
     start = prefix.rfind("/") + 1
-    paths = [_path(folder, row.key[start:]) async for row in listing.in_slices(rows)]
+    paths = [_path(folder, row.key[start:]) async for row in in_slices(rows)]
     ordered, taken, tries = sorted(paths), set[str](), Counter[str]()
     found = []
-    async for wanted, row in listing.in_slices(zip(paths, rows, strict=True)):
+    async for wanted, row in in_slices(zip(paths, rows, strict=True)):
         path = wanted
         while not path.endswith("/") and (path in taken or _is_folder(ordered, path)):  # S3 may have `a` beside `a/b`
             tries[wanted] += 1
@@ -133,8 +134,7 @@ async def _written(visit: Visit, bucket: str, files: Sequence[tuple[str, Row]]) 
         sink = _Sink()
         missing: list[str] = []
         with ZipFile(sink, "w") as archive:  # type: ignore[call-overload] # it needs no more than `_Sink` has
-            for name, row in files:
-                await trio.lowlevel.checkpoint()  # a small object is read without waiting
+            async for name, row in in_slices(files):  # a small object is read without waiting
                 info = _info(name, row)
                 try:
                     response = await _opened(visit.visitor, bucket, row.key, {})
