@@ -39,7 +39,7 @@ from mys3d.s3 import errors
 from mys3d.web.console import drawing, entry
 from mys3d.web.console.parts import Parts
 from mys3d.web.console.replies import Refusal
-from mys3d.web.console.slices import in_slices
+from mys3d.web.console.slices import in_slices, pause
 from mys3d.web.console.visitor import Visitor
 from mys3d.web.console.words import language_of, translate
 
@@ -228,12 +228,16 @@ def _is_change() -> bool:
 
 async def _fields() -> MultiDict[str, str]:
     """What a request says. Raises RequestEntityTooLarge."""
-    if not _is_change():
-        return request.args
-    data = await request.get_data(cache=True, as_text=False, parse_form_data=False)
+    is_form = _is_change()
+    data = await request.get_data(cache=True, as_text=False, parse_form_data=False) if is_form else request.query_string
     if data.count(b"&") >= limits.console_fields_max:  # reading a million takes seconds
         raise RequestEntityTooLarge
-    return await request.form
+    if len(data) <= limits.console_short_bytes_max:
+        return await request.form if is_form else request.args
+    await pause()
+    fields = await request.form if is_form else request.args
+    await pause()  # the page may repeat all of it
+    return fields
 
 
 async def _visit(parts: Parts) -> Visit:
@@ -299,7 +303,9 @@ def words_of(error: Exception) -> tuple[int, str]:
         case KeyError():
             return HTTPStatus.BAD_REQUEST, f"The form lacks the field {error}."
         case ValueError():
-            log.warning("a page could not read its form", page=request.path, exc_info=error)
+            log.warning(
+                "a page could not read its form", page=request.path, why=str(error)[: limits.audit_text_chars_max]
+            )
             return HTTPStatus.BAD_REQUEST, "A field of the form says what it cannot say: load the page again."
     log.error("a page failed", page=request.path, exc_info=error)
     return HTTPStatus.INTERNAL_SERVER_ERROR, "An internal error: its details are in the log of the node."

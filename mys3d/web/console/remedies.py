@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
+from mys3d import limits
 from mys3d.admin.calls import ChangeKey, ChangeRights, KeyState, Request
 from mys3d.s3.xml import write
 
@@ -26,6 +27,8 @@ _BLOCK: Final = ("BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "Re
 
 def deed_of(command: str) -> Request | S3Change | None:
     """What a command of `policy.remedies` does. None: no single call does it."""
+    if len(command) > limits.console_command_chars_max:
+        return None
     try:
         words = shlex.split(command)
     except ValueError:

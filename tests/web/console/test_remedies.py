@@ -47,3 +47,8 @@ def test_a_public_access_block_keeps_its_other_settings() -> None:
     assert isinstance(found, S3Change)
     assert b"<BlockPublicPolicy>false</BlockPublicPolicy>" in found.body
     assert b"<BlockPublicAcls>true</BlockPublicAcls>" in found.body
+
+
+def test_a_command_that_is_longer_than_any_policy_is_not_read() -> None:
+    assert deed_of("mys3d key enable K") is not None
+    assert deed_of("mys3d key enable " + "K" * 100_000) is None
