@@ -160,6 +160,7 @@ console_trail_folders_max: Final = 32  # linked above a list: each link repeats 
 console_slice_seconds: Final = 0.003  # of long work for a page, such as decoding or drawing long keys
 console_command_chars_max: Final = 24 * KIB  # of a proposed command with a whole policy: 10 ms to split it
 console_short_bytes_max: Final = 4 * KIB  # a longer query or form is read in a slice of its own
+console_lists_max: Final = 2  # that pages fetch and read at a time
 console_pause_seconds: Final = 0.001  # after each: enough for a short request
 console_picture_bytes_max: Final = 100 * MIB  # a larger one is shown when someone opens it
 console_fields_max: Final = 5_000  # of a form of the console: 10 ms

@@ -16,7 +16,7 @@ from mys3d.model.buckets import Versioning
 from mys3d.model.names import BucketName
 from mys3d.registry import queries
 from mys3d.s3.xml import S3_NAMESPACE
-from mys3d.web.console.slices import in_slices
+from mys3d.web.console.slices import in_slices, room_for_list
 from mys3d.web.console.visitor import Visitor
 
 _SPACE: Final = f"{{{S3_NAMESPACE}}}"
@@ -50,12 +50,13 @@ async def objects(visitor: Visitor, bucket: str, prefix: str, after: str = "", *
     """Objects and folders. `after`: a continuation token. `deep`: all objects below, without folders; `after` is a
     key then. Raises Refusal."""
     if deep:
-        tree = await _read(await keys(visitor, bucket, prefix, after))
-        rows = await _rows(tree)
+        async with room_for_list():
+            tree = await _read(await keys(visitor, bucket, prefix, after))
+            rows = await _rows(tree)
         return Listed(rows, {"after": rows[-1].key} if _text(tree, "IsTruncated") == "true" else {})
     query = {"list-type": "2", "prefix": prefix, "encoding-type": "url", "delimiter": "/"}
     query |= {"max-keys": str(limits.console_rows), **({"continuation-token": after} if after else {})}
-    tree = await _read((await visitor.s3("GET", bucket, query=query)).body)
+    tree = await _fetch(visitor, bucket, query)
     token = _text(tree, "NextContinuationToken")
     return Listed(await _rows(tree), {"after": token} if token else {})
 
@@ -79,9 +80,14 @@ async def versions(
     query |= {name: text for name, text in (("key-marker", after), ("version-id-marker", version)) if text}
     if not deep:
         query["delimiter"] = "/"
-    tree = await _read((await visitor.s3("GET", bucket, query=query)).body)
+    tree = await _fetch(visitor, bucket, query)
     more = {"after": unquote(_text(tree, "NextKeyMarker")), "version": _text(tree, "NextVersionIdMarker")}
     return Listed(await _rows(tree), more if _text(tree, "IsTruncated") == "true" else {})
+
+
+async def _fetch(visitor: Visitor, bucket: str, query: Mapping[str, str]) -> ElementTree.Element:
+    async with room_for_list():
+        return await _read((await visitor.s3("GET", bucket, query=query)).body)
 
 
 async def _read(document: bytes) -> ElementTree.Element:

@@ -15,7 +15,7 @@ from mys3d import limits
 from mys3d.web.console import listing
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.listing import Row
-from mys3d.web.console.slices import in_slices
+from mys3d.web.console.slices import in_slices, room_for_list
 from mys3d.web.console.visitor import Visitor
 
 _KEY: Final = re.compile(rb"<Key>([^<]*)</Key>")
@@ -53,11 +53,9 @@ async def search(visitor: Visitor, bucket: str, prefix: str, text: str, after: s
     """Look at some of the keys after `after`. Raises Refusal."""
     wanted, rows, looked_count = text.casefold(), list[Row](), 0
     for _ in range(limits.console_search_pages):
-        document = await listing.keys(visitor, bucket, prefix, after)
-        keys = [unquote(key.decode()) async for key in in_slices(_KEY.findall(document))]
-        found = {key for key in keys if wanted in key[len(prefix) :].casefold()}
-        if found:  # only then it is worth reading the rest of the rows
-            rows += [row for row in await listing.rows_of(document) if row.key in found]
+        async with room_for_list():
+            keys, found = await _look(visitor, bucket, prefix, wanted, after)
+        rows += found
         if len(rows) > limits.console_rows:  # the next request goes on after the last one that is shown
             last = rows[limits.console_rows - 1].key
             return Found(rows[: limits.console_rows], looked_count + keys.index(last) + 1, last)
@@ -68,3 +66,12 @@ async def search(visitor: Visitor, bucket: str, prefix: str, text: str, after: s
         if len(rows) >= limits.console_rows:
             break
     return Found(rows, looked_count, after)
+
+
+async def _look(visitor: Visitor, bucket: str, prefix: str, wanted: str, after: str) -> tuple[list[str], list[Row]]:
+    """The keys of one page of S3, and the rows of those that have the text."""
+    document = await listing.keys(visitor, bucket, prefix, after)
+    keys = [unquote(key.decode()) async for key in in_slices(_KEY.findall(document))]
+    found = {key for key in keys if wanted in key[len(prefix) :].casefold()}
+    rows = await listing.rows_of(document) if found else []  # only then it is worth reading the rest of the rows
+    return keys, [row for row in rows if row.key in found]

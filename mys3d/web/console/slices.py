@@ -13,7 +13,8 @@ import trio
 from mys3d import limits
 
 T = TypeVar("T")
-_TURN: Final = trio.lowlevel.RunVar[trio.Lock]("turn of pages")
+_TURN: Final = trio.lowlevel.RunVar[trio.Semaphore]("turn of pages")
+_LISTS: Final = trio.lowlevel.RunVar[trio.Semaphore]("lists that pages read")
 
 
 async def in_slices(items: Iterable[T]) -> AsyncIterator[T]:
@@ -27,9 +28,18 @@ async def in_slices(items: Iterable[T]) -> AsyncIterator[T]:
 
 
 async def pause() -> None:
-    try:
-        turn = _TURN.get()
-    except LookupError:
-        _TURN.set(turn := trio.Lock())
-    async with turn:
+    async with _shared(_TURN, 1):
         await trio.sleep(limits.console_pause_seconds)
+
+
+def room_for_list() -> trio.Semaphore:
+    """Hold it while a list of S3 is fetched and read: with long keys that takes 10 MB."""
+    return _shared(_LISTS, limits.console_lists_max)
+
+
+def _shared(place: trio.lowlevel.RunVar[trio.Semaphore], count: int) -> trio.Semaphore:
+    try:
+        return place.get()
+    except LookupError:
+        place.set(trio.Semaphore(count))
+        return place.get()
