@@ -216,8 +216,8 @@ def test_scripts_are_sound_shell(script: str) -> None:
     assert subprocess.run([shell, "-n", str(ROOT / script)], check=False).returncode == 0
 
 
-def test_ci_runs_the_checks_and_all_tests_but_the_campaigns() -> None:
-    assert (ROOT / ".ci/run").read_text().splitlines()[-3:] == ["make check", "make test", "make test-slow"]
+def test_ci_runs_the_checks_and_the_test_command_of_the_readme() -> None:
+    assert (ROOT / ".ci/run").read_text().splitlines()[-2:] == ["make check", "make test"]
 
 
 def test_make_help_has_a_line_for_every_target() -> None:

@@ -386,6 +386,7 @@ async def test_a_decision_knows_the_object_and_the_facts_of_the_request(
     assert (await bucket("POST", "/photos?delete", b"<Delete>" + listed + b"</Delete>")).status == 200
     assert [row[:2] for row in seen] == [
         ("s3:DeleteObject", ""),
+        ("s3:DeleteObject", ""),  # again after the body, since policies may have changed
         ("s3:DeleteObjectVersion", ""),
     ]
 
