@@ -31,7 +31,6 @@ class Work:
     body: bytes  # packed records, in order; empty: only the term
     term: tuple[int, str | None] | None
     last: Entry  # the end of the log after this work; its command bytes do not matter
-    index_max: int  # the highest index that `body` mentions
     void_min: int | None = None  # the lowest index from which `body` voids entries, None when it voids none
     floor: int = 0  # entries up to here are on disk as rows: whole segments of them may go
 
@@ -74,12 +73,11 @@ class _Segment:
     path: Path
     header: SegmentHeader
     length: int
-    index_max: int
     tail: int = 0  # where its last write begins: a batch, or the header
     void_min: int | None = None  # the lowest index from which it voids entries
 
     def extent(self) -> segments.Extent:
-        return segments.Extent(self.header.base_index, self.index_max, self.void_min)
+        return segments.Extent(self.header.base_index, self.void_min)
 
     def voids(self, index: int | None) -> None:
         if index is not None:
@@ -173,7 +171,6 @@ class FileDisk:
         segment = self.segments[-1]
         data = memoryview(segments.pack_batch(work.body, segment.length, segments.seed_of(segment.header)))
         segment.length += len(data)
-        segment.index_max = max(segment.index_max, work.index_max)
         segment.voids(work.void_min)
         while data:
             data = data[os.write(self._file, data) :]
@@ -232,11 +229,10 @@ class FileDisk:
         self._check_order(path, header, entries)
         bodies, stop = segments.split_batches(path, data, segments.seed_of(header), is_last)
         tail = stop - segments.BATCH_HEADER_BYTES - len(bodies[-1]) if bodies else 0
-        segment = _Segment(path, header, stop, header.base_index, tail)
+        segment = _Segment(path, header, stop, tail)
         for body in bodies:
             for kind, entry in segments.records(path, body):
                 replay(path, entries, kind, entry)
-                segment.index_max = max(segment.index_max, entry[1])
                 segment.voids(entry[1] if kind == segments.TRUNCATE else None)
         self.segments.append(segment)
 
@@ -323,7 +319,7 @@ class FileDisk:
         except OSError:
             path.unlink(missing_ok=True)  # so that it can be tried again; nothing was written after its header
             raise
-        self.segments.append(_Segment(path, header, len(data), last[1]))
+        self.segments.append(_Segment(path, header, len(data)))
 
 
 def _name(sequence: int) -> str:

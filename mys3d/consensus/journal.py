@@ -29,7 +29,6 @@ class Journal(StockJournal):  # type: ignore[misc] # PySyncObj ships no types
         self._entries = loaded.entries
         self._records: list[bytes] = []
         self._is_term_new = False
-        self._index_max = 0
         self._void_min: int | None = None
         self._floor = 0  # entries up to here are dropped from disk with the next work
         self._floor_requested = loaded.entries[0][1]
@@ -41,7 +40,6 @@ class Journal(StockJournal):  # type: ignore[misc] # PySyncObj ships no types
         self._entries.append(entry)
         self.entries_bytes += size_of(entry)
         self._records.append(segments.pack_entry(entry))
-        self._index_max = max(self._index_max, index)
 
     def deleteEntriesFrom(self, position: int) -> None:  # noqa: N802 # stock name
         assert position > 0
@@ -50,7 +48,6 @@ class Journal(StockJournal):  # type: ignore[misc] # PySyncObj ships no types
         del self._entries[position:]
         self._void_min = index if self._void_min is None else min(self._void_min, index)
         self._records.append(segments.pack_truncate(index))
-        self._index_max = max(self._index_max, index)
         self.durable_index = min(self.durable_index, index - 1)
 
     def setCurrentTerm(self, term: int, vote: str | None) -> None:  # noqa: N802 # stock name
@@ -126,13 +123,11 @@ class Journal(StockJournal):  # type: ignore[misc] # PySyncObj ships no types
             body=b"".join(self._records),
             term=(self.term, self.vote) if self._is_term_new else None,
             last=self._entries[-1],
-            index_max=self._index_max,
             void_min=self._void_min,
             floor=self._floor,
         )
         self._records = []
         self._is_term_new = False
-        self._index_max = 0
         self._void_min = None
         self._floor = 0
         return work

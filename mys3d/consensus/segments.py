@@ -238,25 +238,18 @@ class Extent(NamedTuple):
     """The part of the log that one segment covers."""
 
     base: int  # index of the last entry before it
-    index_max: int  # the highest index it mentions
     void_min: int | None  # the lowest index from which it voids entries, None when it voids none
 
 
 def dropped_count(extents: Sequence[Extent], floor: int) -> int:
-    """How many of the first segments hold nothing above `floor` and are not needed by later ones. Never the last."""
+    """How many of the first segments hold no valid entry above `floor`, and none that later ones need. Never all."""
     starts = [False] * len(extents)  # may the journal begin with this segment?
     void_min: int | None = None  # of the segments from here on
     for position, extent in reversed(list(enumerate(extents))):
         if extent.void_min is not None:
             void_min = extent.void_min if void_min is None else min(void_min, extent.void_min)
         starts[position] = void_min is None or void_min > extent.base
-    count = 0
-    for position in range(1, len(extents)):
-        if extents[position - 1].index_max > floor:
-            break
-        if starts[position]:
-            count = position
-    return count
+    return max((at for at, extent in enumerate(extents) if starts[at] and extent.base <= floor), default=0)
 
 
 @dataclass(frozen=True, slots=True)

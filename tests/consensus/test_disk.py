@@ -20,7 +20,7 @@ def entry(index, term=1):
 
 def work(*indexes, term=None):
     body = b"".join(segments.pack_entry(entry(index)) for index in indexes)
-    return Work(body, term, entry(indexes[-1]) if indexes else BASE, max(indexes, default=0))
+    return Work(body, term, entry(indexes[-1]) if indexes else BASE)
 
 
 @pytest.fixture
@@ -54,7 +54,7 @@ def test_a_new_journal_holds_its_base_entry_and_term_zero(opened):
 
 def test_a_new_journal_may_begin_after_any_entry(opened):
     disk, _ = opened(base=(50, 3))
-    disk.write(Work(segments.pack_entry(entry(51, 3)), (4, VOTER), entry(51, 3), 51))
+    disk.write(Work(segments.pack_entry(entry(51, 3)), (4, VOTER), entry(51, 3)))
     disk.close()
     disk, loaded = opened()
     disk.close()
@@ -72,7 +72,7 @@ def test_what_was_written_is_there_after_a_restart(opened):
 
 def test_entries_cut_from_the_log_do_not_come_back(opened):
     body = segments.pack_truncate(3) + segments.pack_entry((b"\0other", 3, 2))
-    write(opened, work(2, 3, 4, term=(1, None)), Work(body, (2, None), (b"\0other", 3, 2), 4))
+    write(opened, work(2, 3, 4, term=(1, None)), Work(body, (2, None), (b"\0other", 3, 2)))
     disk, loaded = opened()
     disk.close()
     assert loaded.entries == [BASE, entry(2), (b"\0other", 3, 2)]
@@ -112,7 +112,7 @@ def test_segments_are_sealed_and_read_back_in_order(opened):
     disk, loaded = opened(segment_bytes_max=150)
     disk.close()
     assert [found[1] for found in loaded.entries] == list(range(1, 9))
-    assert [segment.index_max for segment in disk.segments] == sorted(segment.index_max for segment in disk.segments)
+    assert disk.segments == sorted(disk.segments, key=lambda segment: segment.header.base_index)
 
 
 def test_a_sealed_segment_that_lost_its_end_refuses(opened):
@@ -261,7 +261,7 @@ def test_every_prefix_of_a_write_opens_with_all_that_was_written_before(tmp_path
         assert loaded.entries in ([BASE, entry(2)], [BASE, *map(entry, (2, 3, 4, 5))])
         assert (loaded.term, loaded.vote) in ((1, None), (2, VOTER))
         more = (b"\0x", loaded.entries[-1][1] + 1, 3)
-        found.write(Work(segments.pack_entry(more), (3, None), more, more[1]))
+        found.write(Work(segments.pack_entry(more), (3, None), more))
         found.close()
         again = FileDisk(copy, CLUSTER, segment_bytes_max=rolls)
         assert again.load().entries == [*loaded.entries, more]

@@ -22,12 +22,12 @@ def entry(index, term=1):
 
 def work(*indexes, term=None, floor=0):
     body = b"".join(segments.pack_entry(entry(index)) for index in indexes)
-    return Work(body, term, entry(indexes[-1]), max(indexes), None, floor)
+    return Work(body, term, entry(indexes[-1]), None, floor)
 
 
 def voiding(index, last, floor=0):
     body = segments.pack_truncate(index) + segments.pack_entry(last)
-    return Work(body, None, last, max(index, last[1]), index, floor)
+    return Work(body, None, last, index, floor)
 
 
 def opened(path, generation=""):
@@ -70,7 +70,7 @@ def test_a_segment_that_voids_below_its_base_keeps_those_before_it(tmp_path):
 def test_a_reset_voids_all_before_it_and_keeps_term_and_vote(tmp_path):
     disk = begun(tmp_path, work(4, 5, term=(7, VOTER)))
     disk.reset(100, 6)
-    disk.write(Work(segments.pack_entry((b"\0x", 101, 7)), None, (b"\0x", 101, 7), 101))
+    disk.write(Work(segments.pack_entry((b"\0x", 101, 7)), None, (b"\0x", 101, 7)))
     disk.close()
     journal = opened(tmp_path)
     assert [found[1:] for found in journal[:]] == [(100, 6), (101, 7)]
@@ -110,7 +110,7 @@ def test_an_interrupted_install_is_undone_when_another_generation_counts(tmp_pat
 def test_a_reset_header_that_rotted_does_not_bring_the_old_log_back(tmp_path):
     disk = begun(tmp_path)
     disk.reset(100, 1)
-    disk.write(Work(segments.pack_entry(entry(101)), None, entry(101), 101))
+    disk.write(Work(segments.pack_entry(entry(101)), None, entry(101)))
     disk.close()
     (path,) = tmp_path.glob("*.log")
     path.write_bytes(b"?" + path.read_bytes()[1:])

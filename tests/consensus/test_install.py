@@ -92,7 +92,7 @@ def test_entries_above_the_snapshot_stay_when_the_log_agrees(world):
 
 def trimmed(world, node):
     last = world.disks[node].load().entries[-1]
-    return Work(b"", None, (NO_OP, *last[1:]), 0, None, last[1] - 1)
+    return Work(b"", None, (NO_OP, *last[1:]), None, last[1] - 1)
 
 
 def test_a_node_without_its_rows_is_no_candidate_and_acknowledges_what_it_stores(world):

@@ -109,21 +109,26 @@ def test_records_that_end_beyond_their_batch_are_refused():
 
 
 def test_segments_at_or_below_the_floor_go_and_the_last_one_stays():
-    extents = [Extent(1, 10, None), Extent(10, 20, None), Extent(20, 30, None)]
+    extents = [Extent(1, None), Extent(10, None), Extent(20, None)]
     assert [dropped_count(extents, floor) for floor in (9, 10, 19, 20, 30, 99)] == [0, 1, 1, 2, 2, 2]
     assert dropped_count(extents[:1], 99) == 0
 
 
 def test_a_segment_that_voids_entries_below_its_base_keeps_those_before_it():
-    extents = [Extent(1, 100, None), Extent(100, 200, 51), Extent(200, 300, None)]
+    extents = [Extent(1, None), Extent(100, 51), Extent(200, None)]
     assert dropped_count(extents, 150) == 0
     assert dropped_count(extents, 200) == 2
 
 
 def test_a_later_segment_that_voids_entries_below_an_earlier_base_keeps_that_one():
-    extents = [Extent(1, 100, None), Extent(100, 120, None), Extent(120, 130, 90), Extent(130, 140, None)]
+    extents = [Extent(1, None), Extent(100, None), Extent(120, 90), Extent(130, None)]
     assert dropped_count(extents, 110) == 0
     assert dropped_count(extents, 130) == 3
+
+
+def test_entries_that_were_voided_keep_no_segment():
+    voided_from_51 = Extent(1, 51)  # it held entries up to 100
+    assert dropped_count([voided_from_51, Extent(52, None)], 52) == 1
 
 
 def replayed(segments):
@@ -148,7 +153,7 @@ def replayed(segments):
 def extent(segment):
     base, records = segment
     voids = [index for kind, index, _ in records if kind == "void"]
-    return Extent(base, max([index for _, index, _ in records], default=base), min(voids, default=None))
+    return Extent(base, min(voids, default=None))
 
 
 def test_the_remaining_segments_always_hold_the_log_above_the_floor():

@@ -41,7 +41,7 @@ def test_rot_in_fresh_batches_is_damage_and_never_a_torn_tail(seed: int, monkeyp
     journal.load()
     for index in range(2, 14):
         entry = (b"\0command %d" % index, index, 1)
-        journal.write(Work(pack_entry(entry), (1, None), entry, index))
+        journal.write(Work(pack_entry(entry), (1, None), entry))
     files = [(path.name, disk.look(str(path))) for path in sorted(folder.glob("*"))]
     world: Any = SimpleNamespace(dice=Random(seed), nodes=[])
     node: Any = SimpleNamespace(journal=lambda: files)

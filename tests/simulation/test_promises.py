@@ -16,7 +16,7 @@ class Node:
         self.promises = Promises(self.problems.append)
 
     def writes(self, index: int, term: int, vote: tuple[int, str | None] | None = None) -> None:
-        self.promises.wrote(Work(b"records", vote, (NO_OP, index, term), index))
+        self.promises.wrote(Work(b"records", vote, (NO_OP, index, term)))
 
     def starts(self, index: int, term: int, vote: tuple[int, str | None]) -> None:
         self.promises.loaded(Loaded([(NO_OP, 1, 0), (NO_OP, index, term)], *vote))
