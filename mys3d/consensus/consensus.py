@@ -28,6 +28,7 @@ from mys3d.consensus.identity import Life, VoteRenounced
 from mys3d.consensus.install import Installer
 from mys3d.consensus.journal import Journal
 from mys3d.consensus.proposer import Proposer, Reach
+from mys3d.consensus.purge import Purge
 from mys3d.consensus.raft import Answer, Raft
 from mys3d.consensus.read_index import ReadIndex
 from mys3d.consensus.snapshot import Snapshots, SnapshotStore
@@ -118,6 +119,7 @@ class Consensus:
         self._handed_over_at = self._compared_clocks_at = 0.0
         self.raft.start(applied)
         self.compaction = Compaction(self.raft, log_keep_entries, self.snapshots.held_index)
+        self._purge = Purge(self.raft, store, self.snapshots, self.installer, sync, self.ticker.wake)
 
     @property
     def is_stale(self) -> bool:
@@ -211,6 +213,10 @@ class Consensus:
         except StoreDamaged as error:
             self._stand_down(error)
             raise
+
+    async def purge(self) -> None:
+        self._refuse_when_damaged()
+        await self._purge.run()
 
     def status(self) -> RaftStatus:
         raft = self.raft

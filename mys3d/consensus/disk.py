@@ -46,6 +46,11 @@ class Loaded:
 class Disk(Protocol):
     """Where a journal keeps its bytes: files, or a simulated disk that loses what was not synced."""
 
+    @property
+    def first_index(self) -> int:
+        """The entry before the first one that the disk holds. Not to be read while another method runs."""
+        ...
+
     def load(self) -> Loaded: ...
 
     def write(self, work: Work) -> None:
@@ -96,6 +101,10 @@ class FileDisk:
     bytes_cut: int = 0  # of a torn tail, at open
     _generation: int = 0
     _file: int = -1
+
+    @property
+    def first_index(self) -> int:
+        return self.segments[0].header.base_index
 
     def load(self) -> Loaded:
         """Open or create the journal. Raises JournalDamaged, and then nothing was changed."""

@@ -63,6 +63,12 @@ class GenerationFiles:
     def _generations(self) -> list[str]:
         return sorted(entry.name for entry in self.path.iterdir() if _GENERATION.fullmatch(entry.name))
 
+    def others(self, name: str) -> list[Path]:
+        """The directories with rows beside the generation `name`: other generations, and snapshots."""
+        copies = (INCOMING_PREFIX, CHECKPOINT_PREFIX)
+        entries = sorted(entry for entry in self.path.iterdir() if entry.name != name)
+        return [entry for entry in entries if _GENERATION.fullmatch(entry.name) or entry.name.startswith(copies)]
+
     def directory(self, name: str) -> Path:
         return self.path / name
 
@@ -113,12 +119,10 @@ class GenerationFiles:
 
     def _remove_leftovers(self, name: str) -> None:
         """Remove everything of ours except the current store; files here are those of an adopted store."""
+        for directory in self.others(name):
+            self.remove(directory)
         for entry in sorted(self.path.iterdir()):
-            if entry.name == name:
-                continue
-            if _GENERATION.fullmatch(entry.name) or entry.name.startswith((INCOMING_PREFIX, CHECKPOINT_PREFIX)):
-                self.remove(entry)
-            elif entry.name == _NEW_FILE_NAME or ROCKSDB_FILES.fullmatch(entry.name):
+            if entry.name == _NEW_FILE_NAME or ROCKSDB_FILES.fullmatch(entry.name):
                 entry.unlink()
 
 

@@ -52,6 +52,7 @@ class GenerationStore:
         self._retired: list[tuple[RocksStore, Path]] = []
         self._closed: list[Path] = []  # to be removed
         self._received: dict[str, RocksStore] = {}  # open, complete, and not adopted yet
+        self._unpurged: set[Path] = set()
         self._checkpoints_count = 0
         self.on_written: Callable[[Sequence[tuple[bytes, bytes | None]]], None] | None = None  # must not raise
         self._incoming_count = 0
@@ -119,6 +120,32 @@ class GenerationStore:
             store.read_back(path)
         finally:
             shutil.rmtree(path, ignore_errors=True)
+
+    def purge(self) -> None:
+        """Rewrite the files that may hold removed bodies, and note the files that are still kept. For a thread.
+
+        Raises Unavailable.
+        """
+        with self._disk:
+            wanted = min(sum(self._store.live_files().values()), limits.purge_room_bytes_max)
+            free = self._free_bytes(self._files.path)
+            if free < wanted:
+                advice = f"{wanted} bytes must be free to rewrite the registry"
+                raise Unavailable(f"the disk of {self._files.path} has {free} bytes left, {advice}")
+            self._store.purge()
+            self._unpurged = self._other_files()
+
+    def unpurged(self) -> tuple[str, ...]:
+        """Name the files and copies from before the last `purge` that are still there. For a thread."""
+        self.clean()
+        with self._disk:
+            self._unpurged &= self._other_files()
+            return tuple(sorted(path.name for path in self._unpurged))
+
+    def _other_files(self) -> set[Path]:
+        """Other generations, copies, and files of rows that are not part of the current store."""
+        tables = {path for path in self._store.path.iterdir() if path.suffix == ".sst"}
+        return set(self._files.others(self.generation)) | (tables - self._store.live_files().keys())
 
     def _copied(self, copy: Callable[[RocksStore, Path], None]) -> tuple[RocksStore, Path]:
         """Copy the current store to a path that no copy has had since the start; return both."""

@@ -58,6 +58,12 @@ class Installer:
         self._proposer: Final = proposer
         self._wanted = trio.Event()
         self._attempts_count = 0
+        self._is_fetching = False
+
+    @property
+    def is_busy(self) -> bool:
+        """A snapshot is needed, or on its way."""
+        return self._is_fetching or self._is_needed()
 
     def look(self) -> None:
         """After each tick: is a snapshot needed?"""
@@ -71,10 +77,12 @@ class Installer:
             self._wanted = trio.Event()
             source = self._source()
             if self._is_needed() and source is not None:
+                self._is_fetching = True
                 try:
                     await self._bring(source, wire, ticker, sync)
                 except (Unavailable, Damaged, SnapshotUnusable, OSError) as error:
                     log.warning("no snapshot was installed", node=self._raft.node_id, source=source, why=str(error))
+                self._is_fetching = False
             await trio.sleep(limits.snapshot_rest_seconds)
 
     async def _bring(self, source: NodeId, wire: Wire, ticker: Ticker, sync: Sync) -> None:

@@ -32,6 +32,8 @@ class Journal(StockJournal):  # type: ignore[misc] # PySyncObj ships no types
         self._void_min: int | None = None
         self._floor = 0  # entries up to here are dropped from disk with the next work
         self._floor_requested = loaded.entries[0][1]
+        self._is_floor_taken = False  # the work under way drops entries
+        self.disk_first_index = loaded.entries[0][1]  # no file holds this entry or an earlier one
         self.entries_bytes = sum(size_of(entry) for entry in loaded.entries)  # of memory
 
     def add(self, command: bytes, index: int, term: int) -> None:
@@ -105,12 +107,21 @@ class Journal(StockJournal):  # type: ignore[misc] # PySyncObj ships no types
         if index > self._floor_requested:
             self._floor = self._floor_requested = index
 
+    def seal(self) -> None:
+        """End the current segment with the next work, so that a later `drop` can remove all that it holds."""
+        self._floor = self._floor_requested
+
+    @property
+    def is_dropping(self) -> bool:
+        """A `drop` or a `seal` is not on disk yet."""
+        return self._floor > 0 or self._is_floor_taken
+
     def reset(self, index: int, term: int) -> None:
         """Restart after the entry (index, term), as the disk already has. No change may be waiting for the disk."""
         assert not self._records, "a reset while changes wait for the disk"
         self._entries = [(NO_OP, index, term)]
         self.entries_bytes = size_of(self._entries[0])
-        self.durable_index = index
+        self.durable_index = self.disk_first_index = index
         self._floor, self._floor_requested = 0, index
 
     @property
@@ -129,12 +140,14 @@ class Journal(StockJournal):  # type: ignore[misc] # PySyncObj ships no types
         self._records = []
         self._is_term_new = False
         self._void_min = None
-        self._floor = 0
+        self._floor, self._is_floor_taken = 0, work.floor > 0
         return work
 
     def wrote(self, work: Work) -> None:
         """The disk holds `work`; nothing was changed since `take`, or only appended."""
         self.durable_index = min(work.last[1], self.last_index)
+        if work.floor:
+            self.disk_first_index, self._is_floor_taken = self.disk.first_index, False
 
 
 def size_of(entry: Entry) -> int:

@@ -178,6 +178,10 @@ class MemoryRegistry:
         if self.damage is not None:
             raise self.damage
 
+    async def purge(self) -> None:
+        """There are no files here."""
+        await self.prove()
+
     def status(self) -> RaftStatus:
         leader = None if self.is_isolated else self.cluster.leader()
         is_leader = leader == self.node

@@ -86,6 +86,14 @@ class SnapshotStore(Store, Protocol):
         """Read all rows again from the disk. Waits for the disk. Raises StoreDamaged, Unavailable."""
         ...
 
+    def purge(self) -> None:
+        """Rewrite the files that may hold removed carried bodies. Waits for the disk. Raises Unavailable."""
+        ...
+
+    def unpurged(self) -> tuple[str, ...]:
+        """Name the files and copies from before the last `purge` that are still there. Waits for the disk."""
+        ...
+
     def receive(self, files: tuple[SnapshotFile, ...]) -> Incoming:
         """Waits for the disk. Raises Unavailable: there is no space for it."""
         ...
@@ -158,6 +166,14 @@ class Snapshots:
         if self._kept.pop(kept.offer.id, None) is not None:
             await self._sync(kept.export.close)
 
+    async def discard(self) -> None:
+        """Remove all copies. A node that is fetching one starts again with a new one."""
+        async with self._opening:
+            while self._kept:
+                kept = next(iter(self._kept.values()))
+                with trio.CancelScope(shield=True):  # a copy that is no longer listed would never be removed
+                    await self._remove(kept)
+
     async def _freeze(self) -> SnapshotOffer:
         index = self._freezing = LogIndex(self._raft.last_applied)
         try:
@@ -180,6 +196,8 @@ class Snapshots:
         kept.reads_count += 1
         try:
             return await result_of(self._sync, partial(kept.export.read, file, start, stop))
+        except FileNotFoundError as error:  # `discard` does not wait for reads
+            raise Unavailable(f"snapshot {snapshot} is not kept any more") from error
         finally:
             kept.reads_count -= 1
 

@@ -44,6 +44,7 @@ _HEAD: Final = struct.Struct("<IHB")  # masked CRC-32C, length, kind
 _KINDS: Final = (1, 2, 3, 4)  # full, first, middle, last
 log = structlog.get_logger("mys3d.consensus")
 _END: Final = b"\xff" * 8  # after every row
+_FAILURES: Final = "rocksdb.background-errors"  # counts failed flushes and compactions
 _ROWS_AT_ONCE: Final = 1_000
 _LISTED: Final = (keys.LIVE, keys.VERSIONS, keys.UPLOADS, keys.TRASH)
 # Rows have checksums where blocks have none: in the write buffer and in the cache. Each new file is read back.
@@ -149,6 +150,28 @@ class RocksStore:
         except Exception as error:
             self.listed_deletes_count += count  # the loop counts meanwhile: one addition may be lost, which is harmless
             raise self._faults.explain(error, is_write=True) from error
+
+    def purge(self) -> None:
+        """Rewrite the files that may hold carried bodies whose rows are gone. For a thread. Raises Unavailable.
+
+        A replaced file stays on the disk until the scans that began before have ended.
+        """
+        self.flush()
+        try:
+            failures_count = self._rows.property_int_value(_FAILURES)
+            self._rows.compact_range(*keys.stretch(keys.CARRIED))
+            has_failed = self._rows.property_int_value(_FAILURES) != failures_count  # rocksdict raises nothing
+        except Exception as error:
+            raise self._faults.explain(error, is_write=True) from error
+        if has_failed:
+            raise Unavailable(f"the files of the registry in {self.path} were not rewritten: is their disk full?")
+
+    def live_files(self) -> dict[Path, int]:
+        """The files with rows that the store consists of now, and their sizes. Raises Unavailable."""
+        try:
+            return {self.path / file["name"].lstrip("/"): file["size"] for file in self._rows.live_files()}
+        except Exception as error:
+            raise self._faults.explain(error) from error
 
     def checkpoint(self, path: Path) -> None:
         """Make a copy of the store at `path` (which must not exist), flushed. For a thread.

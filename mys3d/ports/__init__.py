@@ -120,6 +120,13 @@ class Registry(Protocol):
         """
         ...
 
+    async def purge(self) -> None:
+        """Remove from this node's files the bytes of every carried body whose row is gone here.
+
+        Members that lag then need a snapshot. Raises Unavailable: some may be left, and the call may be repeated.
+        """
+        ...
+
     def status(self) -> RaftStatus: ...
 
     def subscribe(self, listener: Callable[[Sequence[AppliedEntry]], None]) -> None:

@@ -62,6 +62,12 @@ class Rows:
     def prove(self):
         """Nothing is damaged under a cache here."""
 
+    def purge(self):
+        self.flush()
+
+    def unpurged(self):
+        return ()
+
     def receive(self, files):
         return RowsIncoming(self)
 
@@ -137,6 +143,10 @@ class SimulatedDisk:
 
     def __init__(self, works=(), base=BASE[1:], install=None):
         self.works, self.base, self.install = list(works), base, install
+
+    @property
+    def first_index(self):
+        return self.load().entries[0][1]
 
     def load(self):
         entries, term = [(NO_OP, *self.base)], (self.base[1], None)

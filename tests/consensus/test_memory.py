@@ -141,13 +141,21 @@ async def test_a_scan_sees_the_applied_rows(cluster):
     assert len(await cluster.registry("n2").scan(lambda reader: queries.buckets(reader, "", 10))) == 1
 
 
+async def test_a_purge_changes_no_row(cluster):
+    registry = cluster.registry("n2")
+    await registry.propose(make_bucket("photos"))
+    await registry.purge()
+    assert len(queries.buckets(registry.view(), "", 10)) == 1
+
+
 async def test_a_node_whose_rows_do_not_decode_stands_down(cluster):
     def misread(_):
         raise RowDamaged("row x")
 
     with pytest.raises(Unavailable, match="row x"):
         await cluster.registry("n2").scan(misread)
-    for call in (cluster.registry("n2").barrier, lambda: cluster.registry("n2").propose(make_bucket("photos"))):
+    damaged = cluster.registry("n2")
+    for call in (damaged.barrier, damaged.purge, lambda: damaged.propose(make_bucket("photos"))):
         with pytest.raises(Unavailable, match="row x"):
             await call()
     await cluster.registry("n1").barrier()

@@ -136,6 +136,16 @@ class Rdict:
         self.disk.owed_seconds += self.disk.dice.expovariate(1 / self.disk.trouble.sync_seconds)
         self._table.flush()
 
+    def compact_range(self, start: bytes, stop: bytes) -> None:
+        """A flush has left nothing of removed rows."""
+        self._begin("sync")
+
+    def property_int_value(self, name: str) -> int:
+        return 0
+
+    def live_files(self) -> list[dict[str, object]]:
+        return [{"name": f"/{COPY_NAME}", "size": 0}]
+
     def set_options(self, options: dict[str, str]) -> None:
         """Nothing here is slower or larger for it."""
 
