@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from random import Random
 
 SECTOR_BYTES = 512
+PAGE_BYTES = 4096
 SYNC_SECONDS = 0.002  # mean of one sync
 Change = tuple[str, int, bytes | int]  # ("write", offset, data), ("size", bytes, 0), ("punch", offset, length)
 
@@ -23,19 +24,25 @@ class PowerCut(BaseException):
 class Content:
     """Bytes of a file; what lies between `data` and `size` reads as zeros."""
 
-    __slots__ = ("data", "size")
+    __slots__ = ("data", "holes", "size")
 
     def __init__(self) -> None:
         self.data = bytearray()
         self.size = 0
+        self.holes: set[int] = set()  # numbers of the pages that were punched out
 
     def apply(self, change: Change) -> None:
         kind, at, what = change
         if kind == "size":  # cut, or set room aside
             del self.data[at:]
             self.size = at
+            self.holes = {page for page in self.holes if page < at // PAGE_BYTES}
             return
         length = what if kind == "punch" else len(what)
+        if kind == "punch":
+            self.holes.update(range(_pages(at), min(at + length, self.size) // PAGE_BYTES))
+        elif self.holes:
+            self.holes.difference_update(range(at // PAGE_BYTES, _pages(at + length)))
         if len(self.data) < at:
             self.data += bytes(at - len(self.data))
         self.data[at : at + length] = bytes(length) if kind == "punch" else what
@@ -50,8 +57,15 @@ class Content:
 
     def copy(self) -> "Content":
         other = Content()
-        other.data[:], other.size = self.data, self.size
+        other.data[:], other.size, other.holes = self.data, self.size, set(self.holes)
         return other
+
+    def allocated_bytes(self, *, with_holes: bool = False) -> int:
+        return (_pages(self.size) - (0 if with_holes else len(self.holes))) * PAGE_BYTES
+
+
+def _pages(size: int) -> int:
+    return -(-size // PAGE_BYTES)
 
 
 class File:
@@ -174,6 +188,8 @@ class Disk:
         self.root = root
         self.dice = dice
         self.size_bytes = size_bytes
+        self.blobs_bytes: int | None = None  # the size of a file system that only blobs use; None: there is none
+        self.frees_holes = True  # False: a punched page leaves `st_blocks`, but is not free before its file is removed
         self.trouble = Trouble()
         self.life = 0  # which boot is running; handles of earlier ones are void
         self.is_on = True
@@ -265,13 +281,33 @@ class Disk:
             self.on_power_cut()
             raise PowerCut
         self._fail("write", file.area)
-        if self.is_full_for(file.area) and offset + len(data) > file.cached.size:
+        if not self.may_grow(file, offset + len(data)):
             room = max(0, file.cached.size - offset)
             if room == 0:
                 self.refuse_room()
             data = data[:room]
         file.change(("write", offset, bytes(data)))
         return len(data)
+
+    def may_grow(self, file: File, size: int) -> bool:
+        """False: the file is smaller than `size`, and there is no space for the difference."""
+        if size <= file.cached.size:
+            return True
+        wanted = (_pages(size) - _pages(file.cached.size)) * PAGE_BYTES
+        return not self.is_full_for(file.area) and wanted <= self.free_bytes(file.area)
+
+    def total_bytes(self, area: str) -> int:
+        """The size of the file system of an area."""
+        return self.blobs_bytes if self.is_apart(area) else self.size_bytes
+
+    def free_bytes(self, area: str) -> int:
+        if not self.is_apart(area):
+            return self.size_bytes // 2
+        used = sum(file.cached.allocated_bytes(with_holes=not self.frees_holes) for file in self.files(area))
+        return max(0, self.blobs_bytes - used)
+
+    def is_apart(self, area: str) -> bool:
+        return area == "blobs" and self.blobs_bytes is not None
 
     def is_full_for(self, area: str) -> bool:
         return self.trouble.is_brimming or (self.trouble.is_full and area == "blobs")

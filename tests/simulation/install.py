@@ -47,6 +47,8 @@ LIMITS = {  # small bodies go through every path of large ones
     "extent_blobs_max": 4,
     "volume_bytes_min": 128 * limits.KIB,
     "volume_bytes_max": 128 * limits.KIB,
+    "disk_reserve_bytes_min": 512 * limits.KIB,
+    "seal_early_bytes_min": 64 * limits.KIB,
     "carried_rows_max": 24,
     "carried_dropped_max": 8,
     "punch_bytes_min": 1 * limits.KIB,

@@ -77,7 +77,9 @@ class SimulatedOs:
 
     def stat(self, path: object, **rest: object) -> object:
         disk = disk_of(path)
-        return os.stat(path, **rest) if disk is None else _status(disk.find(os.fspath(path)))
+        if disk is None:
+            return os.stat(path, **rest)
+        return _status(disk.find(os.fspath(path)), device=2 if disk.is_apart(_area_below(disk, path)) else 1)
 
     def mkdir(self, path: object, mode: int = 0o777, **rest: object) -> None:
         disk = disk_of(path)
@@ -135,9 +137,10 @@ class SimulatedOs:
         disk = disk_of(path)
         if disk is None:
             return os.statvfs(path)
-        free = 0 if disk.trouble.is_full or disk.trouble.is_brimming else disk.size_bytes // 2 // 4096
+        area = _area_below(disk, path)
+        free = 0 if disk.trouble.is_full or disk.trouble.is_brimming else disk.free_bytes(area) // 4096
         return SimpleNamespace(
-            f_frsize=4096, f_bsize=4096, f_blocks=disk.size_bytes // 4096, f_bavail=free, f_bfree=free
+            f_frsize=4096, f_bsize=4096, f_blocks=disk.total_bytes(area) // 4096, f_bavail=free, f_bfree=free
         )
 
     # --- by file number
@@ -241,7 +244,7 @@ class SimulatedOs:
             return
         handle.disk.begin("write", handle.node.area)
         if offset + size > handle.node.cached.size:
-            if handle.disk.is_full_for(handle.node.area):
+            if not handle.disk.may_grow(handle.node, offset + size):
                 handle.disk.refuse_room()
             handle.node.change(("size", offset + size, 0))
 
@@ -261,13 +264,16 @@ class SimulatedOs:
             os.fchmod(fd, mode)
 
 
-def _status(node: object) -> object:
+def _area_below(disk: Disk, folder: object) -> str:
+    return disk.area_of(f"{os.fspath(folder)}/file")
+
+
+def _status(node: object, device: int = 1) -> object:
     is_folder = isinstance(node, Folder)
     size = node.cached.size if isinstance(node, File) else 0
+    blocks = node.cached.allocated_bytes() // 512 if isinstance(node, File) else 0
     mode = stat.S_IFDIR | 0o700 if is_folder else stat.S_IFREG | 0o600
-    return SimpleNamespace(
-        st_size=size, st_mode=mode, st_mtime=0.0, st_blocks=-(-size // 512), st_ino=id(node), st_dev=1
-    )
+    return SimpleNamespace(st_size=size, st_mode=mode, st_mtime=0.0, st_blocks=blocks, st_ino=id(node), st_dev=device)
 
 
 OS = SimulatedOs()
@@ -382,4 +388,8 @@ class SimulatedShutil:
 
     def disk_usage(self, path: object) -> object:
         disk = disk_of(path)
-        return shutil.disk_usage(path) if disk is None else SimpleNamespace(total=disk.size_bytes)
+        return (
+            shutil.disk_usage(path)
+            if disk is None
+            else SimpleNamespace(total=disk.total_bytes(_area_below(disk, path)))
+        )

@@ -90,3 +90,26 @@ def test_every_call_of_a_volume_goes_to_the_simulated_disk() -> None:
     real = DiskCalls()
     left = [each.name for each in fields(DiskCalls) if getattr(SimulatedCalls(), each.name) is getattr(real, each.name)]
     assert left == []
+
+
+@pytest.mark.parametrize("frees_holes", [True, False])
+def test_a_disk_for_blobs_fills_and_is_freed(frees_holes: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    disk = Disk("/simulated/t", Random(0))
+    monkeypatch.setitem(DISKS, "t", disk)
+    disk.blobs_bytes, disk.frees_holes = 10 * 4096, frees_holes
+    disk.boot()
+    blobs = SimulatedPath("/simulated/t/data/blobs")
+    blobs.mkdir(parents=True)
+    assert OS.stat(blobs).st_dev != OS.stat(blobs.parent).st_dev
+    fd = OS.open(blobs / "volume", os.O_RDWR | os.O_CREAT)
+    OS.posix_fallocate(fd, 0, 8 * 4096)
+    assert (OS.statvfs(blobs).f_blocks, OS.statvfs(blobs).f_bavail) == (10, 2)
+    with pytest.raises(OSError, match="No space"):
+        OS.pwrite(fd, bytes(3 * 4096), 8 * 4096)
+    (blobs.parent / "journal").write_bytes(bytes(20 * 4096))
+    OS.punch(fd, 100, 4 * 4096)
+    assert OS.fstat(fd).st_blocks == 5 * 8
+    assert OS.statvfs(blobs).f_bavail == (5 if frees_holes else 2)
+    OS.close(fd)
+    (blobs / "volume").unlink()
+    assert OS.statvfs(blobs).f_bavail == 10
