@@ -5,8 +5,12 @@ back over the same. Frames of one connection arrive in order or not at all; the 
 each other never, so what was sent on one may overtake what was sent on the other. A call is served by a task of the
 node that was called: when that node crashes it ends half-way. A way that is blocked holds everything back; after
 some seconds of silence the connections that need it break.
+
+Bandwidth: a node has one line, which the blobs to and from all its peers share. Those of one way travel in order, and a
+call does not time out while its bytes wait or travel. A control frame takes its own time, and waits for no blob.
 """
 
+import math
 import zlib
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
@@ -33,6 +37,7 @@ T = TypeVar("T")
 DELAY_SECONDS = 0.001  # mean of one way
 REDIAL_SECONDS = 0.05  # mean time until a broken connection is made again
 BREAK_CHANCE = 0.0005  # that a connection breaks under one frame or call
+BLOB_SCALE = 256  # a simulated blob of 16 KiB stands for one of 4 MiB, and takes as long on a line
 CALLS = (Unavailable, Damaged, Rejected)
 
 
@@ -72,9 +77,19 @@ class Way:
     drop_chance: float = 0.0  # of a control frame, without a word
     break_chance: float = BREAK_CHANCE
     opened: trio.Event | None = None  # None: open; else set when it opens again
+    bulk_turn: trio.StrictFIFOLock = field(default_factory=trio.StrictFIFOLock)
 
     def delay(self, *, is_bulk: bool) -> float:
         return self.dice.expovariate(1 / (self.bulk_delay_seconds if is_bulk else self.delay_seconds))
+
+
+@dataclass(slots=True)
+class Line:
+    """What connects one node to all others. It is as fast in both directions."""
+
+    bytes_per_second: float = math.inf
+    sends_until: float = 0.0
+    receives_until: float = 0.0
 
 
 @dataclass(slots=True)
@@ -101,6 +116,8 @@ class Network:
 
     def __init__(self, dice: Random, nursery: trio.Nursery, trace: Trace) -> None:
         self.trace = trace
+        self.blocked_at = -math.inf  # when a way was last blocked
+        self._lines: dict[NodeId, Line] = {}
         self._salt = dice.random()
         self._nursery = nursery
         self._up: dict[NodeId, Endpoint] = {}
@@ -126,11 +143,18 @@ class Network:
     def way(self, source: NodeId, target: NodeId) -> Way:
         return self._way(source, target)
 
+    def line(self, node: NodeId) -> Line:
+        return self._lines.setdefault(node, Line())
+
+    def is_open(self, source: NodeId, target: NodeId) -> bool:
+        return self._way(source, target).opened is None
+
     def block(self, source: NodeId, target: NodeId) -> None:
         """Nothing passes from `source` to `target` from now on."""
         way = self._way(source, target)
         if way.opened is None:
             way.opened = trio.Event()
+            self.blocked_at = trio.current_time()
             self._nursery.start_soon(self._fall_silent, source, target, way.opened)
 
     def open(self, source: NodeId, target: NodeId) -> None:
@@ -169,6 +193,7 @@ class Network:
         if luck > 1.0 - way.drop_chance:
             return way.dice.random() < 0.5  # lost on the way, or refused: the queue was full
         connection.free_at = max(connection.free_at, trio.current_time() + way.delay(is_bulk=False))
+        connection.free_at += len(frame) / self._bytes_per_second(source, target)
         connection.frames.append(frame)
         self._nursery.start_soon(self._deliver, source, target, connection.generation, connection.free_at)
         return True
@@ -180,8 +205,13 @@ class Network:
         seconds: float,
         is_bulk: bool,
         request: Callable[[Endpoint], Awaitable[T]],
+        sent_bytes: int = 0,
+        scale: int = BLOB_SCALE,
     ) -> T:
-        """Run `request` on the other node. Raises what it raises, or Unavailable."""
+        """Run `request` on the other node. Raises what it raises, or Unavailable.
+
+        `sent_bytes` and an answer of bytes take bandwidth, each byte `scale` times.
+        """
         connection, reply = self._connection(source, target), _Reply()
         await trio.lowlevel.checkpoint()
         if not connection.is_up:
@@ -189,10 +219,13 @@ class Network:
         with trio.move_on_after(seconds) as scope:
             connection.calls[scope] = None
             try:
+                await self._transmit(source, target, sent_bytes * scale, scope)
                 await self._travel(source, target, is_bulk)
                 endpoint = self._up[target]
                 endpoint.nursery.start_soon(self._serve, endpoint, request, reply, connection)
                 await reply.done.wait()
+                if is_bulk and isinstance(reply.value, bytes | bytearray | memoryview):
+                    await self._transmit(target, source, len(reply.value) * scale, scope)
                 await self._travel(target, source, is_bulk)
             finally:
                 connection.calls.pop(scope, None)
@@ -222,6 +255,21 @@ class Network:
                     connection.calls.pop(scope, None)
         finally:
             reply.done.set()
+
+    async def _transmit(self, source: NodeId, target: NodeId, size: int, call: trio.CancelScope) -> None:
+        """Wait until `size` bytes have passed both lines. That time is added to the deadline of the call."""
+        if size == 0 or self._bytes_per_second(source, target) == math.inf:
+            return
+        left_seconds, call.deadline = call.deadline - trio.current_time(), math.inf
+        async with self._way(source, target).bulk_turn:
+            now, sender, receiver = trio.current_time(), self.line(source), self.line(target)
+            sender.sends_until = max(now, sender.sends_until) + size / sender.bytes_per_second
+            receiver.receives_until = max(now, receiver.receives_until) + size / receiver.bytes_per_second
+            await trio.sleep_until(max(sender.sends_until, receiver.receives_until))
+        call.deadline = trio.current_time() + left_seconds
+
+    def _bytes_per_second(self, source: NodeId, target: NodeId) -> float:
+        return min(self.line(source).bytes_per_second, self.line(target).bytes_per_second)
 
     async def _travel(self, source: NodeId, target: NodeId, is_bulk: bool) -> None:
         way = self._way(source, target)
@@ -315,7 +363,11 @@ class Link:
     async def push(self, node: NodeId, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
         sent = [b"".join(data)]  # the other node never shares memory with us
         await self._call(
-            node, limits.push_deadline_seconds, True, lambda other: other.service.on_push(digest, sent, touch)
+            node,
+            limits.push_deadline_seconds,
+            True,
+            lambda other: other.service.on_push(digest, sent, touch),
+            len(sent[0]),
         )
 
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> bytes | None:
@@ -355,9 +407,14 @@ class Link:
         def ask(other: Endpoint) -> Awaitable[bytes]:
             return other.listener.on_snapshot_piece(snapshot, file, start, stop)
 
-        return await self._call(node, limits.snapshot_piece_seconds, True, ask)
+        return await self._network.call(self._node, node, limits.snapshot_piece_seconds, True, ask, scale=1)
 
     async def _call(
-        self, node: NodeId, seconds: float, is_bulk: bool, request: Callable[[Endpoint], Awaitable[T]]
+        self,
+        node: NodeId,
+        seconds: float,
+        is_bulk: bool,
+        request: Callable[[Endpoint], Awaitable[T]],
+        sent_bytes: int = 0,
     ) -> T:
-        return await self._network.call(self._node, node, seconds, is_bulk, request)
+        return await self._network.call(self._node, node, seconds, is_bulk, request, sent_bytes)

@@ -139,3 +139,39 @@ async def test_a_trace_depends_on_what_crossed_and_when(autojump_clock: MockCloc
     await trio.sleep(1.0)
     three.note("frame", 1)
     assert one.hexdigest() != three.hexdigest()
+
+
+async def _send(network: Network, target: NodeId, size: int, ended: list[float]) -> None:
+    """A call with a deadline of 2 s, which is answered a second after its bytes have arrived."""
+    await network.call(ONE, target, 2.0, True, lambda other: other.service.on_status(), size, scale=1)
+    ended.append(trio.current_time())
+
+
+async def test_transfers_share_the_line_of_a_node_and_do_not_time_out_while_they_travel(
+    pair: Any, nursery: trio.Nursery, autojump_clock: MockClock
+) -> None:
+    network, three = pair[0], NodeId("3" * 32)
+    service: Any = Service()
+    network.start(three, Endpoint(service, Listener(), nursery, None))
+    await trio.sleep(1.0)
+    network.line(ONE).bytes_per_second = 1_000
+    began, ended = trio.current_time(), []
+    async with trio.open_nursery() as transfers:
+        for target in (TWO, TWO, three):
+            transfers.start_soon(_send, network, target, 10_000, ended)
+    assert [round(at - began) for at in ended] == [11, 21, 31]
+
+
+async def test_a_control_frame_does_not_wait_for_a_transfer(
+    pair: Any, nursery: trio.Nursery, autojump_clock: MockClock
+) -> None:
+    network, _, two = pair
+    network.line(TWO).bytes_per_second = 1_000
+    ended: list[float] = []
+    nursery.start_soon(_send, network, TWO, 10_000, ended)
+    await trio.sleep(1.0)
+    assert network.send(ONE, TWO, bytes(500))
+    await trio.sleep(0.4)
+    assert two.heard == ["connected"]
+    await trio.sleep(0.2)
+    assert two.heard == ["connected", bytes(500)] and not ended
