@@ -175,6 +175,10 @@ wiped-node: setup ## Delete all blobs of a node, and time the repair
 lost-node: setup ## Replace and remove dead nodes
 	@$(BIN)/python -m pytest -s -m campaign tests/system/test_members.py tests/system/test_departures.py
 
+.PHONY: suggestions
+suggestions: setup ## Follow each suggested command in the state that prints it
+	@$(BIN)/python -m pytest -m campaign tests/system/test_suggestions.py
+
 # Uploads of 140 MB while the node that takes them, or another one, is killed; uploads while two of three nodes are down.
 broken-uploads: setup ## Kill nodes during large uploads
 	@$(BIN)/python -m pytest -s -m campaign tests/system/test_broken_uploads.py

@@ -12,6 +12,7 @@ Law: the kind of an error says what the caller may do next, so no caller has to 
 """
 
 import enum
+from typing import Final
 
 
 class Reason(enum.StrEnum):
@@ -102,6 +103,9 @@ class S3Error(Exception):
         """The same error, with headers."""
         self.headers = headers
         return self
+
+
+NO_MAJORITY: Final = "no majority of the voters"  # in the text of an Unavailable, by which commands choose their advice
 
 
 class Unavailable(Exception):

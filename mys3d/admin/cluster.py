@@ -11,7 +11,7 @@ import msgspec
 from mys3d.admin import calls
 from mys3d.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties.rotation import renew
-from mys3d.engine.admission import create_token
+from mys3d.engine.admission import create_token, replaceable
 from mys3d.engine.keychain import Keychain
 from mys3d.model.access import Authority
 from mys3d.ports import Ports
@@ -34,9 +34,15 @@ class TokenAnswer(TypedDict):
     expires_at: int
 
 
-async def new_token(ports: Ports, keys: Keychain, join_token: Callable[[bytes], str]) -> TokenAnswer:
-    """Raises Unavailable, OutcomeUnknown."""
-    secret, expires_at = await create_token(ports)
+async def new_token(
+    ports: Ports, keys: Keychain, join_token: Callable[[bytes], str], request: calls.NewToken
+) -> TokenAnswer:
+    """Raises Rejected (the member to replace is unknown, or answers), Unavailable, OutcomeUnknown."""
+    replaces = None
+    if request.replace:
+        await ports.registry.barrier()
+        replaces = replaceable(ports, request.replace).id
+    secret, expires_at = await create_token(ports, replaces=replaces)
     keys.check(queries.keyring(ports.registry.view()))
     return {"token": join_token(secret), "expires_at": expires_at}
 

@@ -22,6 +22,7 @@ from mys3d.duties.layouts import begin, nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
 from mys3d.duties.scrub import Scrub
+from mys3d.engine.admission import how_to_replace, is_up, member_called, word_for
 from mys3d.engine.keychain import Keychain
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.access import Authority
@@ -78,21 +79,31 @@ async def depart(
 
 
 def _refuse(ports: Ports, members: tuple[Member, ...], member: Member, act: Act) -> None:
-    is_up = _is_up(ports, member)
     if act is Act.REPLACE:
-        if is_up:
-            raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers: mys3d drain {member.name} empties it")
         refuse_risk(ports, members, member)
-    if act not in (Act.DRAIN, Act.LEAVE):
-        return
-    if not is_up:
-        raise Rejected(Reason.STILL_NEEDED, f"{member.name} does not answer: mys3d replace {member.name}")
+    if act in (Act.DRAIN, Act.LEAVE) and (obstacle := _obstacle_to_draining(ports, members, member)):
+        raise Rejected(Reason.STILL_NEEDED, obstacle)
+
+
+def _obstacle_to_draining(ports: Ports, members: tuple[Member, ...], member: Member) -> str:
+    """Why its copies cannot be moved off a member now, and what to do. Empty: they can."""
+    if not is_up(ports, member):
+        return f"{member.name} does not answer: {if_lost(ports, members, member)}"
     others = [other for other in members if other.is_storage() and other.id != member.id]
-    silent = ", ".join(other.name for other in others if not _is_up(ports, other))
+    silent = [other for other in others if not is_up(ports, other)]
     if silent:
-        raise Rejected(Reason.STILL_NEEDED, f"{silent} does not answer, and may be needed: start or replace it first")
+        return f"{silent[0].name} does not answer, and may be needed: {if_lost(ports, members, silent[0])}"
     if not others:
-        raise Rejected(Reason.STILL_NEEDED, f"only {member.name} can hold the objects: join another one first")
+        return f"only {member.name} can hold the objects: add a node first, with `mys3d token` and `mys3d join -`"
+    return ""
+
+
+def if_lost(ports: Ports, members: tuple[Member, ...], member: Member) -> str:
+    """What to do about a member that does not answer, while the others have a majority."""
+    view = ports.registry.view()
+    if _is_one_of_the_last(ports, members, member):
+        return f"start it; if it is lost for good, {how_to_replace(view, member)}"
+    return f"start it; if it is lost for good: mys3d replace {word_for(view, member)}"
 
 
 async def _plan(ports: Ports, members: tuple[Member, ...], member: Member, act: Act) -> Departure:
@@ -100,7 +111,7 @@ async def _plan(ports: Ports, members: tuple[Member, ...], member: Member, act: 
     layout, voters = queries.layout(view), queries.voters(view)
     assert layout is not None, "a member needs a layout"
     staying = [other for other in members if other.is_storage() and other.id != member.id]
-    up = [other for other in staying if _is_up(ports, other)]
+    up = [other for other in staying if is_up(ports, other)]
     moves = act in (Act.DRAIN, Act.LEAVE, Act.REPLACE) and member.is_storage()
     after = staying if moves or act is not Act.STAY else [*staying, member]
     change = begin(layout, tuple(after)) if moves else None
@@ -112,9 +123,9 @@ async def _plan(ports: Ports, members: tuple[Member, ...], member: Member, act: 
         moved_bytes = int(size * sum(gained.values()))
         seconds = int(size * max(gained.values()) / limits.moved_bytes_per_second)
     copies = replicas_count(len(staying) + member.is_storage())
-    is_held = _is_up(ports, member) and act is not Act.PAUSE
+    is_held = is_up(ports, member) and act is not Act.PAUSE
     copies_now = min(copies, len(up) + is_held) if is_held else min(copies - 1, len(up))
-    voters_up = sum(_is_up(ports, each) for each in members if each.id in voters and (is_held or each.id != member.id))
+    voters_up = sum(is_up(ports, each) for each in members if each.id in voters and (is_held or each.id != member.id))
     copies_after = replicas_count(len(staying)) if moves else copies
     takers = len(up) + (is_held and not moves)  # of new blobs
     needed = write_quorum(copies_after, queries.settings(view).write_quorum)
@@ -122,10 +133,6 @@ async def _plan(ports: Ports, members: tuple[Member, ...], member: Member, act: 
     return Departure(
         member.id, member.name, act, moved_bytes, seconds, copies_now, copies_after, may_fail, is_begun=False
     )
-
-
-def _is_up(ports: Ports, member: Member) -> bool:
-    return member.id == ports.node or ports.peers.reachable(member.id)
 
 
 INSIST: Final = 2
@@ -158,24 +165,32 @@ async def remove_member(ports: Ports, request: calls.Remove) -> Leaving:
     return {"node": member.id, "name": member.name}
 
 
-def member_called(members: tuple[Member, ...], name: str) -> Member:
-    """The member with this name or id. Raises Rejected."""
-    found = [member for member in members if name in (member.id, member.name)]
-    if len(found) != 1:
-        known = ", ".join(f"{member.name} {member.id}" for member in members)
-        raise Rejected(Reason.NO_SUCH_MEMBER, f"{len(found)} members are called {name}; there are {known}")
-    return found[0]
-
-
 def refuse_risk(ports: Ports, members: tuple[Member, ...], member: Member) -> None:
     """Raise Rejected for a member that may be needed."""
-    if ports.peers.reachable(member.id):
-        raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers: stop it first, or pass --force twice")
-    others = [other for other in members if other.id != member.id and other.state is not MemberState.LEAVING]
-    if len(others) < OTHERS_MIN and holds(ports, member.id):
-        advice = "join another one, or pass --force twice"
-        detail = f"{len(others)} members would remain, and {OTHERS_MIN} hold the copies: {advice}"
-        raise Rejected(Reason.STILL_NEEDED, detail)
+    view = ports.registry.view()
+    if is_up(ports, member):
+        raise Rejected(Reason.STILL_NEEDED, _if_it_answers(ports, members, member))
+    if _is_one_of_the_last(ports, members, member):
+        forced = f"to continue with fewer copies: mys3d remove {word_for(view, member)} --force --force"
+        found = f"{_others_count(members, member)} members would remain, and {OTHERS_MIN} hold the copies"
+        raise Rejected(Reason.STILL_NEEDED, f"{found}: {how_to_replace(view, member)}; {forced}")
+
+
+def _if_it_answers(ports: Ports, members: tuple[Member, ...], member: Member) -> str:
+    word = word_for(ports.registry.view(), member)
+    if not holds(ports, member.id):
+        return f"{member.name} answers: stop it, then run `mys3d remove {word}`"
+    if obstacle := _obstacle_to_draining(ports, members, member):
+        return f"{member.name} answers, and cannot be emptied now, because {obstacle}"
+    return f"{member.name} answers: empty it first with `mys3d drain {word}`"
+
+
+def _is_one_of_the_last(ports: Ports, members: tuple[Member, ...], member: Member) -> bool:
+    return _others_count(members, member) < OTHERS_MIN and holds(ports, member.id)
+
+
+def _others_count(members: tuple[Member, ...], member: Member) -> int:
+    return sum(other.id != member.id and other.state is not MemberState.LEAVING for other in members)
 
 
 def holds(ports: Ports, node: NodeId) -> bool:

@@ -15,9 +15,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, with_advice
 from mys3d.cli.nodes import RunningNode, running_nodes
-from mys3d.errors import Reason
+from mys3d.errors import NO_MAJORITY, Reason
 from mys3d.model.admin_calls import API_PATH, NONCE_BYTES, AdminCall, admin_token, digest_of, is_loopback
 from mys3d.model.names import Instant
 
@@ -80,9 +80,13 @@ def ask_bytes(node: RunningNode, method: str, path: str, fields: object = None, 
     if status == 409 and (refusal := _in_words(_reason(answer))):
         raise refusal
     if status != 200:
-        code, hint = (Exit.UNREACHABLE, "look at: mys3d status") if status == 503 else (Exit.FAILED, "")
+        code, hint = (Exit.UNREACHABLE, _advice(_reason(answer))) if status == 503 else (Exit.FAILED, "")
         raise Failure(f"{node.name} at {node.admin} answered {status}: {_reason(answer)}", hint, code)
     return answer
+
+
+def _advice(unavailable: str) -> str:
+    return WITHOUT_MAJORITY if NO_MAJORITY in unavailable else "look at: mys3d status"
 
 
 def _in_words(refused: str) -> Failure | None:
@@ -90,6 +94,8 @@ def _in_words(refused: str) -> Failure | None:
     reason, _, name = refused.partition(": ")
     if reason == Reason.NOT_IN_TRASH:
         return Failure(name, "mys3d trash list [BUCKET]", Exit.NOT_FOUND)
+    if reason in (Reason.STILL_NEEDED, Reason.NO_SUCH_MEMBER) and " " in name:
+        return with_advice(name, Exit.FAILED)
     if reason not in _REFUSALS or not name or " " in name:
         return None
     sentence, hint = _REFUSALS[reason]

@@ -1,6 +1,7 @@
 """Commands about the whole cluster: its state, settings, tokens and keys.        Floor: top. Called by: root."""
 
 import json
+import shlex
 import sys
 from typing import Any
 
@@ -18,12 +19,14 @@ from mys3d.cli.output import echo, rich_console
 @click.command()
 @data_option
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
-def token(data: str | None, as_json: bool) -> None:
+@click.option("--replace", metavar="NODE", default="", help="For a machine that takes the place of this dead node.")
+def token(data: str | None, as_json: bool, replace: str) -> None:
     """Print a join token: one line, used once, valid for one hour."""
-    answer = call_node(data_directory(data), calls.NewToken())
+    answer = call_node(data_directory(data), calls.NewToken(replace))
     echo(json.dumps(answer) if as_json else answer["token"])
     if not as_json and sys.stdout.isatty():
-        echo("on the new machine: mys3d join - --data DIR, then paste this line", err=True)
+        option = f" --replace {shlex.quote(replace)}" if replace else ""
+        echo(f"on the new machine: mys3d join -{option} --data DIR, then paste this line", err=True)
 
 
 @click.command()

@@ -7,11 +7,12 @@ rely on the codes, see docs/operations.md.
 import enum
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import IO, Any
+from typing import IO, Any, Final
 
 import click
 
 from mys3d.cli.output import echo, echo_document
+from mys3d.cli.suggestions import named_directory, with_data
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 
 
@@ -39,6 +40,7 @@ class Failure(click.ClickException):
         self.hint = hint
         self.code = code
         self.details = details
+        self._data = named_directory()  # the command has ended when this is shown
 
     def __str__(self) -> str:
         return f"{self.message}\n{self.details}" if self.details else self.message
@@ -52,7 +54,18 @@ class Failure(click.ClickException):
         if self.details:
             echo_document(self.details, file=file, err=file is None)
         if self.hint:
-            echo(f"  -> {self.hint}", file=file, err=file is None)
+            echo(f"  -> {with_data(self.hint, self._data)}", file=file, err=file is None)
+
+
+WITHOUT_MAJORITY: Final = (
+    "start the nodes that are down; if they are lost for good, stop those that run, and run `mys3d recover`"
+)
+
+
+def with_advice(detail: str, code: Exit) -> Failure:
+    """A refusal of the form `what is wrong: what to do`."""
+    message, _, hint = detail.partition(": ")
+    return Failure(message, hint, code)
 
 
 @contextmanager
@@ -83,8 +96,10 @@ def failure_of(error: BaseException) -> Failure | None:
         case Rejected(reason=Reason.NO_SUCH_MEMBER, detail=detail):
             message = f"{detail}: the others say that it is not a member any more"
             return Failure(message, "join again with a new token and another directory: mys3d join", Exit.DENIED)
-        case Rejected(reason=Reason.NAME_TAKEN, detail=name):
+        case Rejected(reason=Reason.NAME_TAKEN, detail=name) if " " not in name:
             return Failure(f"another node is called {name}", "choose another name: --name NAME", Exit.REFUSED)
+        case Rejected(reason=Reason.NAME_TAKEN | Reason.STILL_NEEDED, detail=detail):
+            return with_advice(detail, Exit.REFUSED)
         case Rejected():
             return Failure(f"the cluster refused: {error}", code=Exit.REFUSED)
         case Unavailable():

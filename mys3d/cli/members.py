@@ -74,7 +74,8 @@ def leave(**chosen: Any) -> None:
 def replace(dead: str, **chosen: Any) -> None:
     """Give the copies of a dead node to the others.
 
-    DEAD is its name or id; it is removed for good. Join another node first if fewer than three would remain.
+    DEAD is its name or id; it is removed for good. If fewer than three would remain, a new machine has to take its
+    place: `mys3d join - --replace DEAD`.
     """
     _depart(Act.REPLACE, dead, **chosen)
 

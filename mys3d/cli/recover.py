@@ -20,6 +20,7 @@ from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import ask, echo
+from mys3d.cli.suggestions import data_words
 from mys3d.cli.units import size
 from mys3d.errors import Unavailable
 from mys3d.node import recovering, refounding
@@ -57,13 +58,13 @@ def recover(data: str | None, dry_run: bool, force: bool, yes: bool, as_json: bo
         _confirm(config.name, yes)
         node = recovering.recover(config, MachineClock(), MachineEntropy())
     facts = {"node": node, "name": config.name, **({} if held is None else asdict(held))}
-    start = f"{config.name} is a cluster of its own; start it: mys3d start --data {directory}"
+    start = f"{config.name} is a cluster of its own; start it: mys3d start {data_words(directory)}"
     echo(json.dumps(facts) if as_json else start)
 
 
 def _refuse(directory: Path) -> None:
     if is_dev_directory(directory):
-        raise Failure(f"{directory} holds several nodes", f"name one: --data {directory / 'n1'}", Exit.USAGE)
+        raise Failure(f"{directory} holds several nodes", f"name one: {data_words(directory / 'n1')}", Exit.USAGE)
     running = other_node(directory)
     if running is not None:
         message = f"{running.name} (process {running.pid}) runs in {directory}"

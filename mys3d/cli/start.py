@@ -8,9 +8,10 @@ import codecs
 import gc
 import os
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,14 +19,14 @@ import click
 
 from mys3d.cli.busy_ports import refuse_busy_ports
 from mys3d.cli.configuration import config_of, node_options
-from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import echo
 from mys3d.cli.temporary import banner, keeping_nothing, temporary_option
 from mys3d.config import NodeConfig
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.config.saved_text import encoding_of
-from mys3d.errors import Unavailable
+from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable
 
 MINIO_NAME: Final = ".minio.sys"  # in each directory that MinIO has used
 
@@ -77,16 +78,26 @@ def run_temporary(config: NodeConfig, *, until_stdin_closes: bool, words: Sequen
 @click.command()
 @click.argument("token", required=False)
 @click.option("--token-file", metavar="FILE", help="Read the token from this file [MYS3D_TOKEN_FILE].")
+@click.option("--replace", "replaces", metavar="NODE", default="", help="Take the place of this dead node.")
 @node_options
 @click.option("--until-stdin-closes", is_flag=True, hidden=True)
-def join(token: str | None, token_file: str | None, until_stdin_closes: bool, **flags: Any) -> None:
+def join(token: str | None, token_file: str | None, replaces: str, until_stdin_closes: bool, **flags: Any) -> None:
     """Join this machine to a cluster and run its node.
 
     TOKEN is what `mys3d token` printed on a member. As an argument every account of this machine can read it; with -
     it is read from standard input: mys3d token | ssh HOST mys3d join -. Later runs: `mys3d start`.
+
+    With --replace the node gets the name and the zone of NODE, which is removed. This needs a token of
+    `mys3d token --replace NODE`.
     """
     token, token_file = source_of(token, token_file)
-    join_here(_config_of(flags, until_stdin_closes), token, token_file, until_stdin_closes=until_stdin_closes)
+    join_here(
+        _config_of(flags, until_stdin_closes),
+        token,
+        token_file,
+        until_stdin_closes=until_stdin_closes,
+        replaces=replaces,
+    )
 
 
 def join_here(
@@ -96,6 +107,7 @@ def join_here(
     *,
     until_stdin_closes: bool,
     words: Sequence[str] = (),
+    replaces: str = "",
 ) -> None:
     """Join, and run the new node. `words` as with `run_here`."""
     _refuse_wrong_directory(config.data)
@@ -104,7 +116,9 @@ def join_here(
         raise Failure(message, f"run it: mys3d start --data {config.data}", Exit.REFUSED)
     _refuse_missing_disk(config)
     _refuse_ports(config)
-    _serve(config, token if token_file is None else read_token(token_file), until_stdin_closes, words)
+    line = token if token_file is None else read_token(token_file)
+    assert line is not None, "a token or its file was given"
+    _serve(config, partial(_join, config, line, replaces), until_stdin_closes, words)
 
 
 def _config_of(flags: dict[str, Any], until_stdin_closes: bool) -> NodeConfig:
@@ -173,7 +187,12 @@ def _refuse_ports(config: NodeConfig) -> None:
     refuse_busy_ports([("S3", config.s3_bind), ("admin", config.admin_bind), ("peers", config.peers_bind)])
 
 
-def _serve(config: NodeConfig, token: str | None, until_stdin_closes: bool, words: Sequence[str] = ()) -> None:
+def _serve(
+    config: NodeConfig,
+    joining: Callable[[], Awaitable[NodeConfig]] | None,
+    until_stdin_closes: bool,
+    words: Sequence[str] = (),
+) -> None:
     with uncollected():
         from mys3d.cli.account import settle
         from mys3d.cli.serving import run_until_stopped
@@ -190,10 +209,10 @@ def _serve(config: NodeConfig, token: str | None, until_stdin_closes: bool, word
             echo(line, err=True)
 
     async def live() -> None:
-        if token is None:
+        if joining is None:
             await run_node(config, on_ready=say_ready)
             return
-        joined = await _join(config, token)
+        joined = await joining()
         echo(f"mys3d: {joined.name} has joined; it copies what it should hold while it serves")
         await run_node(joined, on_ready=say_ready)
 
@@ -217,13 +236,19 @@ def uncollected() -> Iterator[None]:
         gc.enable()
 
 
-async def _join(config: NodeConfig, token: str) -> NodeConfig:
+async def _join(config: NodeConfig, token: str, replaces: str) -> NodeConfig:
     """Join; if the member that made the token does not answer, say what to check."""
     from mys3d.node.joining import join_cluster
 
     try:
-        return await join_cluster(config, token)
+        return await join_cluster(config, token, replaces)
+    except Rejected as error:
+        if error.reason is not Reason.NO_SUCH_MEMBER:
+            raise
+        raise Failure(error.detail, "to add this machine, join without --replace", Exit.NOT_FOUND) from error
     except Unavailable as error:
+        if NO_MAJORITY in str(error):
+            raise Failure(str(error), WITHOUT_MAJORITY, Exit.UNREACHABLE) from error
         address = token.rpartition("@")[2]
         if address not in str(error):
             raise

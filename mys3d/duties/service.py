@@ -22,6 +22,7 @@ from mys3d.model.audit import Answer, Question
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import Digest
+from mys3d.model.members import PLAIN_JOIN, JoinOptions
 from mys3d.model.names import GcEpoch
 from mys3d.model.scrub import ScrubAction, ScrubReport
 from mys3d.ports import Buffer, Bytes, JoinAdmission, NodeStatus, Ports
@@ -87,8 +88,8 @@ class Service:
     async def on_ask(self, question: bytes) -> bytes:
         return await self._tell(question)
 
-    async def on_join(self, command: JoinMember) -> JoinAdmission:
-        return await admit(self._ports, command)
+    async def on_join(self, command: JoinMember, options: JoinOptions = PLAIN_JOIN) -> JoinAdmission:
+        return await admit(self._ports, command, options)
 
 
 async def examined(ports: Ports, missing: MissingCopies, blobs: Sequence[BlobRef]) -> tuple[Copy, ...]:

@@ -5,6 +5,7 @@ Who votes is not a field of a member: it is the voters row, written only by Raft
 """
 
 import enum
+from typing import Final
 
 import msgspec
 
@@ -57,6 +58,18 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
     def is_storage(self) -> bool:
         """True for a member that is to hold blobs now."""
         return self.state is MemberState.ACTIVE and self.is_staying()
+
+
+class JoinOptions(msgspec.Struct, frozen=True):
+    """What a joining node asks for, beyond becoming a member."""
+
+    replaces: str = ""  # the name or id of a member that is removed in its favour
+    takes_name: bool = False  # of that member
+    takes_zone: bool = False
+    former_id: str = ""  # the node that its directory belongs to so far
+
+
+PLAIN_JOIN: Final = JoinOptions()
 
 
 class Layout(msgspec.Struct, frozen=True, array_like=True):

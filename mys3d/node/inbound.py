@@ -14,6 +14,7 @@ from mys3d.model.audit import Answer, Question
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy
 from mys3d.model.digest import Digest
+from mys3d.model.members import PLAIN_JOIN, JoinOptions
 from mys3d.model.names import GcEpoch, LogIndex, NodeId
 from mys3d.model.scrub import ScrubAction, ScrubReport
 from mys3d.ports import Buffer, Bytes, JoinAdmission, NodeStatus, PeerService, SnapshotOffer, WireListener
@@ -63,8 +64,8 @@ class Inbound:
     async def on_ask(self, question: bytes) -> bytes:
         return await self._service.on_ask(question)
 
-    async def on_join(self, command: JoinMember) -> JoinAdmission:
-        return await self._service.on_join(command)
+    async def on_join(self, command: JoinMember, options: JoinOptions = PLAIN_JOIN) -> JoinAdmission:
+        return await self._service.on_join(command, options)
 
     def on_frame(self, node: NodeId, frame: bytes) -> None:
         self._listener.on_frame(node, frame)

@@ -20,7 +20,7 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.access import Authority
 from mys3d.model.digest import digest_of
-from mys3d.model.members import Addresses
+from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions
 from mys3d.model.names import parse_node_id
 from mys3d.peers import channel, frames, handshake, identity, messages, pki
 from mys3d.peers.channel import Channel
@@ -58,6 +58,7 @@ class Candidate:
     zone: str
     capacity_bytes: int
     now: int = 0  # its clock; 0: do not compare
+    options: JoinOptions = PLAIN_JOIN
 
 
 def parse_token(text: str) -> Token:
@@ -92,6 +93,7 @@ async def join(token: Token, directory: Path, candidate: Candidate, entropy: Ent
         capacity_bytes=candidate.capacity_bytes,
         level=LEVEL,
         now=candidate.now,
+        options=candidate.options,
     )
     grant = await _request_grant(token, request)
     membership = Membership(
@@ -230,7 +232,8 @@ async def _grant(join: Join, me: Identity, trust: Trust, service: PeerService, c
             capacity_bytes=join.capacity_bytes,
             level=join.level,
             certificate=pki.der_of(certificate),
-        )
+        ),
+        join.options,
     )
     assert admission.cluster_id == me.cluster_id, "the registry and the identity file name one cluster"
     return Grant(

@@ -15,7 +15,7 @@ from mys3d.model.audit import Answer
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy
 from mys3d.model.digest import DIGEST_BYTES, Digest, digest_of
-from mys3d.model.members import Addresses
+from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions
 from mys3d.model.names import GcEpoch, LogIndex, NodeId
 from mys3d.model.scrub import ScrubReport
 from mys3d.ports import Buffer, Bytes, NodeStatus, SnapshotOffer
@@ -76,6 +76,7 @@ class Join(msgspec.Struct, frozen=True):
     capacity_bytes: int
     level: int = 0  # of commands that the software knows (registry/levels.py)
     now: int = 0  # its clock, milliseconds since 1970; 0: earlier releases do not send it
+    options: JoinOptions = PLAIN_JOIN  # 0.1 and 0.2 neither send nor read it
 
 
 class Grant(msgspec.Struct, frozen=True):

@@ -20,7 +20,7 @@ from mys3d.model.buckets import Bucket
 from mys3d.model.changes import Happened
 from mys3d.model.copies import Copy
 from mys3d.model.digest import Digest
-from mys3d.model.members import Member
+from mys3d.model.members import PLAIN_JOIN, JoinOptions, Member
 from mys3d.model.names import GcEpoch, Instant, LogIndex, NodeId, Partition, Term
 from mys3d.model.scrub import ScrubAction, ScrubReport
 from mys3d.policy.decide import ANONYMOUS, Verdict
@@ -353,7 +353,7 @@ class PeerService(Protocol):
 
     async def on_ask(self, question: bytes) -> bytes: ...
 
-    async def on_join(self, command: JoinMember) -> JoinAdmission:
+    async def on_join(self, command: JoinMember, options: JoinOptions = PLAIN_JOIN) -> JoinAdmission:
         """Admit a node that presented a join token. Raises Rejected (TOKEN_INVALID, MEMBER_EXISTS), Unavailable."""
         ...
 

@@ -126,11 +126,11 @@ async def test_what_would_cost_copies_is_refused_with_what_to_do(
     make_settled: MakeGrid, autojump_clock: MockClock
 ) -> None:
     grid = await make_settled(3)
-    with pytest.raises(Rejected, match="n3 answers: mys3d drain n3"):
+    with pytest.raises(Rejected, match="n3 answers: empty it first with `mys3d drain n3`"):
         await ask(grid, Act.REPLACE, 2)
     grid.network.partition(grid.ids[2])
     for act, number, told in [
-        (Act.DRAIN, 2, "n3 does not answer: mys3d replace n3"),
+        (Act.DRAIN, 2, "n3 does not answer: start it; if it is lost for good, run `mys3d token --replace n3`"),
         (Act.DRAIN, 1, "n3 does not answer, and may be needed"),
         (Act.REPLACE, 2, "2 members would remain"),
     ]:

@@ -12,10 +12,10 @@ from mys3d import limits
 from mys3d.engine.admission import Description, admit, announce, create_token
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.digest import digest_of
-from mys3d.model.members import Addresses, MemberState
+from mys3d.model.members import Addresses, JoinOptions, MemberState
 from mys3d.model.names import NodeId
 from mys3d.registry import codec, keys, queries
-from mys3d.registry.commands import JoinMember
+from mys3d.registry.commands import JoinMember, UpdateMember
 from mys3d.registry.levels import LEVEL
 
 MakeGrid = Callable[[int], Awaitable[Any]]
@@ -160,3 +160,124 @@ async def test_newer_software_announces_what_it_knows(make_grid: MakeGrid) -> No
         node.ports.registry.rows.commit([(keys.member(before.id), codec.encode(old))])
     await announce(grid[1].ports, Description(before.incarnation, before.addresses, before.zone, before.capacity_bytes))
     assert queries.member(view, grid.ids[1]) == before
+
+
+def replacing(name: str) -> JoinOptions:
+    return JoinOptions(name, takes_name=True, takes_zone=True)
+
+
+async def with_dead_third(make_grid: MakeGrid, level: int = LEVEL) -> Any:
+    """Three members; n3 lies in a zone of its own, ran software of this level, and does not answer."""
+    grid = await make_grid(3)
+    third = queries.member(grid[0].ports.registry.view(), grid.ids[2])
+    row = codec.encode(msgspec.structs.replace(third, level=level, zone="attic"))
+    for node in grid.nodes:
+        node.ports.registry.rows.commit([(keys.member(third.id), row)])
+    grid.network.partition(third.id)
+    return grid
+
+
+def states(grid: Any) -> dict[str, MemberState]:
+    return {member.name: member.state for member in queries.members(grid[0].ports.registry.view())}
+
+
+@pytest.mark.parametrize("level", [0, 1, 2, LEVEL])
+async def test_a_replacement_takes_name_and_zone_whichever_release_the_dead_member_ran(
+    make_grid: MakeGrid, level: int
+) -> None:
+    grid = await with_dead_third(make_grid, level)
+    secret, _ = await create_token(grid[0].ports, replaces=grid.ids[2])
+    members = {each.id: each for each in (await admit(grid[1].ports, join(secret), replacing("n3"))).members}
+    assert (members[NEW].name, members[NEW].zone, members[NEW].state) == ("n3", "attic", MemberState.JOINING)
+    assert members[grid.ids[2]].state is MemberState.LEAVING
+    assert members[grid.ids[2]].name == ("n3-replaced-33333333" if level >= 2 else "n3")
+
+
+async def test_a_replacement_keeps_a_name_and_a_zone_of_its_own(make_grid: MakeGrid) -> None:
+    grid = await with_dead_third(make_grid)
+    secret, _ = await create_token(grid[0].ports, replaces=grid.ids[2])
+    await admit(grid[0].ports, join(secret), JoinOptions(grid.ids[2]))
+    assert (states(grid)["n3"], states(grid)["n9"]) == (MemberState.LEAVING, MemberState.JOINING)
+    assert queries.member(grid[0].ports.registry.view(), NEW).zone == "z"
+
+
+@pytest.mark.parametrize(
+    ("is_bound", "name", "told"),
+    [
+        (False, "n3", "only adds a node: run `mys3d token --replace n3`"),
+        (False, "n2", "n2 answers"),
+        (True, "", "made to replace n3: mys3d join - --replace n3"),
+        (True, "n2", "n2 answers"),
+        (True, "n1", "n1 answers"),
+        (True, "n7", "no member is called n7"),
+    ],
+)
+async def test_a_token_evicts_only_the_member_that_it_was_made_for_and_a_refusal_changes_nothing(
+    make_grid: MakeGrid, is_bound: bool, name: str, told: str
+) -> None:
+    grid = await with_dead_third(make_grid)
+    secret, _ = await create_token(grid[0].ports, replaces=grid.ids[2] if is_bound else None)
+    before = queries.applied(grid[0].ports.registry.view())
+    with pytest.raises(Rejected, match=told):
+        await admit(grid[0].ports, join(secret), replacing(name))
+    assert queries.applied(grid[0].ports.registry.view()) == before
+
+
+async def test_a_token_for_one_dead_member_does_not_evict_another(make_grid: MakeGrid) -> None:
+    grid = await make_grid(5)
+    grid.network.partition(grid.ids[3])
+    grid.network.partition(grid.ids[4])
+    secret, _ = await create_token(grid[0].ports, replaces=grid.ids[3])
+    with pytest.raises(Rejected, match="made to replace n4"):
+        await admit(grid[0].ports, join(secret), replacing("n5"))
+
+
+async def test_a_member_that_came_back_after_the_token_was_made_stays(make_grid: MakeGrid) -> None:
+    grid = await make_grid(3)
+    secret, _ = await create_token(grid[0].ports, replaces=grid.ids[2])
+    with pytest.raises(Rejected, match="n3 answers"):
+        await admit(grid[0].ports, join(secret), replacing("n3"))
+
+
+@pytest.mark.parametrize("is_expired", [False, True])
+async def test_without_a_valid_token_no_one_is_replaced_or_named(make_grid: MakeGrid, is_expired: bool) -> None:
+    grid = await with_dead_third(make_grid)
+    secret, _ = await create_token(grid[0].ports, -1, grid.ids[2])
+    with pytest.raises(Rejected) as refusal:
+        await admit(grid[0].ports, join(secret if is_expired else b"made up"), replacing("n3"))
+    assert refusal.value == Rejected(Reason.TOKEN_INVALID)
+    assert set(states(grid).values()) == {MemberState.ACTIVE}
+
+
+async def test_a_replacement_outlasts_an_election(make_grid: MakeGrid, monkeypatch: Any, autojump_clock: Any) -> None:
+    grid = await with_dead_third(make_grid)
+    secret, _ = await create_token(grid[0].ports, replaces=grid.ids[2])
+    propose = grid[0].ports.registry.propose
+    faults = [None, Unavailable("no leader"), None, OutcomeUnknown(b"o" * 16), None]
+
+    async def interrupted(command: Any) -> None:
+        if (fault := faults.pop(0)) is not None:
+            raise fault
+        await propose(command)
+
+    monkeypatch.setattr(grid[0].ports.registry, "propose", interrupted)
+    await admit(grid[0].ports, join(secret), replacing("n3"))
+    assert (states(grid)["n3"], states(grid)["n3-replaced-33333333"]) == (MemberState.JOINING, MemberState.LEAVING)
+
+
+async def test_the_name_of_a_dead_member_is_refused_with_the_way_to_replace_it(make_grid: MakeGrid) -> None:
+    grid = await with_dead_third(make_grid)
+    secret, _ = await create_token(grid[0].ports)
+    for name, told in [("n3", "`mys3d join - --replace n3`"), ("n2", "^name-taken: n2$")]:
+        with pytest.raises(Rejected, match=told):
+            await admit(grid[0].ports, msgspec.structs.replace(join(secret), name=name))
+
+
+async def test_a_node_that_is_still_a_member_does_not_rejoin_and_one_that_was_removed_does(make_grid: MakeGrid) -> None:
+    grid = await with_dead_third(make_grid)
+    secret, _ = await create_token(grid[0].ports)
+    with pytest.raises(Rejected, match="n3 is still a member"):
+        await admit(grid[0].ports, join(secret), JoinOptions(former_id=grid.ids[2]))
+    await grid[0].ports.registry.propose(UpdateMember(grid.ids[2], state=MemberState.LEAVING))
+    await admit(grid[0].ports, join(secret), JoinOptions(former_id=grid.ids[2]))
+    assert states(grid)["n9"] is MemberState.JOINING

@@ -5,7 +5,7 @@ from typing import Any
 
 from mys3d.model.audit import Question
 from mys3d.model.digest import digest_of
-from mys3d.model.members import Addresses, Member, MemberState
+from mys3d.model.members import PLAIN_JOIN, Addresses, Member, MemberState
 from mys3d.model.names import GcEpoch, LogIndex, NodeId, Term
 from mys3d.model.scrub import ScrubAction
 from mys3d.node.inbound import Inbound
@@ -55,7 +55,7 @@ async def test_each_call_is_handed_on_with_its_arguments() -> None:
         ("on_scrub", ScrubAction.START),
         ("on_audit", Question()),
         ("on_ask", b"[]"),
-        ("on_join", join),
+        ("on_join", join, PLAIN_JOIN),
     ]
     assert listener.calls == [
         ("on_frame", node, b"frame"),

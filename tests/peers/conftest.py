@@ -89,7 +89,7 @@ class Service:
         self._fail()
         return b"about " + question
 
-    async def on_join(self, command):
+    async def on_join(self, command, options):
         self.joins.append(command)
         self._fail()
         return self.admission

@@ -256,7 +256,7 @@ def client_hello(context):
 async def test_a_join_request_being_served_is_not_replaced_by_newer_connections(pair, cluster, room):
     is_requested, gate = trio.Event(), trio.Event()
 
-    async def on_join(command):
+    async def on_join(command, options):
         is_requested.set()
         await gate.wait()
         raise Unavailable("no majority")

@@ -20,6 +20,8 @@ class Status(Request, frozen=True):
 class NewToken(Request, frozen=True):
     """Make a join token, which admits one node within an hour."""
 
+    replace: Annotated[str, Meta(description="The name or id of a dead member that the new node replaces.")] = ""
+
 
 @call("console-link", "console.new_link", Right.SECRETS)
 class NewConsoleLink(Request, frozen=True):
