@@ -1,0 +1,88 @@
+"""What a node reports of itself.        Floor: ports. Called by: duties, admin, peers; kept by: drivers.
+
+Law: these records travel between releases as maps, so a new field has a default that means "it did not say".
+"""
+
+from dataclasses import dataclass, field
+
+from mys3d.meters import Garbage, Traffic, Work
+from mys3d.model.body import Unfound
+from mys3d.model.members import Member
+from mys3d.model.names import LogIndex, NodeId, Term
+from mys3d.model.scrub import ScrubReport
+
+
+@dataclass(frozen=True, slots=True)
+class Compared:
+    """How a node named a stretch of its rows, as they were after the entry `index`."""
+
+    index: LogIndex
+    digest: bytes
+    rows_count: int
+    next_start: bytes  # where the next range begins; empty: this was the last one
+
+
+@dataclass(frozen=True, slots=True)
+class RaftStatus:
+    """What a node knows of its consensus group. `lag` maps each peer to the entries that it lacks (leader only)."""
+
+    term: Term
+    leader: NodeId | None  # None: no leader is known
+    voters: tuple[NodeId, ...]
+    is_leader: bool
+    applied_index: LogIndex
+    commit_index: LogIndex
+    last_index: LogIndex
+    lag: dict[NodeId, int]
+    compared: tuple[Compared, ...] = ()  # the newest checksums of this node's rows, oldest first
+    awaits_promotion: bool = False  # it lost its journal: it is listed as a voter, but its vote does not count yet
+    is_stalled: bool = False  # its rows cannot be written now, so it takes no proposals
+
+
+@dataclass(frozen=True, slots=True)
+class DirectoryUsage:
+    """One data directory of a node. Zero for a directory that was never opened."""
+
+    path: str
+    device: int  # the same for directories on one file system
+    size_bytes: int
+    free_bytes: int
+    blobs_count: int
+    is_writable: bool
+    offline: str = ""  # why it is out of service; empty: it is in service
+    damages_count: int = 0  # blobs found damaged since the start of the node
+    unreadable_volumes_count: int = 0  # kept for a rescue by hand; their blobs count as missing
+    spare_bytes: int | None = None  # what the configured capacity leaves; None: there is none
+    room_bytes: int = 0  # of new blobs that it can still take; older software does not say it
+
+
+@dataclass(frozen=True, slots=True)
+class DiskUsage:
+    """Bytes of the file systems that hold blobs, of the directories in service."""
+
+    size_bytes: int
+    free_bytes: int
+    blobs_count: int
+    is_writable: bool
+    directories: tuple[DirectoryUsage, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class NodeStatus:
+    """The status of one node."""
+
+    node: NodeId
+    raft: RaftStatus
+    disk: DiskUsage
+    blobs_missing: int  # referenced blobs this node is a home of and does not hold yet
+    reconciling: bool
+    version: str
+    scrub: ScrubReport | None = None  # None: of an older version
+    garbage: Garbage = field(default_factory=Garbage)
+    leader: Member | None = None  # its row; None: none is known, or the node runs an older version
+    blobs_coming: int = 0  # of `blobs_missing`: what it gets because nodes come or go, and the present homes have
+    is_moving: bool = False  # it is reconciling for that reason alone
+    unfound: tuple[Unfound, ...] = ()  # at most `limits.unfound_listed_max`
+    duties: dict[str, Work] = field(default_factory=dict)  # by name; empty: of an older version
+    traffic: Traffic = field(default_factory=Traffic)
+    up_seconds: int = 0  # since its start
