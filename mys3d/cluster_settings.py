@@ -106,6 +106,20 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
             most=limits.carried_bytes_max,
         ),
     ] = limits.carried_bytes_max
+    rebuild_after_ms: Annotated[
+        int,
+        About(
+            "once a node has been down for this long, the other nodes rebuild its copies if they are at least three "
+            "and have room. Maintenance suspends it. 0: never",
+            most=30 * 24 * 3600 * 1000,
+        ),
+    ] = 30 * 60 * 1000  # longer than a reboot with a file system check
+    repair_bytes_per_second: Annotated[
+        int,
+        About(
+            "the bandwidth that each node may use to fetch copies, for repair and rebalancing. 0: no limit", most=2**40
+        ),
+    ] = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -215,6 +215,8 @@ class ChangeSettings(msgspec.Struct, frozen=True, array_like=True, tag="set"):
     audit_reads: AuditReads | None = None
     day_ms: int | None = None
     small_body_bytes: int | None = None
+    rebuild_after_ms: int | None = None
+    repair_bytes_per_second: int | None = None
 
     def fault(self) -> str:
         return next(filter(None, (fault_of(name, value) for name, value in _given(self).items())), "")
