@@ -110,6 +110,7 @@ async def examined(ports: Ports, missing: MissingCopies, blobs: Sequence[BlobRef
 def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus:
     """The state of this node, and its leader."""
     raft = ports.registry.status()
+    others = [member.id for member in queries.members(ports.registry.view()) if member.id != ports.node]
     return NodeStatus(
         node=ports.node,
         raft=raft,
@@ -126,4 +127,6 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         duties={name: replace(work) for name, work in ports.duties.items()},
         traffic=traffic(),
         up_seconds=int(ports.clock.monotonic() - missing.began),
+        reaches=tuple(node for node in others if ports.peers.reachable(node)),
+        warnings=ports.warnings.all(),
     )

@@ -22,6 +22,7 @@ from mys3d.model.copies import Copy
 from mys3d.model.digest import Digest
 from mys3d.model.members import PLAIN_JOIN, JoinOptions, Member
 from mys3d.model.names import GcEpoch, Instant, LogIndex, NodeId, Partition
+from mys3d.model.problems import Warnings
 from mys3d.model.scrub import ScrubAction, ScrubReport
 from mys3d.policy.decide import ANONYMOUS, Verdict
 from mys3d.policy.facts import Principal
@@ -501,6 +502,7 @@ class Ports:
     pace: Pace = field(default_factory=Pace)
     garbage: Garbage = field(default_factory=Garbage)
     duties: dict[str, Work] = field(default_factory=dict)  # by name
+    warnings: Warnings = field(default_factory=Warnings)
     audit: Audit = field(default_factory=NoAudit)
     http: Http = field(default_factory=NoHttp)
     publisher: Callable[[], Publisher] = _no_publisher  # makes one for a message broker

@@ -9,6 +9,7 @@ from mys3d.meters import Garbage, Traffic, Work
 from mys3d.model.body import Unfound
 from mys3d.model.members import Member
 from mys3d.model.names import LogIndex, NodeId, Term
+from mys3d.model.problems import Problem
 from mys3d.model.scrub import ScrubReport
 
 
@@ -54,6 +55,7 @@ class DirectoryUsage:
     unreadable_volumes_count: int = 0  # kept for a rescue by hand; their blobs count as missing
     spare_bytes: int | None = None  # what the configured capacity leaves; None: there is none
     room_bytes: int = 0  # of new blobs that it can still take; older software does not say it
+    reclaimable_bytes: int = 0  # of deleted blobs that still take room in its volumes
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,3 +88,5 @@ class NodeStatus:
     duties: dict[str, Work] = field(default_factory=dict)  # by name; empty: of an older version
     traffic: Traffic = field(default_factory=Traffic)
     up_seconds: int = 0  # since its start
+    reaches: tuple[NodeId, ...] | None = None  # the other members that it is connected to; None: of an older version
+    warnings: tuple[Problem, ...] = ()  # that only this node knows

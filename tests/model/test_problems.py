@@ -1,0 +1,51 @@
+"""The record of something that needs a person."""
+
+import shlex
+
+import pytest
+
+from mys3d import limits
+from mys3d.model import problems
+from mys3d.model.problems import Kind, Severity, Template, Warnings, by_urgency
+
+
+@pytest.fixture
+def down(monkeypatch):
+    monkeypatch.setattr(problems, "TEMPLATES", {})
+    remedy = "Start {subject}, or run `mys3d replace {subject}`."
+    return Template("down", Kind.NODE_DOWN, Severity.DEGRADED, "{subject} is down: {why}.", "", remedy)
+
+
+@pytest.mark.parametrize("name", ["n1", "my box", "a`b; rm {x}", "$(it's)"])
+def test_a_name_is_one_argument_of_a_command(down, name):
+    problem = down.problem(name, 7, why="no route")
+    assert [shlex.split(command) for command in problem.commands] == [["mys3d", "replace", name]]
+    assert problem.text == f"{name} is down: no route."
+    assert problem.remedy == f"Start {name}, or run `{problem.commands[0]}`."
+    assert (problem.kind, problem.since) == ("node-down", 7)
+
+
+def test_a_long_value_is_cut(down):
+    assert len(down.problem("n1", why="x" * 100_000).values["why"]) == limits.problem_value_length_max
+
+
+def test_the_most_urgent_record_of_a_problem_counts(down):
+    mild = Template("mild", Kind.NODE_DOWN, Severity.WARNING, "mild", "", "")
+    found = by_urgency([mild.problem("n2"), mild.problem("n1"), down.problem("n1", why="")])
+    assert [(each.subject, each.severity) for each in found] == [("n1", "degraded"), ("n2", "warning")]
+
+
+def test_a_warning_keeps_the_time_at_which_it_began(down):
+    warnings = Warnings()
+    warnings.put(down.problem("n1", 5, why="first"))
+    warnings.put(down.problem("n1", 9, why="second"))
+    assert [(each.since, each.values["why"]) for each in warnings.all()] == [(5, "second")]
+    warnings.clear(Kind.NODE_DOWN, "n1")
+    assert warnings.all() == ()
+
+
+def test_warnings_are_bounded(down):
+    warnings = Warnings()
+    for number in range(2 * limits.node_warnings_max):
+        warnings.put(down.problem(str(number), why=""))
+    assert len(warnings.all()) == limits.node_warnings_max
