@@ -12,11 +12,12 @@ import msgspec
 import trio
 
 from mys3d.admin import calls
+from mys3d.admin.members import if_lost
 from mys3d.admin.tag_warnings import tag_warnings
 from mys3d.duties.comparison import Comparison, Finding
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
-from mys3d.engine.survey import Survey, survey_members
+from mys3d.engine.survey import Survey, held_by_no_one, survey_members
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
@@ -25,9 +26,11 @@ from mys3d.model.names import NULL_VERSION, BucketId, BucketName, Instant, NodeI
 from mys3d.model.scrub import ScrubReport
 from mys3d.ports import Ports
 from mys3d.registry import invariants, queries, trash
+from mys3d.registry.cluster import not_returned
 from mys3d.registry.commands import DeleteObject, GiveUpVersion, Precondition, PurgeObjects
 from mys3d.registry.naming import Naming, namings
 from mys3d.registry.replication import REPLICATION
+from mys3d.registry.transaction import Reader
 
 
 class LostObject(msgspec.Struct, frozen=True):
@@ -52,6 +55,8 @@ class LostReport(msgspec.Struct, frozen=True):
     fingerprint: str  # of exactly these versions
     is_complete: bool  # False: copies are still being checked, or more are missing than one report can name
     removed_count: int = 0
+    advice: str = ""  # what to do about the first of `may_hold`
+    former: tuple[str, ...] = ()  # members from before `recover` that have not returned, and may bring some back
 
 
 class Report(msgspec.Struct, frozen=True):
@@ -102,9 +107,7 @@ async def lost_objects(ports: Ports, missing: MissingCopies, request: calls.Lost
         return report
     if report.may_hold:
         away = ", ".join(report.may_hold)
-        raise Rejected(
-            Reason.STILL_NEEDED, f"{away} may still hold these bytes: bring back or remove what is away first"
-        )
+        raise Rejected(Reason.STILL_NEEDED, f"{away} may still hold these bytes: {report.advice}")
     if request.give_up != report.fingerprint:
         raise Rejected(Reason.SOURCE_CHANGED, "other objects are lost now than you were shown: look again")
     removed = [await _remove(ports, each) for each in report.objects]
@@ -118,38 +121,42 @@ async def find_lost(ports: Ports, missing: MissingCopies) -> LostReport:
     for each in survey.unfound:
         since[each.digest] = min(since[each.digest], each.since)
     blobs = sorted({BlobRef(each.digest, each.length) for each in survey.unfound}, key=lambda blob: blob.digest)
-    lost = await _held_by_no_one(ports, survey, blobs)
+    lost = await held_by_no_one(ports, survey, blobs)
     found = await ports.registry.scan(lambda reader: list(namings(reader, lost))) if lost else []
     objects = tuple(_object(each, since) for each in found)
     named = hashlib.sha256(msgspec.json.encode([(each.bucket, each.key, each.version) for each in objects]))
-    return LostReport(objects, tuple(survey.away), named.hexdigest(), survey.is_complete)
+    return LostReport(
+        objects,
+        tuple(survey.away),
+        named.hexdigest(),
+        survey.is_complete,
+        advice=_advice(ports, survey),
+        former=_former_holders(ports.registry.view(), objects),
+    )
 
 
-async def _held_by_no_one(ports: Ports, survey: Survey, blobs: list[BlobRef]) -> set[Digest]:
-    """Those of `blobs` that no member holds. A member that does not answer counts as away."""
-    lost = {blob.digest for blob in blobs}
-    touch = queries.gc_epoch(ports.registry.view())
-    for member in survey.reached:
-        left = [blob for blob in blobs if blob.digest in lost]
-        if not left:
-            break
-        try:
-            if member.id == ports.node:
-                held: Sequence[bool] = [await ports.blobs.have(blob.digest, touch) for blob in left]
-            else:
-                held = await ports.peers.have(member.id, left, touch)
-        except Unavailable:
-            survey.away.append(member.name)
-            continue
-        lost -= {blob.digest for blob, is_held in zip(left, held, strict=True) if is_held}
-    return lost
+def _advice(ports: Ports, survey: Survey) -> str:
+    if survey.silent:
+        member = min(survey.silent, key=lambda each: each.name)
+        return f"{member.name} does not answer: {if_lost(ports, queries.members(ports.registry.view()), member)}"
+    if survey.away:
+        return "mount the disk and restart its node; if it is lost for good, restart the node without it in --blobs"
+    return ""
+
+
+def _former_holders(view: Reader, objects: Sequence[LostObject]) -> tuple[str, ...]:
+    """Former members cannot have what was written after the recovery."""
+    cluster = queries.cluster(view)
+    is_older = cluster is not None and any(each.modified_at <= cluster.created_at for each in objects)
+    return not_returned(view) if is_older else ()
 
 
 def sentences_of(report: LostReport) -> list[str]:
     """What a doctor says of them; `mys3d lost` names them."""
     if not report.objects:
         return []
-    away = f"{', '.join(report.may_hold)} may still hold them" if report.may_hold else "no other node can have them"
+    holders = (*report.may_hold, *report.former)
+    away = f"{', '.join(holders)} may still hold them" if holders else "no other node can have them"
     count = len(report.objects)
     return [f"{count} objects have no good copy, {away}: mys3d lost"]
 

@@ -47,6 +47,14 @@ def is_there(folder: Path) -> bool:
     return (folder / FILE).exists()
 
 
+def cluster_of(folder: Path) -> bytes | None:
+    """The cluster that a directory belongs to. None: to none yet, or that cannot be read: `claim` then says why."""
+    try:
+        return bytes.fromhex(msgspec.json.decode((folder / FILE).read_bytes(), type=_Stored).cluster_id)
+    except (OSError, msgspec.DecodeError, ValueError):
+        return None
+
+
 def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Identity:
     """Lock `folder` for this process. A new one gets its identity first. Raises Unavailable if it cannot be used.
 

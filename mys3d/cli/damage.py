@@ -16,9 +16,10 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.dev.plan import OURS
-from mys3d.cli.failure import Exit, Failure, as_failures
+from mys3d.cli.failure import HOW_TO_REJOIN, Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, read_node
 from mys3d.cli.output import ask_yes, echo
+from mys3d.cli.suggestions import with_data
 from mys3d.cli.units import size
 from mys3d.errors import Unavailable
 from mys3d.model.names import VersionId
@@ -51,7 +52,7 @@ def doctor(context: click.Context, data: str | None, files_only: bool, as_json: 
         context.exit(Exit.FAILED if sentences else Exit.OK)
     for warning in warnings:
         echo(f"warning: {warning}", err=True)
-    for sentence in [*sentences, *lines_of(lost, limits.lost_named_max)]:
+    for sentence in [*map(with_data, sentences), *lines_of(lost, limits.lost_named_max)]:
         echo(sentence)
     if not sentences:
         echo("nothing is wrong")
@@ -98,7 +99,7 @@ def lost(context: click.Context, give_up: bool, yes: bool, dry_run: bool, data: 
     if is_removal:
         if report["may_hold"]:
             away = ", ".join(report["may_hold"])
-            advice = "bring back what is away, or remove it from the cluster first: mys3d remove NODE"
+            advice = report.get("advice") or "bring back what is away, or remove it from the cluster first"
             raise Failure(f"{away} may still hold these bytes", advice, Exit.REFUSED)
         if not yes:
             ask_yes(f"Remove these {len(report['objects'])} objects for good?", abort=True)
@@ -114,7 +115,7 @@ def lost(context: click.Context, give_up: bool, yes: bool, dry_run: bool, data: 
 
 
 def _print(report: dict[str, Any], as_json: bool) -> None:
-    named = report["objects"]
+    named, former = report["objects"], report.get("former", ())
     if as_json:
         echo(json.dumps(report | {"objects": [each | {"version_id": _version(each)} for each in named]}))
         return
@@ -124,8 +125,13 @@ def _print(report: dict[str, Any], as_json: bool) -> None:
         echo("every object has a good copy")
     elif report["may_hold"]:
         echo(f"{len(named)} objects without a good copy. May still hold them: {', '.join(report['may_hold'])}")
+    elif former:
+        echo(f"{len(named)} objects without a good copy on any member")
     else:
         echo(f"{len(named)} objects are lost for good: every node was asked")
+    if former:
+        echo(f"members from before the recovery may still hold them: {', '.join(former)}")
+        echo(with_data(f"before you give them up, {HOW_TO_REJOIN}"))
     if not report["is_complete"]:
         echo("copies are still being checked: ask again later, there may be more", err=True)
 

@@ -57,6 +57,9 @@ class Failure(click.ClickException):
             echo(f"  -> {with_data(self.hint, self._data)}", file=file, err=file is None)
 
 
+HOW_TO_REJOIN: Final = (
+    "bring back each former member whose disks still exist: run `mys3d token` here, and `mys3d join - --rejoin` there"
+)
 WITHOUT_MAJORITY: Final = (
     "start the nodes that are down; if they are lost for good, stop those that run, and run `mys3d recover`"
 )
@@ -95,7 +98,7 @@ def failure_of(error: BaseException) -> Failure | None:
             return Failure(detail, "set the wrong clock, best by NTP, and join again: the token is good", Exit.REFUSED)
         case Rejected(reason=Reason.NO_SUCH_MEMBER, detail=detail):
             message = f"{detail}: the others say that it is not a member any more"
-            return Failure(message, "join again with a new token and another directory: mys3d join", Exit.DENIED)
+            return Failure(message, "print a token on a member, and join again: mys3d join - --rejoin", Exit.DENIED)
         case Rejected(reason=Reason.NAME_TAKEN, detail=name) if " " not in name:
             return Failure(f"another node is called {name}", "choose another name: --name NAME", Exit.REFUSED)
         case Rejected(reason=Reason.NAME_TAKEN | Reason.STILL_NEEDED, detail=detail):

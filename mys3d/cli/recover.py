@@ -17,13 +17,13 @@ import trio
 
 from mys3d import modes
 from mys3d.cli.configuration import config_of, data_directory
-from mys3d.cli.failure import Exit, Failure, as_failures
+from mys3d.cli.failure import HOW_TO_REJOIN, Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import ask, echo
-from mys3d.cli.suggestions import data_words
+from mys3d.cli.suggestions import data_words, with_data
 from mys3d.cli.units import size
 from mys3d.errors import Unavailable
-from mys3d.node import recovering, refounding
+from mys3d.node import recovering, refounding, rejoining
 from mys3d.node.recovering import Holdings
 from mys3d.node.world import MachineClock, MachineEntropy
 
@@ -39,8 +39,9 @@ _DIAL_SECONDS: Final = 3.0
 def recover(data: str | None, dry_run: bool, force: bool, yes: bool, as_json: bool) -> None:
     """Make a new cluster from one node, when most of the others are lost, for good.
 
-    While a majority of the nodes can still come back, start them instead: nothing is lost then. What only the lost
-    nodes held is gone. The others are refused if they return; give them empty directories and join them again.
+    While a majority of the nodes can still come back, start them instead: nothing is lost then. What was written while
+    this node was away is gone. The others are refused if they return; `mys3d join - --rejoin` brings them back with
+    their blobs.
     """
     directory = data_directory(data)
     _refuse(directory)
@@ -60,9 +61,13 @@ def recover(data: str | None, dry_run: bool, force: bool, yes: bool, as_json: bo
     facts = {"node": node, "name": config.name, **({} if held is None else asdict(held))}
     start = f"{config.name} is a cluster of its own; start it: mys3d start {data_words(directory)}"
     echo(json.dumps(facts) if as_json else start)
+    if held is None or held.others:
+        echo(with_data(f"then, before you give up any object, {HOW_TO_REJOIN}"), err=True)
 
 
 def _refuse(directory: Path) -> None:
+    if rejoining.is_begun(directory):
+        raise Failure(f"{directory} has joined a cluster again", "finish that first: mys3d start", Exit.REFUSED)
     if is_dev_directory(directory):
         raise Failure(f"{directory} holds several nodes", f"name one: {data_words(directory / 'n1')}", Exit.USAGE)
     running = other_node(directory)
@@ -81,7 +86,10 @@ def _refuse_company(held: Holdings) -> None:
             socket.create_connection((host.strip("[]"), int(port)), _DIAL_SECONDS).close()
         except OSError:
             continue
-        hint = f"start this node if both are a majority, else stop {name} first; if that is something else: --force"
+        hint = (
+            f"start this node if both are a majority, else stop {name} first; if {name} was recovered already, "
+            "let this node return to it: `mys3d join - --rejoin`; if that is something else: --force"
+        )
         raise Failure(f"{name} listens at {address}", hint, Exit.REFUSED)
 
 
@@ -90,7 +98,8 @@ def _say(name: str, held: Holdings) -> None:
     lines = [
         f"{name} knows {held.objects_count:,} objects; the last change that it knows is of {last}",
         f"it holds {held.blobs_count:,} blobs, {size(held.blobs_bytes)}",
-        f"it lacks {held.missing_count:,} blobs, {size(held.missing_bytes)}: objects with them cannot be read then",
+        f"it lacks {held.missing_count:,} blobs, {size(held.missing_bytes)}: objects with them cannot be read until "
+        "a former member rejoins that holds them",
         f"lost with {', '.join(held.others) or 'no other node'}: what was written later than that, if anything was",
     ]
     echo(*lines, err=True)

@@ -7,6 +7,7 @@ or a file. Arguments win over the environment.
 import codecs
 import gc
 import os
+import shlex
 import sys
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -19,9 +20,10 @@ import click
 
 from mys3d.cli.busy_ports import refuse_busy_ports
 from mys3d.cli.configuration import config_of, node_options
-from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure
+from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, failure_of
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import echo
+from mys3d.cli.suggestions import COMMAND, data_words
 from mys3d.cli.temporary import banner, keeping_nothing, temporary_option
 from mys3d.config import NodeConfig
 from mys3d.config.credentials import CREDENTIALS_NAME
@@ -79,9 +81,12 @@ def run_temporary(config: NodeConfig, *, until_stdin_closes: bool, words: Sequen
 @click.argument("token", required=False)
 @click.option("--token-file", metavar="FILE", help="Read the token from this file [MYS3D_TOKEN_FILE].")
 @click.option("--replace", "replaces", metavar="NODE", default="", help="Take the place of this dead node.")
+@click.option("--rejoin", is_flag=True, help="DIR is that of a former member: keep its blobs, and nothing else.")
 @node_options
 @click.option("--until-stdin-closes", is_flag=True, hidden=True)
-def join(token: str | None, token_file: str | None, replaces: str, until_stdin_closes: bool, **flags: Any) -> None:
+def join(
+    token: str | None, token_file: str | None, replaces: str, rejoin: bool, until_stdin_closes: bool, **flags: Any
+) -> None:
     """Join this machine to a cluster and run its node.
 
     TOKEN is what `mys3d token` printed on a member. As an argument every account of this machine can read it; with -
@@ -89,6 +94,8 @@ def join(token: str | None, token_file: str | None, replaces: str, until_stdin_c
 
     With --replace the node gets the name and the zone of NODE, which is removed. This needs a token of
     `mys3d token --replace NODE`.
+
+    --rejoin is for a node that was removed, or left behind by `mys3d recover`: it brings its blobs back.
     """
     token, token_file = source_of(token, token_file)
     join_here(
@@ -97,6 +104,7 @@ def join(token: str | None, token_file: str | None, replaces: str, until_stdin_c
         token_file,
         until_stdin_closes=until_stdin_closes,
         replaces=replaces,
+        is_rejoin=rejoin,
     )
 
 
@@ -108,17 +116,22 @@ def join_here(
     until_stdin_closes: bool,
     words: Sequence[str] = (),
     replaces: str = "",
+    is_rejoin: bool = False,
 ) -> None:
     """Join, and run the new node. `words` as with `run_here`."""
     _refuse_wrong_directory(config.data)
-    if (config.data / IDENTITY_NAME).exists():
-        message = f"{config.data} belongs to a node already"
-        raise Failure(message, f"run it: mys3d start --data {config.data}", Exit.REFUSED)
+    if (config.data / IDENTITY_NAME).exists() and not is_rejoin:
+        here = data_words(config.data)
+        option = f" --replace {shlex.quote(replaces)}" if replaces else ""
+        again = f"if it was removed, or the cluster was recovered without it: mys3d join - --rejoin{option} {here}"
+        raise Failure(f"{config.data} belongs to a node already", f"run it: mys3d start {here}; {again}", Exit.REFUSED)
     _refuse_missing_disk(config)
+    if is_rejoin:
+        _refuse_empty_hands(config)
     _refuse_ports(config)
     line = token if token_file is None else read_token(token_file)
     assert line is not None, "a token or its file was given"
-    _serve(config, partial(_join, config, line, replaces), until_stdin_closes, words)
+    _serve(config, partial(_join, config, line, replaces, is_rejoin), until_stdin_closes, words)
 
 
 def _config_of(flags: dict[str, Any], until_stdin_closes: bool) -> NodeConfig:
@@ -146,15 +159,20 @@ def _refuse_beginning(config: NodeConfig, is_member: bool, is_new: bool) -> None
         raise Failure(message, "move the directory away first, or name another one: --data DIR", Exit.REFUSED)
     if has_node or is_new:
         return
+    from mys3d.node.founding import owners_of_blobs
     from mys3d.node.known_directories import doubt_of
 
     doubt = doubt_of(config)
     if doubt is not None:
-        hint = doubt.remedy if is_member else f"{doubt.remedy}; {doubt.otherwise}"
+        taken = ", ".join(map(str, owners_of_blobs(config)))
+        otherwise = (
+            f"a new cluster can begin only after the blobs in {taken} were moved away" if taken else doubt.otherwise
+        )
+        hint = doubt.remedy if is_member else f"{doubt.remedy}; {otherwise}"
         raise Failure(doubt.why, hint, Exit.REFUSED)
     if is_member:
         message = f"{config.data} holds no node: is its disk mounted?"
-        raise Failure(message, "mount the disk and start again; a new node begins by `mys3d join`", Exit.REFUSED)
+        raise Failure(message, "mount the disk and start again; a new node begins by `mys3d join -`", Exit.REFUSED)
     if (config.data / MINIO_NAME).exists():
         message = f"{config.data} holds the objects of a MinIO server, which mys3d cannot read"
         hint = (
@@ -174,10 +192,20 @@ def _refuse_missing_disk(config: NodeConfig) -> None:
         raise Failure(message, "mount the disk, or name another directory: --data DIR", Exit.REFUSED)
 
 
+def _refuse_empty_hands(config: NodeConfig) -> None:
+    """The operator expects blobs here: a join without them would look as if they were gone."""
+    from mys3d.node.founding import owners_of_blobs
+
+    if not owners_of_blobs(config):
+        without = f"to join without them: mys3d join - {data_words(config.data)}"
+        hint = f"mount its disks, or name them with --data and --blobs; {without}"
+        raise Failure(f"there are no blobs of a former member in {config.blobs[0].path}", hint, Exit.NOT_FOUND)
+
+
 def _refuse_wrong_directory(data: Path) -> None:
     if is_dev_directory(data):
         message = f"{data} is a directory of `mys3d dev`"
-        raise Failure(message, f"name another one, or one of its nodes: --data {data / 'n1'}", Exit.REFUSED)
+        raise Failure(message, f"name another one, or one of its nodes: {data_words(data / 'n1')}", Exit.REFUSED)
     running = other_node(data)
     if running is not None:
         raise Failure(f"{running.name} (process {running.pid}) runs in {data} already", code=Exit.REFUSED)
@@ -236,16 +264,14 @@ def uncollected() -> Iterator[None]:
         gc.enable()
 
 
-async def _join(config: NodeConfig, token: str, replaces: str) -> NodeConfig:
-    """Join; if the member that made the token does not answer, say what to check."""
+async def _join(config: NodeConfig, token: str, replaces: str, is_rejoin: bool) -> NodeConfig:
+    """Join; if that fails, say what to do."""
     from mys3d.node.joining import join_cluster
 
     try:
-        return await join_cluster(config, token, replaces)
+        return await join_cluster(config, token, replaces, is_rejoin=is_rejoin)
     except Rejected as error:
-        if error.reason is not Reason.NO_SUCH_MEMBER:
-            raise
-        raise Failure(error.detail, "to add this machine, join without --replace", Exit.NOT_FOUND) from error
+        raise _refusal_of(error, config, replaces, is_rejoin) from error
     except Unavailable as error:
         if NO_MAJORITY in str(error):
             raise Failure(str(error), WITHOUT_MAJORITY, Exit.UNREACHABLE) from error
@@ -254,6 +280,22 @@ async def _join(config: NodeConfig, token: str, replaces: str) -> NodeConfig:
             raise
         hint = f"look whether that member runs, and whether this machine reaches {address}"
         raise Failure(str(error), hint, Exit.UNREACHABLE) from error
+
+
+def _refusal_of(error: Rejected, config: NodeConfig, replaces: str, is_rejoin: bool) -> Failure:
+    """The member does not know the directory of this machine, so a join that it suggests is completed here."""
+    here = data_words(config.data)
+    if error.reason is Reason.NO_SUCH_MEMBER:
+        return Failure(error.detail, "to add this machine, join without --replace", Exit.NOT_FOUND)
+    if error.reason is Reason.MEMBER_EXISTS and is_rejoin:
+        return Failure(error.detail, f"run it: mys3d start {here}", Exit.REFUSED)
+    failure = failure_of(error)
+    assert failure is not None, "every refusal has words"
+    if error.reason is Reason.TOKEN_INVALID and replaces:
+        failure.hint += f" --replace {shlex.quote(replaces)}"
+    ending = f" --rejoin {here}" if is_rejoin else f" {here}"
+    failure.hint = COMMAND.sub(lambda found: found[0] + ending * found[0].startswith("mys3d join"), failure.hint)
+    return failure
 
 
 STANDARD_INPUT: Final = "-"

@@ -69,6 +69,14 @@ class GenerationFiles:
         entries = sorted(entry for entry in self.path.iterdir() if entry.name != name)
         return [entry for entry in entries if _GENERATION.fullmatch(entry.name) or entry.name.startswith(copies)]
 
+    def entries(self) -> list[Path]:
+        """Everything of the registry that lies here, in either layout; nothing if the directory is missing."""
+        if not self.path.exists():
+            return []
+        is_own = ROCKSDB_FILES.fullmatch
+        files = [each for each in self.path.iterdir() if each.name in (FILE_NAME, _NEW_FILE_NAME) or is_own(each.name)]
+        return [*sorted(files), *self.others("")]
+
     def directory(self, name: str) -> Path:
         return self.path / name
 

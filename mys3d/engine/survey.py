@@ -1,7 +1,8 @@
-"""Which blobs the members lack, and which nodes are away and may have them.        Floor: engine. Called by: get, lost.
+"""Which blobs the members lack, and which nodes are away and may have them.        Floor: engine. Called by: get, lost,
+repair.
 
-Law: bytes are gone only when every member answered, none of them holds them, and none has a directory out of service.
-Otherwise they may come back with the nodes that are named.
+Law: bytes are gone only when every member that was not removed answered, none of them holds them, and none has a
+directory out of service. Otherwise they may come back with the nodes that are named.
 """
 
 from collections.abc import Sequence
@@ -12,7 +13,8 @@ import trio
 from mys3d import limits
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef, Unfound
-from mys3d.model.members import Member
+from mys3d.model.digest import Digest
+from mys3d.model.members import Member, MemberState
 from mys3d.ports import DiskUsage, Ports
 from mys3d.registry import queries
 
@@ -35,7 +37,15 @@ class Survey:
         self.reached: Final[list[Member]] = []
         self.unfound: Final[list[Unfound]] = []
         self.away: Final[list[str]] = []
+        self.silent: Final[list[Member]] = []  # the members among `away`
         self.is_complete = True
+
+    def miss(self, member: Member) -> None:
+        """A removed member is not waited for: the operator has said that it is gone, and its row stays until its
+        blobs are found or given up."""
+        if member.state is not MemberState.LEAVING:
+            self.away.append(member.name)
+            self.silent.append(member)
 
     def add(self, member: Member, disk: DiskUsage, unfound: Sequence[Unfound], *, is_checking: bool) -> None:
         self.reached.append(member)
@@ -52,7 +62,7 @@ async def survey_members(ports: Ports, unfound: Sequence[Unfound] = (), *, is_ch
         try:
             status = await ports.peers.status(member.id)
         except Unavailable:
-            survey.away.append(member.name)
+            survey.miss(member)
             return
         survey.add(member, status.disk, status.unfound, is_checking=status.reconciling)
 
@@ -64,3 +74,23 @@ async def survey_members(ports: Ports, unfound: Sequence[Unfound] = (), *, is_ch
             survey.add(member, ports.blobs.usage(), unfound, is_checking=is_checking)
     survey.away.sort()
     return survey
+
+
+async def held_by_no_one(ports: Ports, survey: Survey, blobs: Sequence[BlobRef]) -> set[Digest]:
+    """Those of `blobs` that no member holds. A member that does not answer counts as away."""
+    lost = {blob.digest for blob in blobs}
+    touch = queries.gc_epoch(ports.registry.view())
+    for member in survey.reached:
+        left = [blob for blob in blobs if blob.digest in lost]
+        if not left:
+            break
+        try:
+            if member.id == ports.node:
+                held: Sequence[bool] = [await ports.blobs.have(blob.digest, touch) for blob in left]
+            else:
+                held = await ports.peers.have(member.id, left, touch)
+        except Unavailable:
+            survey.miss(member)
+            continue
+        lost -= {blob.digest for blob, is_held in zip(left, held, strict=True) if is_held}
+    return lost

@@ -134,6 +134,7 @@ class Acquaintances:
         if is_alone and not self._is_alone and not self._is_disowned():
             tried = [address for node in others if (address := self._network.address_of(node)) is not None]
             remedy = "start them; if all have moved, start this node with --peer HOST:PORT, where one of them listens"
+            remedy += "; if the cluster was recovered without this node, stop it and run `mys3d join - --rejoin`"
             log.warning("no other member answers", tried=tried[: limits.acquaintances_queried_max], remedy=remedy)
         self._is_alone = is_alone
 

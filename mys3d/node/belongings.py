@@ -24,10 +24,11 @@ _NAMES: Final = re.compile(
     rf"""
     identity(\.new|\.probe(\.new)?)? | cluster\.key[\w.-]* | tls(/(ca|node|members)[\w.-]*)?
     | (credentials|node\.json|begun|admin-on-loopback)(\.new)? | (scrub|directories|settings)\.(json(\.new)?|new)
-    | refounding(/.*)? | audit(/(changes|refusals)-\d+\.jsonl)?
+    | (refounding|rejoining)(/.*)? | audit(/(changes|refusals)-\d+\.jsonl)?
     | journal(/([0-9a-f]+\.log|term-[ab]|install|incarnation(\.new)?))? | journal\.lost-\d+(/.*)?
     | registry | blobs | ((registry|blobs)/)?(
-        GENERATION(\.new)? | (g|checkpoint|incoming|damaged)-\d+(\.tmp)?(/.*)? | {_ROCKSDB}
+        GENERATION(\.new)? | former(\.new)?(/.*)?
+        | (g|checkpoint|incoming|damaged)-\d+(\.tmp)?(/.*)? | {_ROCKSDB}
         | directory\.(json(\.new)?|new) | \d+\.(volume|new) | index\.lost | index(/({_ROCKSDB}))?
     )
 """,

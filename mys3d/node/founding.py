@@ -3,6 +3,7 @@
 Law: a directory without an identity becomes a new cluster of one; a directory with one keeps it for ever.
 """
 
+import shlex
 import shutil
 import socket
 from pathlib import Path
@@ -10,6 +11,7 @@ from typing import Final
 
 import structlog
 
+from mys3d.blobs.identity import cluster_of
 from mys3d.config import NodeConfig, write_remembered
 from mys3d.engine.admission import Description
 from mys3d.errors import Unavailable
@@ -38,17 +40,27 @@ def open_identity(config: NodeConfig, entropy: Entropy, clock: Clock) -> Identit
     First closes all existing files of the node to other accounts.
     """
     belongings.close(config)
-    if identities.exists(config.data / REFOUNDING_NAME):
-        raise Unavailable(f"a restore or recover of {config.data} was not finished: run the same command again")
+    refuse_unfinished(config)
     if identities.exists(config.data):
         identity = identities.load(config.data)
     else:
         check_registry_is_new(config)
+        _check_blobs_are_new(config)
         identities.check_writable(config.data)
         identity = identities.create_cluster(config.data, entropy, clock.now(), addresses_of(config).peers)
     known_directories.remember(config)
     keep_settings(config)
     return identity
+
+
+def refuse_unfinished(config: NodeConfig) -> None:
+    if identities.exists(config.data / REFOUNDING_NAME):
+        raise Unavailable(f"a restore or recover of {config.data} was not finished: run the same command again")
+
+
+def owners_of_blobs(config: NodeConfig) -> dict[Path, bytes]:
+    """The directories for blobs that belong to a cluster already, and its id."""
+    return {folder.path: owner for folder in config.blobs if (owner := cluster_of(folder.path)) is not None}
 
 
 def keep_settings(config: NodeConfig, **known: object) -> None:
@@ -63,8 +75,24 @@ def check_registry_is_new(config: NodeConfig) -> None:
     """A new node begins without rows: any that exist belong to another node. Raises Unavailable."""
     if any((config.registry_path / name).exists() for name in _ROWS):
         advice = "give this node a directory of its own: --registry DIR, or DB_BOLT_PATH"
+        advice += f"; if it is this machine's own, and its identity is lost, {how_to_join_again(config)}"
         found = f"{config.data} is new, but {config.registry_path} holds the registry of another node"
         raise Unavailable(f"{found}; {advice}")
+
+
+def how_to_join_again(config: NodeConfig) -> str:
+    """For a member that cannot start any more, and whose blobs are still there."""
+    name, data = shlex.quote(config.name), shlex.quote(str(config.data))
+    here = f"mys3d join - --rejoin --replace {name} --data {data}"
+    return f"join again in its place: `mys3d token --replace {name}` on a member, and `{here}` here"
+
+
+def _check_blobs_are_new(config: NodeConfig) -> None:
+    """Raise Unavailable before anything is written: a new cluster could not use them."""
+    if owners := owners_of_blobs(config):
+        found = f"{config.data} holds no node, but {', '.join(map(str, owners))} holds the blobs of a cluster"
+        advice = "mount the disk of that node; if it is lost, join its cluster again, or move these directories away"
+        raise Unavailable(f"{found}: {advice}")
 
 
 def is_founder(identity: Identity) -> bool:

@@ -1,58 +1,86 @@
 """Joins an existing cluster.        Floor: composition root. Called by: cli.
 
-Law: after a join the directory is that of a member, or it is as empty as before; running the node is another step.
+Law: after a join the directory is that of a member, or it is as it was before; running the node is another step. A
+machine that holds blobs joins only the cluster that they belong to.
 """
 
 from dataclasses import replace
 
+import structlog
+
 from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.errors import Reason, Rejected, Unavailable
-from mys3d.model.members import PLAIN_JOIN, JoinOptions
-from mys3d.node import founding
+from mys3d.model.members import JoinOptions
+from mys3d.node import founding, rejoining
 from mys3d.node.world import MachineClock, MachineEntropy
-from mys3d.peers.join import Candidate, join, parse_token
+from mys3d.peers import identity as identities
+from mys3d.peers.identity import Identity
+from mys3d.peers.join import Candidate, Token, join, parse_token
+
+log = structlog.get_logger("mys3d.node")
 
 
-async def join_cluster(config: NodeConfig, token: str, replaces: str = "") -> NodeConfig:
+async def join_cluster(config: NodeConfig, token: str, replaces: str = "", *, is_rejoin: bool = False) -> NodeConfig:
     """Present `token` to the member that made it and write this node's identity. Returns the configuration with the
     name that the node has now: without a configured one it gets the host name, with a number where that is taken.
 
     `replaces`: a dead member. The node gets its name and zone, unless it is configured with its own.
+    `is_rejoin`: the directory is that of a former member, and keeps its blobs.
     Raises Unavailable (unreachable, directory not usable, malformed token), Rejected (TOKEN_INVALID, NAME_TAKEN, ...).
     """
+    founding.refuse_unfinished(config)
+    if rejoining.is_begun(config.data):  # it was admitted, and interrupted afterwards: the start continues
+        return config
     try:
         parsed = parse_token(token)
     except ValueError as error:
         raise Unavailable(str(error)) from error
-    founding.check_registry_is_new(config)
+    if not is_rejoin:
+        founding.check_registry_is_new(config)
+    former = _former_identity(config) if is_rejoin else None
+    owners = founding.owners_of_blobs(config) | ({} if former is None else {config.data: former.cluster_id})
     candidate = Candidate(
         name=config.name,
         addresses=founding.addresses_of(config),
         zone=config.zone,
         capacity_bytes=founding.capacity_of(config),
         now=MachineClock().now(),
-        options=_options_of(config, replaces),
+        options=JoinOptions(
+            replaces,
+            takes_name=bool(replaces) and "name" not in config.remembered,
+            takes_zone=bool(replaces) and "zone" not in config.remembered,
+            former_id="" if former is None else former.node,
+        ),
+        owners=owners,
     )
+    place = replace(config, data=rejoining.prepare(config.data)) if is_rejoin else config
+    return replace(await _join_by_a_free_name(place, parsed, candidate), data=config.data)
+
+
+def _former_identity(config: NodeConfig) -> Identity | None:
+    """None: it is lost or damaged. The directories of the blobs still say which cluster they belong to."""
+    try:
+        return identities.load(config.data)
+    except Unavailable as error:
+        log.info("the former identity is not known", why=str(error))
+        return None
+
+
+async def _join_by_a_free_name(config: NodeConfig, token: Token, candidate: Candidate) -> NodeConfig:
     if candidate.options.takes_name:
-        await join(parsed, config.data, replace(candidate, name=replaces), MachineEntropy())
-        return replace(config, name=replaces)
+        await join(token, config.data, replace(candidate, name=candidate.options.replaces), MachineEntropy())
+        return replace(config, name=candidate.options.replaces)
     refusals: list[Rejected] = []
     for name in names_of(config):
         try:
-            await join(parsed, config.data, replace(candidate, name=name), MachineEntropy())
+            await join(token, config.data, replace(candidate, name=name), MachineEntropy())
             return replace(config, name=name, remembered={**config.remembered, "name": name})
         except Rejected as error:
             if error.reason is not Reason.NAME_TAKEN:
                 raise
             refusals.append(error)
     raise refusals[0]
-
-
-def _options_of(config: NodeConfig, replaces: str) -> JoinOptions:
-    if not replaces:
-        return PLAIN_JOIN
-    return JoinOptions(replaces, takes_name="name" not in config.remembered, takes_zone="zone" not in config.remembered)
 
 
 def names_of(config: NodeConfig) -> list[str]:

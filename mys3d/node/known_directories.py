@@ -8,6 +8,7 @@ system has no such tables, `os.path.ismount` answers alone.
 
 import os
 import re
+import shlex
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -66,7 +67,9 @@ def doubt_of(config: NodeConfig) -> Doubt | None:
     if config.state is None:
         return None
     data = config.data.resolve()
-    otherwise = f"to begin a new cluster there all the same: mys3d start --new-cluster --data {config.data}"
+    otherwise = f"to begin a new cluster there all the same: mys3d start --new-cluster {_option(config.data)}"
+    if config.remembered:  # options were given that the command would lack
+        otherwise = "to begin a new cluster there all the same, add --new-cluster to this command"
     missing, note = missing_disk(config), _read(_path_of(config.state, data))
     if missing is not None:
         why = f"{config.data} holds no node, and nothing is mounted at {missing}, where its disk belongs"
@@ -76,7 +79,13 @@ def doubt_of(config: NodeConfig) -> Doubt | None:
         return Doubt(why, "unmount that, or move the node's files there, and start again", otherwise)
     if note is not None:
         why = f"{config.data} held the node {note.name} and holds none now: is its disk mounted?"
-        return Doubt(why, "mount the disk and start again", otherwise)
+        name = shlex.quote(note.name)
+        remedy = (
+            "mount the disk and start again; if it is lost and the cluster has other nodes, run "
+            f"`mys3d token --replace {name}` "
+            f"on one of them, and `mys3d join - --replace {name} {_option(config.data)}` here"
+        )
+        return Doubt(why, remedy, otherwise)
     return None if config.is_data_named else _doubt_of_unnamed(config.data, config.state)
 
 
@@ -103,8 +112,12 @@ def _doubt_of_unnamed(data: Path, state: Path) -> Doubt | None:
     if other is None:
         return None
     why = f"this machine has the node {other.name} in {other.data}, and no directory was named"
-    otherwise = f"another node has a directory of its own: mys3d start --data {data}"
-    return Doubt(why, f"start that one: mys3d start --data {other.data}", otherwise)
+    otherwise = f"another node has a directory of its own: mys3d start {_option(data)}"
+    return Doubt(why, f"start that one: mys3d start {_option(other.data)}", otherwise)
+
+
+def _option(data: Path | str) -> str:
+    return f"--data {shlex.quote(str(data))}"
 
 
 def _may_be_there(note: Note) -> bool:

@@ -2,7 +2,7 @@
 cli.
 
 Law: everything that this node holds becomes valid, including entries of its log that it did not know to be committed:
-others may have acknowledged them. The other members are strangers to the new cluster, and are refused when they return.
+others may have acknowledged them. The other members are strangers to the new cluster, until they rejoin (`rejoining`).
 """
 
 from collections.abc import Iterator
@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
 
+from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.consensus import membership
 from mys3d.consensus.disk import FileDisk
@@ -28,6 +29,7 @@ from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
 from mys3d.ports import Clock, Entropy
 from mys3d.registry import carried, keys, queries, references
+from mys3d.registry.cluster import not_returned
 from mys3d.registry.transaction import Overlay, Reader
 
 _END: Final = b"\xff" * 8
@@ -85,12 +87,17 @@ def recover(config: NodeConfig, clock: Clock, entropy: Entropy) -> NodeId:
             index, term = queries.applied(rows)
             belonging = (row for row in rows.scan(b"", _END) if refounding.belongs(row[0]))
             kept = refounding.with_targets(belonging, vault, openers, entropy)
-            origin = refounding.Origin(index, term, cluster.region)
+            others = {each.name for each in queries.members(rows) if each.id != before.node}
+            origin = refounding.Origin(index, term, cluster.region, _bounded([*sorted(others), *not_returned(rows)]))
             key_again = taken_over(vault, openers, entropy)
             refounding.write_rows(config, identity, kept, origin, sealed_again, key_again, entropy)
     identity = refounding.begin(config, clock, entropy)
     refounding.finish(config, identity)
     return identity.node
+
+
+def _bounded(names: list[str]) -> tuple[str, ...]:
+    return tuple(names[: limits.members_max])
 
 
 def _openers(identity: Identity, rows: Reader) -> list[bytes]:

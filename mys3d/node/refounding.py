@@ -15,7 +15,6 @@ from typing import Final
 import msgspec
 
 from mys3d.config import NodeConfig, write_remembered
-from mys3d.config.sources import LOOPBACK_NAME
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.store import RocksStore
@@ -68,6 +67,7 @@ class Origin:
     index: LogIndex  # the last entry of their log
     term: Term
     region: str
+    former: tuple[str, ...] = ()  # names of members that may still come back with their blobs
 
 
 def belongs(key: bytes) -> bool:
@@ -188,6 +188,7 @@ def _founded(
         ).apply(tx, at),
     ]
     assert not any(isinstance(outcome, Rejected) for outcome in outcomes), f"rows of a cluster are left: {outcomes}"
+    cluster.put_former(tx, origin.former)
     cluster.put_gc_epoch(tx, max(epoch, cluster.gc_epoch(tx)))  # blobs here remember touches of earlier epochs
     entries.put_applied(tx, origin.index, Term(max(origin.term, 1)))
     return tx.writes()
@@ -211,13 +212,7 @@ def finish(config: NodeConfig, identity: Identity) -> None:
     disk.load()
     disk.close()
     GenerationFiles(config.registry_path).switch(written.generation)
-    if (folder / "tls").exists():
-        shutil.rmtree(data / "tls", ignore_errors=True)
-        (folder / "tls").rename(data / "tls")
-    for name in ("cluster.key", LOOPBACK_NAME, identities.NAME):
-        if (folder / name).exists():
-            (folder / name).rename(data / name)
-            sync_folder(data)
+    identities.move(folder, data)
     write_remembered(data, {**config.remembered, "name": config.name, "zone": config.zone})
     shutil.rmtree(folder)
     known_directories.remember(config)

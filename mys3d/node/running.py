@@ -23,7 +23,7 @@ from mys3d.consensus.identity import JournalForgot, VoteRenounced
 from mys3d.consensus.segments import JournalDamaged, JournalForeign
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.errors import Unavailable
-from mys3d.node import founding, rebirth
+from mys3d.node import founding, rebirth, rejoining
 from mys3d.node.life import Node, Ready, Restarting, RunningNode
 from mys3d.node.logs import set_up_logging
 from mys3d.node.world import MachineClock, MachineEntropy
@@ -82,6 +82,8 @@ def _once(on_ready: Ready | None) -> Ready | None:
 
 
 def _identity_of(config: NodeConfig) -> Identity:
+    if rejoining.is_begun(config.data):
+        rejoining.finish(config)
     return founding.open_identity(config, MachineEntropy(), MachineClock())
 
 
@@ -165,7 +167,7 @@ def _wired(config: NodeConfig, identity: Identity, store: GenerationStore, blobs
     try:
         node = Node(config, identity, store, blobs, stop, rebirth.life_of(config.data, identity))
     except JournalForeign as error:
-        advice = f"this node cannot continue: move {config.data} away and join again with a new token"
+        advice = f"this node cannot continue: put its own journal back, or {founding.how_to_join_again(config)}"
         raise Unavailable(f"{error}; {advice}") from error
     except (JournalDamaged, StoreAhead, JournalForgot) as error:
         reborn, life = rebirth.begin_again_as_learner(

@@ -6,6 +6,7 @@ synced and renamed, and its directory synced. Secrets have mode 0600. A director
 refused.
 """
 
+import shutil
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -166,6 +167,17 @@ def create(directory: Path, membership: Membership) -> Identity:
     return identity
 
 
+def move(source: Path, directory: Path) -> None:
+    """Replace the identity of `directory` by the one in `source`, `identity` last. Safe to repeat. Raises OSError."""
+    if (source / _TLS).exists():
+        shutil.rmtree(directory / _TLS, ignore_errors=True)
+        (source / _TLS).rename(directory / _TLS)
+    for name in ("cluster.key", LOOPBACK_NAME, NAME):
+        if (source / name).exists():
+            (source / name).rename(directory / name)
+            sync_folder(directory)
+
+
 def check_writable(directory: Path) -> None:
     """Check that files can be created here. Raises Unavailable."""
     _guard(directory, lambda: _probe(directory))
@@ -190,9 +202,11 @@ def load(directory: Path, cluster_id: bytes | None = None) -> Identity:
         )
         _check_certificate(identity)
     except FileNotFoundError as error:
-        raise Unavailable(
-            f"{error.filename} is missing: put it back, or move {directory} away and join again"
-        ) from error
+        advice = (
+            "put it back, or join again in this node's place: `mys3d token --replace NAME` on a member, "
+            "and `mys3d join - --rejoin --replace NAME` here"
+        )
+        raise Unavailable(f"{error.filename} is missing: {advice}") from error
     except OSError as error:
         raise Unavailable(f"{directory} cannot be read: {error}") from error
     except ValueError as error:

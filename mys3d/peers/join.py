@@ -8,7 +8,8 @@ Source: the k3s join token, whose CA hash pins the server before any secret is s
 """
 
 import re
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
@@ -59,6 +60,7 @@ class Candidate:
     capacity_bytes: int
     now: int = 0  # its clock; 0: do not compare
     options: JoinOptions = PLAIN_JOIN
+    owners: Mapping[Path, bytes] = field(default_factory=dict)  # its directories that belong to a cluster, and its id
 
 
 def parse_token(text: str) -> Token:
@@ -95,7 +97,7 @@ async def join(token: Token, directory: Path, candidate: Candidate, entropy: Ent
         now=candidate.now,
         options=candidate.options,
     )
-    grant = await _request_grant(token, request)
+    grant = await _request_grant(token, request, candidate.owners)
     membership = Membership(
         cluster_id=grant.cluster_id,
         node=node,
@@ -110,7 +112,7 @@ async def join(token: Token, directory: Path, candidate: Candidate, entropy: Ent
     return identity.create(directory, membership)
 
 
-async def _request_grant(token: Token, request: Join) -> Grant:
+async def _request_grant(token: Token, request: Join, owners: Mapping[Path, bytes]) -> Grant:
     try:
         with trio.fail_after(limits.peer_handshake_seconds):
             tls = await channel.connect(token.address, pki.joining_context(), None)
@@ -118,7 +120,7 @@ async def _request_grant(token: Token, request: Join) -> Grant:
         raise Unavailable(f"no node answers at {token.address}: {str(error) or 'timeout'}") from error
     try:
         with trio.fail_after(limits.join_deadline_seconds):
-            return await _exchange(tls, token, request)
+            return await _exchange(tls, token, request, owners)
     except trio.TooSlowError as error:
         raise Unavailable(f"{token.address} did not answer the join in {limits.join_deadline_seconds:.0f} s") from error
     except OSError as error:
@@ -129,10 +131,11 @@ async def _request_grant(token: Token, request: Join) -> Grant:
         tls.close()
 
 
-async def _exchange(tls: Channel, token: Token, request: Join) -> Grant:
+async def _exchange(tls: Channel, token: Token, request: Join, owners: Mapping[Path, bytes]) -> Grant:
     connection = Connection(tls, limits.join_frame_bytes_max)
     shown = handshake.expect(await handshake.one_frame(connection), Kind.AUTHORITY)
     _verify_pin(tls, bytes(shown.payload), token)
+    _refuse_other_cluster(bytes(shown.payload), owners)
     connection.admit(limits.control_frame_bytes_max)
     await tls.send(frames.encode(Kind.JOIN, 0, messages.encode(request)))
     answer = await handshake.one_frame(connection)
@@ -160,6 +163,15 @@ def _verify_pin(tls: Channel, shown_pem: bytes, token: Token) -> None:
         f"{token.address} is not of the cluster that made this token; nothing was sent. "
         "If its keys were rotated since, make another token with `mys3d token`",
     )
+
+
+def _refuse_other_cluster(authority_pem: bytes, owners: Mapping[Path, bytes]) -> None:
+    """Raise Rejected before the token is used up: this cluster would take the blobs of another for garbage."""
+    for path, owner in owners.items():
+        if owner != (cluster_id := pki.cluster_of(authority_pem)):
+            found = f"{path} belongs to cluster {owner.hex()}, and the token to cluster {cluster_id.hex()}"
+            advice = "nothing was changed; use a token of that cluster, or join with empty directories"
+            raise Rejected(Reason.STILL_NEEDED, f"{found}: {advice}")
 
 
 def _refusal(refused: Refused, token: Token) -> Exception:

@@ -47,6 +47,14 @@ def new_authority(cluster_id: bytes, now: Instant) -> Authority:
     return Authority(certificate.public_bytes(serialization.Encoding.PEM), key_pem)
 
 
+def cluster_of(authority_pem: bytes) -> bytes:
+    """The id of the cluster that an authority names; of a chain, the first. Raises ValueError."""
+    names = x509.load_pem_x509_certificate(authority_pem).subject.get_attributes_for_oid(NameOID.COMMON_NAME)
+    if len(names) != 1:
+        raise ValueError(f"an authority has one common name, found {len(names)}")
+    return bytes.fromhex(str(names[0].value).removeprefix(f"{DOMAIN} cluster "))
+
+
 def new_request(node: NodeId, key_pem: bytes) -> bytes:
     """A certificate signing request, DER."""
     request = (

@@ -24,6 +24,7 @@ class Cluster(msgspec.Struct, frozen=True, array_like=True):
     cluster_id: bytes
     region: str
     created_at: Instant
+    former: tuple[str, ...] = ()  # of a recovered cluster: the names of the other members of the one before
 
 
 class GcEpochRow(msgspec.Struct, frozen=True, array_like=True):
@@ -51,6 +52,18 @@ def cluster(reader: Reader) -> Cluster | None:
 
 def put_cluster(tx: Transaction, record: Cluster) -> None:
     tx.put(keys.CLUSTER, encode(record))
+
+
+def put_former(tx: Transaction, names: tuple[str, ...]) -> None:
+    record = cluster(tx)
+    assert record is not None, "only a cluster has former members"
+    put_cluster(tx, msgspec.structs.replace(record, former=names))
+
+
+def not_returned(reader: Reader) -> tuple[str, ...]:
+    """The former members of a recovered cluster whose names no member has. They may hold blobs that it lacks."""
+    record, names = cluster(reader), {member.name for member in members.members(reader)}
+    return () if record is None else tuple(name for name in record.former if name not in names)
 
 
 def gc_epoch(reader: Reader) -> GcEpoch:

@@ -30,6 +30,7 @@ _encode: Final = msgspec.msgpack.Encoder().encode
 _GROWN: Final[Mapping[str, int]] = {
     "Bucket": 10,
     "BucketNameRow": 3,
+    "Cluster": 4,
     "ClusterSettings": 5,
     "Credential": 6,
     "Member": 10,

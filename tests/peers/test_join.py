@@ -253,3 +253,13 @@ async def test_a_join_that_cannot_be_granted_does_not_use_the_token(admit, room,
     service, sent, refusal = await admit(join_request(room, **fields))
     assert refusal is not None and why in str(refusal) and service.joins == []
     assert sent[-1].kind == Kind.REFUSED
+
+
+async def test_blobs_of_another_cluster_are_refused_before_the_token_is_sent(door, cluster, room, tmp_path):
+    token, candidate = door
+    foreign = dataclasses.replace(candidate, owners={tmp_path / "a": room.CLUSTER, tmp_path / "b": b"x" * 16})
+    with pytest.raises(Rejected, match=f"/b belongs to cluster {'78' * 16}"):
+        await join.join(token, tmp_path / "new", foreign, FakeEntropy("j"))
+    assert cluster.services[room.A].joins == []
+    own = dataclasses.replace(candidate, owners={tmp_path / "a": room.CLUSTER})
+    assert (await join.join(token, tmp_path / "new", own, FakeEntropy("j"))).cluster_id == room.CLUSTER

@@ -1,0 +1,64 @@
+"""Turns the directory of a former member into that of a new one, with its blobs.        Floor: composition root.
+
+Called by: joining, running, cli. Law: only blobs are carried over. They are named by their digests, so they mean the
+same in every history of a cluster. Journal and registry are put aside and never read again; keys and certificate are
+replaced. Nothing changes before the new identity is whole in DATA/rejoining, and from then on no node starts before the
+change is finished. Source: docs/decisions/0052-former-members-rejoin-with-their-blobs.md.
+"""
+
+import shutil
+from pathlib import Path
+from typing import Final
+
+import structlog
+
+from mys3d.config import NodeConfig
+from mys3d.consensus.generation_files import GenerationFiles
+from mys3d.durable import sync_folder
+from mys3d.node import founding, rebirth
+from mys3d.peers import identity as identities
+
+FOLDER: Final = "rejoining"
+ASIDE_NAME: Final = "former"  # in the directory of the registry
+
+log = structlog.get_logger("mys3d.node")
+
+
+def is_begun(data: Path) -> bool:
+    return identities.exists(data / FOLDER)
+
+
+def prepare(data: Path) -> Path:
+    """Return an empty place for the new identity."""
+    if (data / FOLDER).exists():
+        shutil.rmtree(data / FOLDER)  # what an interruption left
+    return data / FOLDER
+
+
+def finish(config: NodeConfig) -> None:
+    """Put the old journal and rows aside, and activate the new identity. Safe to repeat. Raises OSError."""
+    data, folder = config.data, config.data / FOLDER
+    rebirth.put_aside(data)
+    (data / founding.BEGUN_NAME).unlink(missing_ok=True)
+    sync_folder(data)
+    aside = _put_rows_aside(config.registry_path)
+    identities.move(folder, data)
+    shutil.rmtree(folder)
+    log.info("node.rejoined", former_registry=str(aside), note="it is not used any more, and may be deleted")
+
+
+def _put_rows_aside(registry: Path) -> Path:
+    """Keep them for a rescue by hand, in place of those of an earlier time. Nothing else that lies there is moved."""
+    aside, moving = registry / ASIDE_NAME, registry / f"{ASIDE_NAME}.new"
+    entries = GenerationFiles(registry).entries()
+    if entries:
+        moving.mkdir(mode=0o700, exist_ok=True)
+    for entry in entries:
+        entry.rename(moving / entry.name)
+    if moving.exists():
+        if aside.exists():
+            shutil.rmtree(aside)
+        moving.rename(aside)
+    if registry.exists():
+        sync_folder(registry)
+    return aside
