@@ -297,7 +297,7 @@ def _key_of_user(reader: Reader, access_key: str) -> Credential | None:
     """Raises Rejected NO_SUCH_ACCESS_KEY: it is root's."""
     found = queries.credential(reader, AccessKey(access_key))
     if found is not None and found.is_root:
-        detail = f"{access_key} is root's key, which always exists: mys3d key root --reset gives it another secret"
+        detail = f"{access_key} is root's key, which always exists: `mys3d key root --reset` gives it another secret"
         raise Rejected(Reason.NO_SUCH_ACCESS_KEY, detail)
     return found
 

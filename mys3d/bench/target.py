@@ -88,7 +88,7 @@ def read_ready_file(name: str, path: Path, bucket: str, trust: Trust = SYSTEM) -
         endpoints, tls = places_of([str(node["s3"]) for node in found["nodes"]], trust)
         pids = {str(node["name"]): int(node["pid"]) for node in found["nodes"]}
     except (ValueError, KeyError, TypeError) as error:
-        raise ValueError(f"{path} is not what `mys3d dev --ready-file` writes: {error}") from error
+        raise ValueError(f"{path} is not what `mys3d dev --ready-file FILE` writes: {error}") from error
     return Target(name, endpoints, keys, bucket, pids, tls)
 
 

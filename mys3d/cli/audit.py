@@ -17,6 +17,7 @@ from mys3d.cli.calling import call_node, data_option, wire_of
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
+from mys3d.cli.suggestions import with_data
 from mys3d.cli.units import parse_span
 from mys3d.model.audit import REFUSED_KEY
 
@@ -74,12 +75,12 @@ def _remedy(line: dict[str, Any]) -> str:
     if code == "InvalidAccessKeyId":
         for word, remedy in _OF_KEYS.items():
             if word in line.get("message", ""):
-                return f"{remedy} {key}"
-        return "give the client a key that exists: mys3d key list, mys3d key create USER"
+                return with_data(f"{remedy} {key}")
+        return with_data("give the client a key that exists: mys3d key list, mys3d key create USER")
     if code == "SignatureDoesNotMatch" and "s3.proxies" in line.get("message", ""):
         return "change the proxy, or s3.proxies on every node: docs/behind-a-proxy.md"
     if code == "SignatureDoesNotMatch":
-        return f"give the client the secret of its key, or another one: mys3d key rotate {key}"
+        return with_data(f"give the client the secret of its key, or another one: mys3d key rotate {key}")
     if code == "RequestTimeTooSkewed":
         return "set the clock of the client"
     if _of_role(line):
@@ -100,13 +101,23 @@ def _reasons(reasons: dict[str, Any]) -> Iterator[str]:
             yield from (f"  {each['decision']}: {each['reason']}" for each in reasons[of])
     commands = reasons.get("commands") or []
     if reasons.get("change"):
-        yield f"to allow it: {reasons['change']}"
+        yield f"to allow it: {_for_this_node(reasons['change'])}"
     if any(each.startswith("aws ") for each in commands):
-        yield 'eval "$(mys3d env)"'
+        yield with_data('eval "$(mys3d env)"')
     if commands != [reasons.get("change")]:
-        yield from commands
+        yield from map(_for_this_node, commands)
     if reasons.get("document") and not commands:
         yield from json.dumps(reasons["document"], indent=2).splitlines()
+
+
+def _for_this_node(command: str) -> str:
+    """Only the last command of a pipe can be ours: the others carry documents, which stay as they are."""
+    before, pipe, last = command.rpartition(" | ")
+    return (
+        before + pipe + with_data(last)
+        if last.startswith("mys3d ") and command.startswith(("mys3d ", "echo "))
+        else command
+    )
 
 
 def _summary(line: dict[str, Any]) -> str:

@@ -31,6 +31,7 @@ from mys3d.cli.configuration import config_of, data_directory, node_options
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, running_nodes
 from mys3d.cli.output import ask, echo
+from mys3d.cli.suggestions import data_words, with_data
 from mys3d.cli.units import size, span
 from mys3d.engine.keychain import openers_of
 from mys3d.errors import Unavailable
@@ -88,7 +89,7 @@ def backup(
         echo(json.dumps({"name": made.name, "lost_blobs": len(lost), **asdict(plan), **gone}))
     if lost:
         stay = "; old backups stay, for they may hold earlier versions" if keep else ""
-        echo(f"{len(lost)} blobs have no good copy: mys3d doctor names what is damaged{stay}", err=True)
+        echo(with_data(f"{len(lost)} blobs have no good copy: `mys3d doctor` names what is damaged{stay}"), err=True)
     context.exit(Exit.DEGRADED if lost else Exit.OK)
 
 
@@ -164,7 +165,7 @@ def restore(
     echo(
         json.dumps(facts | {"access_key": root.access_key})
         if as_json
-        else f"start it: mys3d start --data {config.data}"
+        else f"start it: mys3d start {data_words(config.data)}"
     )
     if manifest.region != config.region:
         echo(f"clients of that cluster sign for {manifest.region}: set s3.region, or MYS3D_REGION", err=True)

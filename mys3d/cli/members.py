@@ -5,6 +5,7 @@ this command.
 """
 
 import json
+import shlex
 import sys
 from typing import Any, Final
 
@@ -16,6 +17,7 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask_yes, echo
+from mys3d.cli.suggestions import with_data
 from mys3d.cli.units import size, span
 
 _WORDS: Final = {
@@ -28,11 +30,12 @@ _WORDS: Final = {
 
 
 _NEXT: Final = {
-    "drain": "begun: {name} may be stopped when mys3d status calls it drained",
+    "drain": "begun: {name} may be stopped when `mys3d status` calls it drained",
     "leave": "begun: {name} ends by itself when it is no member any more",
-    "replace": "begun: it is done when mys3d status does not show {name} any more. Its disk holds the secrets of "
+    "replace": "begun: it is done when `mys3d status` does not show {name} any more. Its disk holds the secrets of "
     "access keys: if others can get at it, mys3d key rotate --all",
-    "pause": "{name} may be stopped when mys3d safe-to-stop {name} says so",
+    "pause": "{name} may be stopped when `mys3d safe-to-stop {name}` says so; when it is back: "
+    "mys3d maintenance off {name}",
     "stay": "{name} takes part again",
 }
 
@@ -102,10 +105,10 @@ def remove(data: str | None, force: int, node: str) -> None:
     NODE is its name or id. It loses its vote, its partitions and its certificate, and the cluster gets other keys.
     """
     found = call_node(data_directory(data), calls.Remove(node, force))
-    echo(f"{found['name']} ({found['node']}) leaves; it is gone when mys3d status does not show it any more")
+    echo(with_data(f"{found['name']} ({found['node']}) leaves; it is gone when `mys3d status` no longer shows it"))
     echo(
         f"keys of the cluster: {found.get('keys', 'not rotated')}. {found['name']} could read the secrets of all "
-        "access keys: if others can get at its disk, change them: mys3d key rotate --all",
+        f"access keys: if others can get at its disk, change them: {with_data('mys3d key rotate --all')}",
         err=True,
     )
 
@@ -143,7 +146,7 @@ def _depart(act: Act, node: str | None, *, data: str | None, yes: bool, dry_run:
     if as_json:
         echo(json.dumps(plan))
     elif plan["is_begun"]:
-        echo(_NEXT[plan["act"]].format(name=plan["name"]))
+        echo(with_data(_NEXT[plan["act"]].format(name=shlex.quote(plan["name"]))))
 
 
 def _is_confirmed() -> bool:

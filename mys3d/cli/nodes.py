@@ -11,6 +11,7 @@ from typing import Any, Final
 from urllib.parse import urlsplit
 
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.suggestions import data_words
 
 NODE_FILE: Final = "node.json"
 DEV_FILE: Final = "dev.json"
@@ -93,7 +94,7 @@ def running_nodes(data: Path) -> list[RunningNode]:
     nodes = [node for place in places if (node := read_node(place)) is not None]
     if not nodes:
         start = "mys3d dev" if is_dev_directory(data) else "mys3d start"
-        raise Failure(f"no node runs in {data}", f"start it: {start} --data {data}", Exit.UNREACHABLE)
+        raise Failure(f"no node runs in {data}", f"start it: {start} {data_words(data)}", Exit.UNREACHABLE)
     return nodes
 
 

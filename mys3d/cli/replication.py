@@ -16,6 +16,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask, echo
 from mys3d.cli.rights import json_option
+from mys3d.cli.suggestions import with_data
 from mys3d.cli.units import size, span
 
 _TEXT: Final = click.File(errors="replace")
@@ -56,7 +57,7 @@ def replicate_add(
     request = calls.AddReplication(secret=secret, authority=ca_file.read() if ca_file else "", **given)
     made = call_node(data_directory(data), request)
     done = f"{made['bucket']} is replicated to the target {made['target']}; to follow it: mys3d replicate status"
-    echo(*[json.dumps(made)] if as_json else [*made["notes"], done])
+    echo(*[json.dumps(made)] if as_json else [*made["notes"], with_data(done)])
 
 
 @replicate.command("status")
@@ -92,7 +93,7 @@ def lines_of(link: dict[str, Any]) -> Iterator[str]:
         yield f"  {each['sequence']}  {each['key']!r}  {each['version']}  {each['reason']}"
     if len(link["failures"]) < link["failed_count"]:
         rest = "".join(f" --after {each['sequence']}" for each in link["failures"][-1:])
-        yield f"  more: mys3d replicate status {link['bucket']}{rest}"
+        yield with_data(f"  more: mys3d replicate status {link['bucket']}{rest}")
 
 
 @replicate.command("resync")
@@ -117,4 +118,4 @@ def replicate_remove(name: str, yes: bool, data: str | None, bucket: str) -> Non
     name = name or bucket
     confirm(f"Stop copying {bucket} to {name}, and discard the changes that wait?", yes)
     call_node(data_directory(data), calls.RemoveReplication(bucket, name))
-    echo(f"{bucket} is no longer replicated to {name}; to forget its secret: mys3d target remove {name}")
+    echo(with_data(f"{bucket} is no longer replicated to {name}; to forget its secret: mys3d target remove {name}"))

@@ -232,7 +232,9 @@ def _serve(
     def say_ready(node: RunningNode) -> None:
         echo(f"mys3d: {node.name} serves S3 at {config.endpoint}")
         if (config.data / CREDENTIALS_NAME).exists():
-            echo(f"mys3d: its root key is in {config.data / CREDENTIALS_NAME}; see `mys3d env`")
+            echo(
+                f"mys3d: its root key is in {config.data / CREDENTIALS_NAME}; see `mys3d env {data_words(config.data)}`"
+            )
         for line in words:
             echo(line, err=True)
 

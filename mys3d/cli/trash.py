@@ -22,6 +22,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
+from mys3d.cli.suggestions import with_data
 from mys3d.cli.units import parse_span, size
 from mys3d.cli.usage import print_table
 
@@ -66,7 +67,7 @@ def trash_list(data: str | None, as_json: bool, place: str) -> None:
         rows = [[each["cause"], str(each["id"]), size(each["size"]), each["key"]] for each in page["objects"]]
         _print(page["objects"], ["WHY", "ID", "SIZE", "KEY"], rows, as_json)
     if not page["trash_days"] and not page["is_deleted"]:
-        echo(f"the trash is off: mys3d trash on {page['bucket']}", err=True)
+        echo(with_data(f"the trash is off: mys3d trash on {page['bucket']}"), err=True)
 
 
 def _print(found: list[Any], head: list[str], rows: list[list[str]], as_json: bool) -> None:
@@ -159,7 +160,7 @@ def _restored_bucket(directory: Path, name: str, new_name: str, *, dry_run: bool
         if not found["trash_days"] and not found["trash_count"]:
             raise Failure(
                 f"{name} has no trash",
-                f"mys3d trash list shows deleted buckets; mys3d trash on {name} keeps what is deleted from now on",
+                f"`mys3d trash list` shows deleted buckets; `mys3d trash on {name}` keeps what is deleted from now on",
                 Exit.NOT_FOUND,
             )
         return name

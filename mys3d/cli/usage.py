@@ -13,6 +13,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, escape
 from mys3d.cli.rights import json_option
+from mys3d.cli.suggestions import with_data
 from mys3d.cli.units import size
 from mys3d.config.values import read_size
 
@@ -47,7 +48,7 @@ def usage(users: bool, user: str, data: str | None, as_json: bool, bucket: str) 
         echo("buckets of an earlier release are still being counted: some figures are too low", err=True)
     if not (bucket or of_users) and (deleted := call_node(directory, calls.ListDeletedBuckets())):
         held = size(sum(each["trash_bytes"] for each in deleted))
-        echo(f"deleted buckets hold {held} more: mys3d trash list")
+        echo(with_data(f"deleted buckets hold {held} more: mys3d trash list"))
 
 
 def print_table(rows: Sequence[Sequence[str]]) -> None:

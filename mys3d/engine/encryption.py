@@ -6,6 +6,7 @@ context is authenticated with it: with another one nothing opens.
 Source: NIST SP 800-38F, for the use of an authenticated mode to wrap keys; BLAKE3 paper, keyed hashing.
 """
 
+import shlex
 from collections.abc import Callable, Sequence
 from typing import Final
 
@@ -111,7 +112,8 @@ async def _newest(ports: Ports, vault: Vault, name: str) -> EncryptionKey:
         await ports.registry.barrier()
         found = queries.newest_key(ports.registry.view(), name)
     if found is None and name != OWN_KEY:
-        raise NoSuchKey(f"There is no encryption key {name}. To create it use: mys3d admin encryption-key-add")
+        command = f"mys3d admin encryption-key-add --name {shlex.quote(name)}"
+        raise NoSuchKey(f"There is no encryption key {name}. To create it use: {command}")
     return found or await add_key(ports, vault, name, 1)
 
 
@@ -167,7 +169,8 @@ def secret_of(vault: Vault, key: EncryptionKey) -> bytes:
     except Unavailable as error:
         raise Unavailable(
             f"version {key.number} of the encryption key {key.name} does not open under this cluster's key. "
-            "After a restore with --new-secrets, new objects need: mys3d admin encryption-key-rotate"
+            "After a restore with --new-secrets, new objects need: "
+            f"mys3d admin encryption-key-rotate --name {shlex.quote(key.name)}"
         ) from error
 
 

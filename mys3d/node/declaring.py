@@ -5,6 +5,7 @@ tried again and again; a fault in the file is one line of the log, and nothing i
 """
 
 import os
+import shlex
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -116,7 +117,7 @@ async def _add(declared: DeclaredFile, ports: Ports, vault: Vault) -> None:
     for thing in done["added"]:
         log.info("added", declared=thing)
     is_file = declared.name != _CONFIGURATION
-    remedy = f"mys3d apply {declared.name}" if is_file else "create it with an S3 client"
+    remedy = f"mys3d apply {shlex.quote(declared.name)}" if is_file else "create it with an S3 client"
     view = ports.registry.view()
     if new := [each.name for each in secretless if queries.credential(view, AccessKey(each.name)) is None]:
         log.warning("these keys have no secret yet, and no file for one", keys=new, remedy=remedy)

@@ -15,6 +15,7 @@ import trio
 
 from mys3d.cli.dev.plan import HOST, read_dev_file
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.suggestions import data_words
 
 LINE_BYTES_MAX: Final = 4096
 SECONDS: Final = 30.0
@@ -76,7 +77,7 @@ def ask_supervisor(data: Path, verb: str, name: str) -> str:
                 line = answers.readline(LINE_BYTES_MAX)
         answer = json.loads(line)
     except (OSError, ValueError) as error:
-        hint = f"start it: mys3d dev --data {data}"
+        hint = f"start it: mys3d dev {data_words(data)}"
         raise Failure(f"`mys3d dev` does not run on {data}", hint, Exit.UNREACHABLE) from error
     if "error" in answer:
         raise Failure(answer["error"], answer.get("hint", ""), Exit(answer["code"]), answer.get("details", ""))

@@ -14,6 +14,7 @@ from typing import Any, Final
 from mys3d import limits
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import DEV_FILE
+from mys3d.cli.suggestions import data_words
 from mys3d.config import Address, Credentials
 from mys3d.config.record import Kms
 from mys3d.durable import write_aside
@@ -169,7 +170,7 @@ def read_dev_file(data: Path) -> dict[str, Any]:
         facts: dict[str, Any] = json.loads((data / DEV_FILE).read_text())
     except FileNotFoundError as error:
         message = f"{data} is not a directory of `mys3d dev`"
-        raise Failure(message, f"start one: mys3d dev --data {data}", Exit.NOT_FOUND) from error
+        raise Failure(message, f"start one: mys3d dev {data_words(data)}", Exit.NOT_FOUND) from error
     except ValueError as error:
         message = f"{data / DEV_FILE} is not what `mys3d dev` writes: {error}"
         raise Failure(message, "remove that file: the nodes keep their data") from error

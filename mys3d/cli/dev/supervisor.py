@@ -22,6 +22,7 @@ from mys3d.cli.dev.process import DevProcess, Wish, is_member
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.lifeline import cancel_when_stdin_closes
 from mys3d.cli.nodes import DEV_FILE, RunningNode
+from mys3d.cli.suggestions import data_words
 from mys3d.limits import replicas_max
 
 SERVE_SECONDS: Final = 60.0
@@ -102,7 +103,7 @@ class Supervisor:
             env=self.plan.environment(dict(os.environ)),
         )
         if done.returncode != 0:
-            raise Failure("mys3d token failed", details=done.stderr.decode(errors="replace").strip())
+            raise Failure("`mys3d token` failed", details=done.stderr.decode(errors="replace").strip())
         return done.stdout.decode().strip()
 
     async def _serves(self, node: DevNode) -> None:
@@ -152,7 +153,7 @@ class Supervisor:
                 process.kill()
                 if process.process is not None:
                     await process.process.wait()
-                self.say(f"{name} was killed and stays down until: mys3d dev start {name}")
+                self.say(f"{name} was killed and stays down until: mys3d dev start {name} {data_words(self.plan.data)}")
                 return f"{name} is down (SIGKILL)"
             case "start":
                 process.revive()

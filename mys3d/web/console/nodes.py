@@ -3,8 +3,10 @@
 Law: nothing moves before its plan was shown.
 """
 
+import shlex
 from collections import defaultdict
 from enum import StrEnum
+from http import HTTPStatus
 from typing import Any
 
 from quart import Response
@@ -12,7 +14,7 @@ from quart import Response
 from mys3d.admin.calls import Act, Depart, NewToken, Remove, Scrub, Settings, Status
 from mys3d.admin.status import NodeState
 from mys3d.cluster_settings import CLUSTER_SETTINGS
-from mys3d.errors import Unavailable
+from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable
 from mys3d.model.scrub import ScrubAction
 from mys3d.web.console.drawing import picture_of
 from mys3d.web.console.frame import Visit, page
@@ -49,16 +51,32 @@ async def _map(visit: Visit) -> dict[str, Any]:
 @page("/new-token", "POST")
 async def invite(visit: Visit) -> Response:
     """A token for one more machine, as text and as a picture."""
-    token = (await visit.visitor.ask(NewToken()))["token"]
-    return visit.show("token.html", token=token, picture=picture_of(token))
+    replaces = visit.given.get("replace", "")
+    token = (await visit.visitor.ask(NewToken(replaces)))["token"]
+    command = shlex.join(["mys3d", "join", "-", *(["--replace", replaces] if replaces else []), "--data", "/srv/s3"])
+    return visit.show("token.html", token=token, picture=picture_of(token), command=command)
 
 
 @page("/plan")
 async def plan(visit: Visit) -> Response:
     """What would move, and what may fail meanwhile."""
     act = Act(visit.given["act"])
-    planned = await visit.visitor.ask(Depart(act=act, node=visit.given["node"]))
+    node = visit.given["node"]
+    try:
+        planned = await visit.visitor.ask(Depart(act=act, node=node))
+    except Unavailable as error:
+        if NO_MAJORITY not in str(error):
+            raise
+        return visit.show("recover.html", HTTPStatus.SERVICE_UNAVAILABLE, section="nodes")
+    except Rejected as error:
+        if act is not Act.REPLACE or error.reason is not Reason.STILL_NEEDED or await _answers(visit, node):
+            raise
+        return visit.show("successor.html", section="nodes", node=node)
     return visit.show("plan.html", section="nodes", plan=planned, act=act.value)
+
+
+async def _answers(visit: Visit, node: str) -> bool:
+    return any(node in (each.id, each.name) and each.reachable for each in (await visit.visitor.ask(Status())).nodes)
 
 
 @page("/depart", "POST")

@@ -4,7 +4,29 @@ from typing import Any
 
 import pytest
 
+from mys3d.errors import NO_MAJORITY, Unavailable
 from mys3d.web.console import drawing
+
+
+@pytest.fixture
+def nodes_count() -> int:
+    return 1
+
+
+@pytest.fixture
+def grids() -> list[Any]:
+    return []
+
+
+@pytest.fixture
+def make_grid(make_grid: Any, nodes_count: int, grids: list[Any]) -> Any:
+    """The cluster behind the console has `nodes_count` nodes, and is noted in `grids`."""
+
+    async def make(_: int) -> Any:
+        grids.append(await make_grid(nodes_count))
+        return grids[0]
+
+    return make
 
 
 async def test_it_shows_zones_nodes_and_settings(root: Any) -> None:
@@ -52,3 +74,27 @@ async def test_a_scrub_begins(root: Any) -> None:
 
 async def test_a_node_that_answers_is_not_removed(root: Any) -> None:
     assert (await root.post("remove-node", node="n1")).status == 409
+
+
+@pytest.mark.parametrize(("nodes_count", "has_plan"), [(3, False), (4, True)])
+async def test_replace_offers_a_token_for_a_new_machine_and_a_plan_where_three_remain(
+    root: Any, grids: list[Any], has_plan: bool
+) -> None:
+    assert (await root.get("plan?node=n3&act=replace")).status == 409, "it answers"
+    grids[0].network.partition(grids[0].ids[2])
+    answer = await root.get("plan?node=n3&act=replace")
+    assert (answer.status, "To move" in answer.text) == (200, has_plan)
+    assert 'name="replace" value="n3"' in answer.html and "Replace it by a new machine" in answer.text
+    assert "mys3d join - --replace n3 --data /srv/s3" in (await root.post("new-token", replace="n3")).text
+
+
+@pytest.mark.parametrize("nodes_count", [2])
+async def test_replace_without_a_majority_names_recover(
+    root: Any, grids: list[Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def barrier() -> None:
+        raise Unavailable(f"node 1: {NO_MAJORITY} confirmed a leader")
+
+    monkeypatch.setattr(grids[0][0].ports.registry, "barrier", barrier)
+    answer = await root.get("plan?node=n2&act=replace")
+    assert (answer.status, "mys3d recover --data /srv/s3" in answer.text) == (503, True)
