@@ -15,10 +15,9 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
-from mys3d.admin.moving import average_partition, gains
 from mys3d.admin.status import ClusterStatus, cluster_status
 from mys3d.admin.troubles import Trouble
-from mys3d.duties.layouts import begin, nodes_of
+from mys3d.duties.layouts import begin, gains, nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
 from mys3d.duties.scrub import Scrub
@@ -90,7 +89,8 @@ def _obstacle_to_draining(ports: Ports, members: tuple[Member, ...], member: Mem
     if not is_up(ports, member):
         return f"{member.name} does not answer: {if_lost(ports, members, member)}"
     others = [other for other in members if other.is_storage() and other.id != member.id]
-    silent = [other for other in others if not is_up(ports, other)]
+    excluded = [other for other in members if other.is_excluded and other.is_staying() and len(others) < OTHERS_MIN]
+    silent = [other for other in (*others, *excluded) if not is_up(ports, other)]
     if silent:
         return f"{silent[0].name} does not answer, and may be needed: {if_lost(ports, members, silent[0])}"
     if not others:
@@ -119,7 +119,7 @@ async def _plan(ports: Ports, members: tuple[Member, ...], member: Member, act: 
     if change is not None:
         target = tuple(tuple(change.nodes[number] for number in homes) for homes in change.target)
         gained = gains(msgspec.structs.replace(layout, target=target))
-        _, size = await ports.registry.scan(average_partition)
+        _, size = await ports.registry.scan(queries.average_partition)
         moved_bytes = int(size * sum(gained.values()))
         seconds = int(size * max(gained.values()) / limits.moved_bytes_per_second)
     copies = replicas_count(len(staying) + member.is_storage())
@@ -190,7 +190,8 @@ def _is_one_of_the_last(ports: Ports, members: tuple[Member, ...], member: Membe
 
 
 def _others_count(members: tuple[Member, ...], member: Member) -> int:
-    return sum(other.id != member.id and other.state is not MemberState.LEAVING for other in members)
+    counted = (other for other in members if other.state is not MemberState.LEAVING and not other.is_excluded)
+    return sum(other.id != member.id for other in counted)
 
 
 def holds(ports: Ports, node: NodeId) -> bool:

@@ -143,6 +143,9 @@ class Collector:
         epoch, layout = queries.gc_epoch(view), queries.layout(view)
         if layout is None or layout.target or not self._may_delete():
             return
+        own = queries.member(view, self._ports.node)
+        if own is not None and own.awaits(partition):  # it would fetch them again in a minute
+            return
         confirmed = set(blobs)
         for home in layout.homes(partition):
             confirmed &= await self._confirmed_by(home, blobs, epoch)

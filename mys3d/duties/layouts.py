@@ -2,7 +2,8 @@
 
 Law: a change that is running always ends. It does not wait for a home that stays silent; that home fetches what it
 lacks later. A change that includes a leaving node, or a new one that died, is replaced by one without it. No live
-member gives up a copy before another live one has it. Source: docs/decisions/0026-layout-changes-always-finish.md.
+member gives up a copy before another live one has it. An excluded member is emptied like one that leaves.
+Source: docs/decisions/0026-layout-changes-always-finish.md, and 0051 for exclusion.
 """
 
 from collections.abc import Callable, Iterable
@@ -44,6 +45,8 @@ def layout_step(known: Situation) -> LayoutStep | None:
         return SealLayout(layout.epoch) if known.may_seal else None
     if _lost_homes(known):
         return _begin(known, storage)
+    if (undone := _taken_back(known, storage)) is not None:
+        return undone
     silent = nodes_of(layout.target) - set(layout.reported)
     if not layout.reported or not all(map(known.is_away, silent)):
         return None
@@ -58,6 +61,19 @@ def _lost_homes(known: Situation) -> set[NodeId]:
     storage = {member.id for member in known.members if member.is_storage()}
     fresh = nodes_of(known.layout.target) - nodes_of(known.layout.base) - set(known.layout.reported)
     return (nodes_of(known.layout.target) - storage) | set(filter(known.is_away, fresh))
+
+
+def _taken_back(known: Situation, storage: tuple[Member, ...]) -> BeginLayout | None:
+    """The change that replaces a rebuild which was given up. None: none was."""
+    kept = _included_again(known.layout, storage)
+    change = _begin(known, storage) if kept else None
+    return change if change is not None and kept.intersection(change.nodes) else None
+
+
+def _included_again(layout: Layout, storage: tuple[Member, ...]) -> set[NodeId]:
+    """The homes that the running change empties, although they are no longer excluded."""
+    marked = {member.id for member in storage if member.former_partitions}
+    return marked and (marked & nodes_of(layout.base)) - nodes_of(layout.target)
 
 
 def _gives_up(known: Situation) -> bool:
@@ -79,7 +95,7 @@ def _begin(known: Situation, storage: tuple[Member, ...]) -> BeginLayout | None:
 def begin(layout: Layout, storage: tuple[Member, ...], absent: frozenset[NodeId] = frozenset()) -> BeginLayout | None:
     """The change that gives `storage` members their homes, replacing a running one. None: nothing would
     move. A member in `absent` gets no partition that another one can take."""
-    target = next_layout(storage, _previous(layout, {member.id for member in storage}), absent)
+    target = next_homes(layout, storage, absent)
     if target == layout.base and not layout.target:
         return None
     nodes = tuple(sorted(nodes_of(target)))
@@ -88,15 +104,44 @@ def begin(layout: Layout, storage: tuple[Member, ...], absent: frozenset[NodeId]
     return BeginLayout(type(layout.epoch)(layout.epoch + 1), nodes, packed, replaces=bool(layout.target))
 
 
-def _previous(layout: Layout, staying: set[NodeId]) -> Homes:
+def next_homes(layout: Layout, storage: tuple[Member, ...], absent: frozenset[NodeId]) -> Homes:
+    """The homes of each partition after such a change. A member that returns from its exclusion begins as a further
+    home of the partitions that it still holds, so that it gets these and not others."""
+    previous = _previous(layout, storage)
+    placed = nodes_of(previous)
+    returning = [member for member in storage if member.former_partitions and member.id not in placed]
+    if returning:
+        previous = tuple(
+            (*homes, *(member.id for member in returning if member.awaits(partition)))
+            for partition, homes in enumerate(previous)
+        )
+    return next_layout(storage, previous, absent)
+
+
+def _previous(layout: Layout, storage: tuple[Member, ...]) -> Homes:
     """The homes to begin from. When a change is replaced these are its new homes, so that finished copies count;
-    members that leave return their places to the previous homes."""
+    members that leave return their places to the previous homes, and one that is included again keeps its own."""
     if not layout.target:
         return layout.base
-    return tuple(
-        target if staying.issuperset(target) else tuple(dict.fromkeys(n for n in (*target, *base) if n in staying))
-        for base, target in zip(layout.base, layout.target, strict=True)
-    )
+    staying, kept = {member.id for member in storage}, _included_again(layout, storage)
+
+    def homes(base: tuple[NodeId, ...], target: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
+        if kept.intersection(base) and staying.issuperset(base):
+            return base
+        if staying.issuperset(target) and not kept.intersection(base):
+            return target
+        return tuple(dict.fromkeys(node for node in (*target, *base) if node in staying))
+
+    return tuple(map(homes, layout.base, layout.target))
+
+
+def gains(layout: Layout) -> dict[NodeId, int]:
+    """How many partitions each home of a change gets that it does not have."""
+    found = dict.fromkeys(sorted(nodes_of(layout.target)), 0)
+    for base, target in zip(layout.base, layout.target, strict=True):
+        for node in target:
+            found[node] += node not in base
+    return found
 
 
 def nodes_of(homes: Iterable[Iterable[NodeId]]) -> set[NodeId]:

@@ -14,6 +14,7 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.duties.absences import Absences
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.layouts import LayoutStep, Situation, layout_step, nodes_of
 from mys3d.duties.repair import MissingCopies
@@ -146,7 +147,8 @@ class Membership:
         tick = limits.membership_tick_seconds
         growth = Duty(ports, "membership", self._grow, self._rest_seconds, changes=_CHANGES, pace_seconds=tick)
         self._homes: Final = Duty(ports, "homes", self._report, NEVER)
-        self.duties: Final = (growth, self._homes)
+        self._absences: Final = Absences(ports)
+        self.duties: Final = (growth, self._homes, self._absences.duty)
 
     def _rest_seconds(self) -> float:
         """A tick while members join or leave; else until such a command is applied."""
@@ -190,6 +192,7 @@ class Membership:
         members = queries.members(view)
         caught_up = self._ports.registry.caught_up
         self._listen(members)
+        self._absences.wake_if_needed(members)
         dead_after = queries.settings(view).dead_after_ms / 1000
         return Cluster(
             members,

@@ -5,11 +5,12 @@ Who votes is not a field of a member: it is the voters row, written only by Raft
 """
 
 import enum
+from collections.abc import Sequence
 from typing import Final
 
 import msgspec
 
-from mys3d.model.names import Epoch, LogIndex, NodeId, Partition
+from mys3d.model.names import Epoch, Instant, LogIndex, NodeId, Partition
 
 
 class MemberState(enum.StrEnum):
@@ -50,6 +51,9 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
     level: int = 0  # of commands that its software knows (registry/levels.py); never falls
     certificate: bytes = b""  # DER: peers accept only this one. Empty: the member runs the first release
     intent: Intent = Intent.STAY
+    away_since: Instant = Instant(0)  # since when no member reaches it; stays until it has been back for a while
+    is_excluded: bool = False  # it was away for too long: other members are the homes of its partitions
+    former_partitions: bytes = b""  # a bit for each that it held when it was excluded; empty once it is a home again
 
     def is_staying(self) -> bool:
         """True for a member that is to keep its vote and its blobs, or to get some."""
@@ -57,7 +61,17 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
 
     def is_storage(self) -> bool:
         """True for a member that is to hold blobs now."""
-        return self.state is MemberState.ACTIVE and self.is_staying()
+        return self.state is MemberState.ACTIVE and self.is_staying() and not self.is_excluded
+
+    def awaits(self, partition: int) -> bool:
+        """True when it held this partition until it was excluded, and keeps its copies because it may get it back."""
+        bits = self.former_partitions
+        return bool(bits) and self.is_staying() and bool(bits[partition // 8] >> partition % 8 & 1)
+
+
+def partition_bits(is_held: Sequence[bool]) -> bytes:
+    """One flag for each partition, packed as in `Member.former_partitions`."""
+    return sum(flag << number for number, flag in enumerate(is_held)).to_bytes(len(is_held) // 8, "little")
 
 
 class JoinOptions(msgspec.Struct, frozen=True):

@@ -176,10 +176,16 @@ class UpdateMember(msgspec.Struct, frozen=True, array_like=True, tag="member"):
     certificate: bytes | None = None
     name: str | None = None
     intent: Intent | None = None
+    away_since: Instant | None = None
+    is_excluded: bool | None = None
+    former_partitions: bytes | None = None
 
     def fault(self) -> str:
+        if len(self.former_partitions or b"") not in (0, limits.partitions_count // 8):
+            return f"expected a bit for each of {limits.partitions_count} partitions"
         names = ("kept" if self.name is None else self.name,)
-        return _fault_of_member(self.node, names, (self.capacity_bytes, self.level), self.certificate or b"")
+        numbers = (self.capacity_bytes, self.level, self.away_since)
+        return _fault_of_member(self.node, names, numbers, self.certificate or b"")
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         member = members.member(tx, self.node)

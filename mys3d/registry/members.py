@@ -31,6 +31,7 @@ KEY_USES: Final = 2  # from this level on, the last use of an access key is reco
 FORM_EVENTS: Final = 2  # from this level on, an upload by a form is an event of its own kind
 AUTHORS: Final = 3  # from this level on, rules of replication remember who configured them
 LOCKS_OF_RENAMES: Final = 3  # from this level on, a renamed object gets the default retention of its bucket
+REBUILDS: Final = 3  # from this level on, absences are recorded, and the copies of a dead member are rebuilt
 
 
 class VotersRow(msgspec.Struct, frozen=True, array_like=True):

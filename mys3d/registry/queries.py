@@ -18,7 +18,7 @@ from mys3d.registry.parts import bodies_with_leftovers as leftovers
 from mys3d.registry.parts import named_parts, parts_of, plain_parts_of, uploaded_parts
 from mys3d.registry.parts import part_at as part
 from mys3d.registry.passwords import password
-from mys3d.registry.references import referenced, references_count
+from mys3d.registry.references import average_partition, referenced, references_count
 from mys3d.registry.rights import groups, members_of, policies, policy, rights
 from mys3d.registry.uploads import completed, upload, uploads_orphaned
 from mys3d.registry.users import access_keys, called, find_user, user, user_named, user_of_email, users
@@ -26,7 +26,8 @@ from mys3d.registry.versions import find as version
 from mys3d.registry.versions import live, newest
 
 __all__ = [
-    "access_keys", "applied", "bodies_dead", "bodies_expired", "bucket", "bucket_by_id", "buckets", "buckets_of",
+    "access_keys", "applied", "average_partition", "bodies_dead", "bodies_expired", "bucket", "bucket_by_id",
+    "buckets", "buckets_of",
     "called", "cluster", "completed", "cors", "credential", "credentials", "dead_body", "encryption_key",
     "encryption_keys", "extent", "find_user", "gc_epoch", "gc_held_until", "groups", "has_token", "incarnations",
     "key_generation", "keyring", "layout", "leftovers", "live", "member", "members", "members_of", "named_parts",

@@ -10,12 +10,17 @@ from typing import Final
 
 import msgspec
 
+from mys3d import limits
 from mys3d.model.body import BlobRef, Body, InlineBlobs
 from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
 from mys3d.registry import keys
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.transaction import Reader, Transaction
+
+_STEP: Final = 389  # coprime to 1,024: partitions are looked at from all over the digests
+_BLOBS_MIN: Final = 2_000  # enough to estimate the size of all; where there are fewer, all are counted
+_BLOBS_MAX: Final = 20_000  # of one partition: with more than that the estimate is too low
 
 
 class Reference(msgspec.Struct, frozen=True, array_like=True):
@@ -92,3 +97,15 @@ def referenced(reader: Reader, partition: Partition, after: Digest | None, limit
             break
         found.append(blob_of(key, row)[0])
     return found
+
+
+def average_partition(reader: Reader) -> tuple[float, float]:
+    """How many blobs and bytes a partition has, on average: an estimate from a sample of partitions."""
+    partitions_count = blobs_count = bytes_count = 0
+    while partitions_count < limits.partitions_count and blobs_count < _BLOBS_MIN:
+        number = Partition(partitions_count * _STEP % limits.partitions_count)
+        found = referenced(reader, number, None, _BLOBS_MAX)
+        partitions_count += 1
+        blobs_count += len(found)
+        bytes_count += sum(blob.length for blob in found)
+    return blobs_count / partitions_count, bytes_count / partitions_count

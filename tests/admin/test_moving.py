@@ -5,8 +5,8 @@ from typing import Any
 
 import msgspec
 
-from mys3d.admin.moving import average_partition, gains, progress_of
-from mys3d.duties.layouts import begin
+from mys3d.admin.moving import progress_of
+from mys3d.duties.layouts import begin, gains
 from mys3d.duties.service import own_status
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.put import put_object
@@ -31,11 +31,11 @@ async def test_the_size_of_a_partition_is_right_while_there_are_few_blobs(
     make_grid: MakeGrid, pieces: Any, finisher: Any
 ) -> None:
     grid = await make_grid(1)
-    assert average_partition(grid[0].ports.registry.view()) == (0.0, 0.0)
+    assert queries.average_partition(grid[0].ports.registry.view()) == (0.0, 0.0)
     for number in range(8):
         body = bytes([number]) * 1024
         await put_object(grid[0].ports, BufferBudget(), pieces(body), frozenset(), finisher(grid, f"{number}"))
-    assert average_partition(grid[0].ports.registry.view()) == (8 / 1024, 8.0)
+    assert queries.average_partition(grid[0].ports.registry.view()) == (8 / 1024, 8.0)
 
 
 async def test_progress_names_who_is_waited_for_and_is_complete_only_when_all_reported(make_grid: MakeGrid) -> None:
