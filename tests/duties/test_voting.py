@@ -1,7 +1,8 @@
 """Who votes, decided from what a leader knows."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
+from itertools import combinations, combinations_with_replacement, pairwise
 
 import msgspec
 import pytest
@@ -147,3 +148,122 @@ def test_a_leader_that_leaves_gives_up_its_own_vote(others: tuple[NodeId, ...]) 
     leaving = replace(staying, members=(member(A, MemberState.LEAVING), *staying.members[1:]))
     assert voting_step(leaving) == (SetVoter(D) if D in others else SetVoter(A, False))
     assert voting_step(replace(leaving, voters=(A, *others))) == SetVoter(A, False)
+
+
+def zoned(zones: str, voters: Iterable[int]) -> Electorate:
+    """A member for each letter, which is its zone. The first of the voters leads."""
+    nodes = [NodeId(f"{number:032x}") for number in range(len(zones))]
+    rows = [msgspec.structs.replace(member(node, joined_at=at), zone=zones[at]) for at, node in enumerate(nodes)]
+    voting = tuple(nodes[number] for number in voters)
+    return replace(known(*nodes), members=tuple(rows), voters=voting, leader=voting[0])
+
+
+def steps(electorate: Electorate) -> list[Electorate]:
+    """This state and those that follow from it, until nothing is left to do."""
+    states = [electorate]
+    while (step := voting_step(states[-1])) is not None:
+        assert isinstance(step, SetVoter)
+        assert len(states) < 20, "the votes go round in a circle"
+        rest = tuple(node for node in states[-1].voters if node != step.node)
+        states.append(replace(states[-1], voters=(*rest, step.node) if step.votes else rest))
+    return states
+
+
+def votes(electorate: Electorate) -> str:
+    return "".join(sorted(each.zone for each in electorate.members if each.id in electorate.voters))
+
+
+def survived(voting: str) -> set[str]:
+    """The zones whose loss leaves a majority of voters in these zones."""
+    return {zone for zone in "abcd" if 2 * (len(voting) - voting.count(zone)) > len(voting)}
+
+
+def lose(electorate: Electorate, *numbers: int) -> Electorate:
+    return without(electorate, *(electorate.members[number].id for number in numbers))
+
+
+def change(electorate: Electorate, number: int, **fields: object) -> Electorate:
+    rows = list(electorate.members)
+    rows[number] = msgspec.structs.replace(rows[number], **fields)
+    return replace(electorate, members=tuple(rows))
+
+
+@pytest.mark.parametrize(
+    ("zones", "expected"),
+    [
+        ("aaabbcc", "aabbc"),
+        ("aabc", "abc"),
+        ("aaabc", "abc"),
+        ("aaaabb", "aaabb"),
+        ("aaab", "aab"),
+        ("aaabcd", "aabcd"),
+    ],
+)
+def test_nodes_that_join_zone_by_zone_get_votes_in_all_zones(zones: str, expected: str) -> None:
+    voters = [0]
+    for count in range(2, len(zones) + 1):
+        settled = steps(zoned(zones[:count], voters))[-1]
+        voters = [int(node, 16) for node in settled.voters]
+    assert votes(settled) == expected
+
+
+@pytest.mark.parametrize("count", [4, 5, 6, 7])
+def test_from_any_voters_the_loss_of_each_zone_is_survived_where_some_voters_would(count: int) -> None:
+    shapes = {"".join(each) for each in combinations_with_replacement("abcd", count)}
+    for zones in (each for each in shapes if all(each.count(x) >= each.count(y) for x, y in pairwise("abcd"))):
+        choices = ("".join(each) for size in (3, 5) for each in combinations(zones, size))
+        is_possible = any(len(survived(each)) == 4 for each in choices)
+        for voters in combinations(range(count), voters_wanted(count)):
+            states = steps(zoned(zones, voters))
+            assert (len(survived(votes(states[-1]))) == 4) == is_possible, (zones, voters)
+            assert min(len(each.voters) for each in states) == len(states[-1].voters)
+            for before, after in pairwise(states):
+                assert survived(votes(before)) <= survived(votes(after)), (zones, votes(before), votes(after))
+
+
+def test_the_votes_of_a_zone_that_is_away_go_to_the_zone_with_the_fewest_and_come_back() -> None:
+    seven = zoned("aaabbcc", (0, 1, 3, 4, 5))
+    away = steps(lose(seven, 3, 4))
+    assert [votes(each) for each in away] == ["aabbc", "aabbcc", "aaabbcc", "aaabcc", "aaacc"]
+    assert votes(steps(replace(seven, voters=away[-1].voters))[-1]) == "aabcc"
+
+
+def test_a_dead_voter_is_replaced_from_its_own_zone_and_gets_no_vote_back() -> None:
+    seven = zoned("aaabbcc", (3, 0, 1, 4, 5))
+    replaced = steps(lose(seven, 0))[-1]
+    assert votes(replaced) == "aabbc"
+    assert voting_step(replace(seven, voters=replaced.voters)) is None
+
+
+def test_the_only_node_of_a_zone_gets_its_vote_back_once_it_has_been_up_for_a_while() -> None:
+    four = zoned("aabc", (0, 2, 3))
+    back = replace(four, voters=steps(lose(four, 3))[-1].voters)
+    assert votes(back) == "aab"
+    assert voting_step(change(back, 3, away_since=5)) is None
+    assert voting_step(change(back, 3, intent=Intent.PAUSE)) is None
+    assert [votes(each) for each in steps(back)] == ["aab", "aabc", "abc"]
+
+
+def test_no_vote_moves_for_the_sake_of_zones_while_a_voter_does_not_answer() -> None:
+    seven = zoned("aaabbcc", range(5))
+    assert voting_step(replace(lose(seven, 4), is_dead=among())) is None
+
+
+def test_five_voters_become_three_while_only_three_survive_a_zone_and_a_new_leader_keeps_that() -> None:
+    five = zoned("aabbc", range(5))
+    three = steps(lose(five, 3))[-1]
+    assert votes(three) == "abc"
+    assert voting_step(replace(three, is_dead=among())) is None
+    back = replace(five, voters=three.voters)
+    assert voting_step(replace(back, caught_up=lambda node: node != five.members[3].id)) is None
+    assert votes(steps(back)[-1]) == "aabbc"
+
+
+def test_a_third_zone_that_never_arrives_costs_no_votes() -> None:
+    joining = change(zoned("aaaabc", range(5)), 5, state=MemberState.JOINING)
+    assert voting_step(replace(lose(joining, 5), is_dead=among())) is None
+
+
+def test_five_voters_stay_while_one_is_in_maintenance() -> None:
+    paused = change(zoned("aaabc", range(5)), 4, intent=Intent.PAUSE)
+    assert voting_step(replace(lose(paused, 4), is_dead=among())) is None
