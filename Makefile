@@ -96,6 +96,10 @@ kill-rounds: setup ## Kill nodes 100 times under load; SEED=7 repeats a campaign
 .PHONY: operators
 operators: setup ## Add, move, drain and replace nodes under load
 	@$(campaign)/test_operating.py
+# Four nodes lose one for good, and seven nodes lose each of their three zones in turn. No operator helps.
+.PHONY: healing
+healing: setup ## Kill a node for good, and whole zones
+	@$(campaign)/test_healing.py $(ARGS)
 # Gateways are killed, hang, stop with their node, and come and go with the load. Needs two idle cores.
 .PHONY: gateways
 gateways: setup ## Break gateway processes

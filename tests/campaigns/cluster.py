@@ -43,6 +43,7 @@ class Place:
     data: Path
     log: Path
     wrapper: tuple[str, ...] = ()
+    zone: str = ""  # empty: one of its own
 
 
 @dataclass(slots=True)
@@ -127,7 +128,7 @@ class Cluster:
         place = node.place
         place.data.mkdir(parents=True, exist_ok=True)
         words = ["start"] if token is None else ["join", token]
-        words += ["--data", str(place.data), "--name", name, "--zone", name, "--port", str(place.port)]
+        words += ["--data", str(place.data), "--name", name, "--zone", place.zone or name, "--port", str(place.port)]
         words += ["--bind", place.host, "--advertise", place.host, *self.extra, "--until-stdin-closes"]
         if token is None and name == self.places[0].name:
             words += ["--bucket", BUCKET]

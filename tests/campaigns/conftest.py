@@ -4,6 +4,7 @@ import os
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -85,15 +86,17 @@ def data_folder(tmp_path: Path) -> Iterator[Path]:
 
 @pytest.fixture
 def loopback_cluster(data_folder: Path, tmp_path: Path) -> Iterator[Callable[..., Cluster]]:
-    """Form a cluster of any size on loopback."""
+    """Form a cluster of any size on loopback. `zones` has a letter for each node; without it each is a zone."""
     formed: list[Cluster] = []
 
-    def form(count: int = 3, extra: tuple[str, ...] = (), **environment: str) -> Cluster:
+    def form(count: int = 3, extra: tuple[str, ...] = (), zones: str = "", **environment: str) -> Cluster:
         first = free_port_run(count)
         places = [
             Place(f"n{k}", "127.0.0.1", first + 10 * (k - 1), data_folder / f"n{k}", tmp_path / f"n{k}.log")
             for k in range(1, count + 1)
         ]
+        if zones:
+            places = [replace(place, zone=zone) for place, zone in zip(places, zones, strict=True)]
         formed.append(Cluster(places, extra, environment))
         formed[-1].form()
         return formed[-1]
