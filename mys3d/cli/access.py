@@ -22,10 +22,10 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
 from mys3d.cli.output import ask, echo, echo_export
 from mys3d.cli.rights import add_rights, json_option, limit
-from mys3d.cli.units import parse_span
 from mys3d.config import Credentials, read_credentials, write_credentials
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.model.access import ReadyMade
+from mys3d.model.units import parse_span
 
 
 @click.group()

@@ -32,10 +32,10 @@ from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, running_nodes
 from mys3d.cli.output import ask, echo
 from mys3d.cli.suggestions import data_words, with_data
-from mys3d.cli.units import size, span
 from mys3d.engine.keychain import openers_of
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
+from mys3d.model.units import size, span
 from mys3d.node import stopped
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.registry import queries

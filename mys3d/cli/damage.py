@@ -20,9 +20,9 @@ from mys3d.cli.failure import HOW_TO_REJOIN, Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, read_node
 from mys3d.cli.output import ask_yes, echo
 from mys3d.cli.suggestions import with_data
-from mys3d.cli.units import size
 from mys3d.errors import Unavailable
 from mys3d.model.names import VersionId
+from mys3d.model.units import size
 from mys3d.s3.version_ids import text_of
 
 

@@ -18,7 +18,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask_yes, echo
 from mys3d.cli.suggestions import with_data
-from mys3d.cli.units import size, span
+from mys3d.model.units import size, span
 
 _WORDS: Final = {
     "drain": "everything is moved off {name}; it stays a member without a vote, and may then be stopped or removed",

@@ -21,8 +21,8 @@ from mys3d.cli.failure import HOW_TO_REJOIN, Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import ask, echo
 from mys3d.cli.suggestions import data_words, with_data
-from mys3d.cli.units import size
 from mys3d.errors import Unavailable
+from mys3d.model.units import size
 from mys3d.node import recovering, refounding, rejoining
 from mys3d.node.recovering import Holdings
 from mys3d.node.world import MachineClock, MachineEntropy

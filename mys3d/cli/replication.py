@@ -17,7 +17,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask, echo
 from mys3d.cli.rights import json_option
 from mys3d.cli.suggestions import with_data
-from mys3d.cli.units import size, span
+from mys3d.model.units import size, span
 
 _TEXT: Final = click.File(errors="replace")
 _name_option: Final = click.option("--name", default="", help="The name of the target [that of the bucket].")

@@ -14,7 +14,7 @@ from rich.text import Text
 from mys3d.cli.output import rich_text
 from mys3d.cli.scrub import summary
 from mys3d.cli.targets import backlog_line
-from mys3d.cli.units import size
+from mys3d.model.units import size
 
 _MARKS = {"healthy": ("●", "green"), "degraded": ("▲", "yellow"), "unavailable": ("✗", "red")}
 

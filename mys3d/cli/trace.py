@@ -16,7 +16,7 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
-from mys3d.cli.units import parse_span, size
+from mys3d.model.units import parse_span, size
 
 _PAUSE_SECONDS: Final = 1.0
 

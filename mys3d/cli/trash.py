@@ -23,8 +23,8 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
 from mys3d.cli.suggestions import with_data
-from mys3d.cli.units import parse_span, size
 from mys3d.cli.usage import print_table
+from mys3d.model.units import parse_span, size
 
 
 @click.group()

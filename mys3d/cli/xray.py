@@ -14,8 +14,8 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
-from mys3d.cli.units import size
 from mys3d.model.copies import CopyState
+from mys3d.model.units import size
 
 
 @click.command()
