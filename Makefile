@@ -151,6 +151,11 @@ bench-others: setup ## Check that the other stores of the bench start
 bench-kill: setup ## Measure a cluster whose leader is killed
 	@$(BIN)/mys3d bench kill-node --out $(BENCH)/kill $(ARGS)
 
+# Needs strace, and the right to attach it. ARGS="--target before=../old --target after=." compares two checkouts.
+.PHONY: syncs
+syncs: setup ## Count the syncs of small PUTs and of idle nodes, and slow all syncs down (root)
+	@$(BIN)/python -u -m bench.syncs $(ARGS)
+
 # How costs grow with the registry: 10^3 to 10^6 objects on one node, a quarter of an hour; ARGS="--sizes 1000,10000000" takes
 # others (ten million take an hour in all and 12 GB of disk).
 .PHONY: scale
