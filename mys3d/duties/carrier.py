@@ -2,6 +2,8 @@
 
 Law: a node reports a body as stored only after its sync, and serves it from memory until then. Bodies travel in the log
 only while the majority that commits an entry is also a write quorum of their homes, and few wait for any member.
+A write to volumes costs one sync, and the reports of three nodes up to three on each. Waiting costs no durability, so
+at a low rate both wait until several bodies share them.
 Source: docs/decisions/0042-small-bodies-travel-in-the-log.md.
 """
 
@@ -21,8 +23,8 @@ from mys3d.model.digest import Digest, digest_of
 from mys3d.model.names import Partition
 from mys3d.ports import AppliedEntry, Ports
 from mys3d.registry import carried, members, queries
-from mys3d.registry.carried import Carried
-from mys3d.registry.commands import DeleteObject, PutObject, ReportStored
+from mys3d.registry.carried import Carried, Queue
+from mys3d.registry.commands import BeginLayout, DeleteObject, PutObject, ReportStored
 from mys3d.registry.outcomes import Applied
 
 STORED: Final = Counter("mys3d_carried_bodies_total", "Small bodies that came in the log and were written to a volume.")
@@ -37,8 +39,11 @@ class CarriedBodies:
         self._has_all = False  # False: rows may hold bodies that are not in `_waiting`
         self._bytes_max = 0
         self._decided_at = -math.inf
+        self._credit = limits.carried_credit_max  # a token bucket: each body adds one, each write takes several
+        self._store_at = -math.inf  # from then on, a write needs no credit
+        self._report_at = -math.inf  # infinite while there is nothing to report
         pace = limits.carried_pace_seconds
-        self.duty: Final = Duty(ports, "small-bodies", self._look, limits.carried_rest_seconds, pace_seconds=pace)
+        self.duty: Final = Duty(ports, "small-bodies", self._look, self._rest_seconds, pace_seconds=pace)
         self.duty.wake()
         ports.registry.subscribe(self._on_applied)
         ports.registry.on_replaced(self._on_replaced)
@@ -65,6 +70,20 @@ class CarriedBodies:
             for body in some:
                 if self._waiting.get(body.digest) is body:  # else the same bytes came again meanwhile
                     del self._waiting[body.digest]
+            self._credit = max(0, self._credit - limits.carried_store_bodies)
+            self._store_at = self._ports.clock.monotonic() + limits.carried_store_seconds
+
+    async def settle(self) -> None:
+        registry, node = self._ports.registry, self._ports.node
+        stop = carried.queue(registry.view()).stop
+        await self.store()
+        found = carried.queue(registry.view())
+        is_news = stop > self._reported(found)
+        while is_news or carried.needed_from(registry.view(), found) > found.start:
+            await registry.propose(ReportStored(node, stop))
+            found, is_news = carried.queue(registry.view()), False
+        self._report_at = math.inf
+        self.duty.wake()  # bodies may have come meanwhile
 
     async def finish(self) -> None:
         """Leave the volumes complete at a planned stop. If that fails, the next start completes them."""
@@ -73,14 +92,26 @@ class CarriedBodies:
 
     async def _look(self) -> None:
         """Raises Unavailable, OutcomeUnknown."""
-        registry, node = self._ports.registry, self._ports.node
-        stop = carried.queue(registry.view()).stop
-        await self.store()
-        found = carried.queue(registry.view())
-        is_news = stop > max(found.start, dict(found.stored).get(node, 0))
-        while is_news or carried.needed_from(registry.view(), found) > found.start:
-            await registry.propose(ReportStored(node, stop))
-            found, is_news = carried.queue(registry.view()), False
+        self._load()
+        view, now = self._ports.registry.view(), self._ports.clock.monotonic()
+        found = carried.queue(view)
+        unreported_count = found.stop - self._reported(found)
+        self._report_at = min(self._report_at, now + limits.carried_report_seconds) if unreported_count else math.inf
+        is_due = now >= self._report_at or unreported_count >= limits.carried_report_bodies
+        if is_due or carried.needed_from(view, found) > found.start:
+            await self.settle()
+        elif now >= self._store_at or self._credit >= limits.carried_store_bodies:
+            await self.store()
+
+    def _rest_seconds(self) -> float:
+        if self.duty.work.trouble:  # what is overdue is tried again at the pace of every failing duty
+            return limits.carried_rest_seconds
+        due_at = min(self._report_at, self._store_at if self._waiting else math.inf)
+        return min(limits.carried_rest_seconds, due_at - self._ports.clock.monotonic())
+
+    def _reported(self, found: Queue) -> int:
+        """The rows below this number need no report of this node."""
+        return max(found.start, dict(found.stored).get(self._ports.node, 0))
 
     def _decide(self) -> int:
         """With more members than homes, all of them would log and store what only some should hold."""
@@ -105,15 +136,19 @@ class CarriedBodies:
                 if command.data and isinstance(outcome, Applied) and outcome.index == entry.index:
                     body = carried.body_of(command.body, command.data)
                     self._waiting[body.digest] = body
+                    self._credit = min(self._credit + 1, limits.carried_credit_max)
                 elif command.size > self._bytes_max > 0:  # it may have taken the last room on the disk
                     self._decided_at = -math.inf
+            elif isinstance(command, BeginLayout):  # it ends only when the homes have all blobs in their volumes
+                self._decided_at = self._report_at = -math.inf
+                self.duty.wake()
             elif not isinstance(command, (DeleteObject, ReportStored)):
                 self._decided_at = -math.inf
         if self._waiting:
             self.duty.wake()
 
     def _on_replaced(self) -> None:
-        self._has_all, self._decided_at = False, -math.inf
+        self._has_all, self._decided_at, self._report_at = False, -math.inf, -math.inf
         self.duty.wake()
 
     def _load(self) -> None:

@@ -397,6 +397,10 @@ class Carrier(Protocol):
         """Write all such bodies to volumes now."""
         ...
 
+    async def settle(self) -> None:
+        """Store them and report it now. Their rows go once all members have. Also raises OutcomeUnknown."""
+        ...
+
 
 class NoCarrier:
     """For tests in which every body is pushed."""
@@ -408,6 +412,9 @@ class NoCarrier:
         return None
 
     async def store(self) -> None:
+        return
+
+    async def settle(self) -> None:
         return
 
 

@@ -12,8 +12,9 @@ from mys3d.engine.get import read_blob
 from mys3d.engine.put import put_small
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
-from mys3d.registry import carried
-from mys3d.registry.commands import ChangeSettings
+from mys3d.model.names import Epoch
+from mys3d.registry import carried, queries
+from mys3d.registry.commands import BeginLayout, ChangeSettings
 from tests.grid import Pieces
 
 CAT = BlobRef(digest_of(b"a cat"), 5)
@@ -87,3 +88,75 @@ async def test_nothing_is_carried_while_a_home_has_no_vote(make_grid):
     grid = await carrying(await make_grid(3))
     await grid[0].ports.registry.set_voter(grid.ids[2], False)
     assert grid[0].ports.carrier.bytes_max() == 0
+
+
+class Trickle:
+    """Small PUTs to a running cluster. Counts syncs at worst: one for each entry, and for each write to volumes."""
+
+    def __init__(self, grid, finisher):
+        self.grid, self.finisher, self.count, self.writes_count, self.most_rows = grid, finisher, 0, 0, 0
+        self.began = len(grid.cluster.log)
+        put_many = grid[0].blobs.put_many
+
+        async def counted(blobs, touch):
+            self.writes_count += 1
+            await put_many(blobs, touch)
+
+        grid[0].blobs.put_many = counted
+
+    async def put(self, count, interval):
+        for _ in range(count):
+            self.count += 1
+            await put_small(self.grid[0].ports, Pieces(b"%d" % self.count), frozenset(), self.finisher(self.grid))
+            self.most_rows = max(self.most_rows, rows_count(self.grid))
+            await trio.sleep(interval)
+
+    def syncs_count(self):
+        return len(self.grid.cluster.log) - self.began + self.writes_count
+
+
+@pytest.fixture
+async def trickle(make_grid, finisher, nursery):
+    grid = await carrying(await make_grid(3))
+    for node in grid.nodes:
+        nursery.start_soon(node.ports.carrier.duty.run)
+    await trio.sleep(1)
+    return Trickle(grid, finisher)
+
+
+@pytest.mark.parametrize(("interval", "syncs_max"), [(0.5, 1.5), (5, 1.5), (12, 1.8)])
+async def test_at_a_low_rate_a_put_costs_fewer_than_two_syncs(trickle, autojump_clock, interval, syncs_max):
+    await trickle.put(60, interval)
+    await trio.sleep(limits.carried_report_seconds + 1)
+    assert (rows_count(trickle.grid), [node.blobs.usage().blobs_count for node in trickle.grid.nodes]) == (0, [60] * 3)
+    assert trickle.syncs_count() <= syncs_max * 60
+    assert trickle.most_rows <= limits.carried_report_bodies + 1
+
+
+async def test_the_end_of_a_burst_is_stored_at_once_and_no_body_waits_for_long(trickle, autojump_clock):
+    await trickle.put(20, 0.01)
+    await trio.sleep(2 * limits.carried_pace_seconds)
+    assert trickle.grid[1].blobs.usage().blobs_count == 20
+    await trickle.put(9, 1)
+    assert trickle.grid[1].blobs.usage().blobs_count < 29
+    await trio.sleep(limits.carried_store_seconds)
+    assert trickle.grid[1].blobs.usage().blobs_count == 29
+
+
+async def test_rows_go_at_once_when_all_nodes_settle(trickle, autojump_clock):
+    await trickle.put(2, 1)
+    for node in trickle.grid.nodes:
+        assert rows_count(trickle.grid) == 2
+        await node.ports.carrier.settle()
+    assert rows_count(trickle.grid) == 0
+
+
+async def test_a_change_of_the_layout_does_not_wait_for_more_bodies(trickle, autojump_clock):
+    await trickle.put(10, 1)
+    registry = trickle.grid[0].ports.registry
+    layout = queries.layout(registry.view())
+    await registry.propose(
+        BeginLayout(Epoch(layout.epoch + 1), tuple(trickle.grid.ids), ((0, 1, 2),) * len(layout.base))
+    )
+    await trio.sleep(1)
+    assert rows_count(trickle.grid) == 0

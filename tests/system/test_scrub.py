@@ -34,6 +34,8 @@ def test_a_scrub_finds_flipped_bits_and_heals_them_and_no_wrong_byte_is_served(o
     for key, body in bodies.items():
         client.put_object(Bucket="rot", Key=key, Body=body)
     tools.eventually(lambda: cluster.status()["health"] == "healthy", 60, "all copies are there")
+    counts = lambda: {node["disk"]["blobs_count"] for node in cluster.status()["nodes"]}  # noqa: E731
+    tools.eventually(lambda: counts() == {OBJECTS}, 60, "small bodies are in volumes")
     rotten = sorted(bodies)[:FLIPPED]
     for key in rotten:
         flip(cluster.data / "n2", bodies[key], dice.randrange(len(bodies[key])))

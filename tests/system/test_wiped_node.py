@@ -76,8 +76,7 @@ def wipe_and_wait(cluster: Any, count: int, seconds: float, eventually: Any) -> 
     """Lose all blobs of one node; return how long it took until every copy was there again, in seconds."""
     digests = put_many(cluster, count)
     eventually(lambda: cluster.status()["health"] == "healthy", 60, "all copies are there")
-    held = node_of(cluster, WIPED)["disk"]["blobs_count"]
-    assert held == count
+    eventually(lambda: node_of(cluster, WIPED)["disk"]["blobs_count"] == count, 60, "small bodies are in volumes")
     readers = Readers(cluster, digests, [name for name in cluster.names if name != WIPED])
     threads = [threading.Thread(target=readers.run, args=(number,)) for number in range(2)]
     for thread in threads:
@@ -92,9 +91,9 @@ def wipe_and_wait(cluster: Any, count: int, seconds: float, eventually: Any) -> 
 
         def is_whole() -> bool:
             node = node_of(cluster, WIPED)
-            return bool(node["reachable"]) and node["disk"]["blobs_count"] == held and node["blobs_missing"] == 0
+            return bool(node["reachable"]) and node["disk"]["blobs_count"] == count and node["blobs_missing"] == 0
 
-        eventually(is_whole, seconds, f"{held} blobs are on {WIPED} again", pause=1.0)
+        eventually(is_whole, seconds, f"{count} blobs are on {WIPED} again", pause=1.0)
         took = time.monotonic() - started
     finally:
         readers.halt.set()
