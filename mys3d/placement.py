@@ -5,6 +5,7 @@ capacity; of the homes there are, as many stay as these two allow. The answer de
 Method: water-filled targets under zone limits, keep, fill the deficits, then move from the fullest to the emptiest.
 """
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Final, TypeVar
 
@@ -39,6 +40,12 @@ def next_layout(
     """
     assert members, "a layout needs a storage member"
     return _Plan(members, previous, absent).table()
+
+
+def keeps_zones_apart(zone_of: Mapping[NodeId, str], table: Table) -> bool:
+    """True when no partition has more homes in one zone than it must. `zone_of` has the homes of `table`."""
+    limit = _per_zone_max(list(Counter(zone_of.values()).values()), replicas_count(len(zone_of)))
+    return all(max(Counter(zone_of[node] for node in homes).values()) <= limit for homes in dict.fromkeys(table))
 
 
 class _Plan:

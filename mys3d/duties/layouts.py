@@ -8,10 +8,11 @@ Source: docs/decisions/0026-layout-changes-always-finish.md, and 0051 for exclus
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from functools import lru_cache
 
 from mys3d.model.members import Layout, Member
 from mys3d.model.names import NodeId
-from mys3d.placement import next_layout
+from mys3d.placement import keeps_zones_apart, next_layout
 from mys3d.registry.commands import BeginLayout, ReleaseLayout, SealLayout
 
 LayoutStep = BeginLayout | SealLayout | ReleaseLayout
@@ -39,6 +40,8 @@ def layout_step(known: Situation) -> LayoutStep | None:
     layout, storage = known.layout, known.storage()
     if not storage:
         return None
+    if _is_rezoned(known, storage):
+        return _begin(known, storage)
     if not layout.target:
         return None if {member.id for member in storage} == nodes_of(layout.base) else _begin(known, storage)
     if layout.seal_index == 0:
@@ -61,6 +64,20 @@ def _lost_homes(known: Situation) -> set[NodeId]:
     storage = {member.id for member in known.members if member.is_storage()}
     fresh = nodes_of(known.layout.target) - nodes_of(known.layout.base) - set(known.layout.reported)
     return (nodes_of(known.layout.target) - storage) | set(filter(known.is_away, fresh))
+
+
+def _is_rezoned(known: Situation, storage: tuple[Member, ...]) -> bool:
+    """True when the homes of a settled layout have moved to other zones, so that copies can lie further apart. That
+    waits until all of them answer."""
+    if known.layout.target or not all(known.is_up(member.id) for member in storage):
+        return False
+    return _can_spread(storage, known.layout.base)
+
+
+@lru_cache(maxsize=4)  # a leader asks each second
+def _can_spread(storage: tuple[Member, ...], homes: Homes) -> bool:
+    zones = {member.id: member.zone for member in storage}
+    return zones.keys() == nodes_of(homes) and not keeps_zones_apart(zones, homes)
 
 
 def _taken_back(known: Situation, storage: tuple[Member, ...]) -> BeginLayout | None:

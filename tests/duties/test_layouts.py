@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import msgspec
 import pytest
 import trio
 from trio.testing import MockClock
@@ -10,6 +11,7 @@ from mys3d.admin.calls import Act
 from mys3d.duties.layouts import Situation, layout_step, nodes_of
 from mys3d.model.members import Addresses, Layout, Member, MemberState
 from mys3d.model.names import Epoch, LogIndex, NodeId
+from mys3d.placement import next_layout
 from mys3d.registry import queries
 from mys3d.registry.commands import (
     BeginLayout,
@@ -198,3 +200,18 @@ def test_no_change_begins_for_a_newcomer_that_does_not_answer_or_without_any_hom
     assert layout_step(known(settled, "1234", silent="4")) is None
     assert isinstance(layout_step(known(settled, "1234", silent="3")), BeginLayout)
     assert layout_step(known(settled, "123", leaving="123")) is None
+
+
+@pytest.mark.parametrize(("zones", "moves"), [("aaaa", False), ("abcd", False), ("aabb", False), ("aabc", True)])
+def test_copies_move_when_nodes_are_given_zones_that_can_keep_them_further_apart(zones: str, moves: bool) -> None:
+    before = known(moving("123", "123"), "1234")
+    layout = Layout(1, Epoch(1), Epoch(0), LogIndex(0), next_layout(before.members, ()))
+    rows = tuple(msgspec.structs.replace(row, zone=zone) for row, zone in zip(before.members, zones, strict=True))
+    rezoned = replace(before, members=rows, layout=layout)
+    step = layout_step(rezoned)
+    assert isinstance(step, BeginLayout) == moves
+    assert layout_step(replace(rezoned, is_up=lambda node: node != FOUR)) is None
+    if moves:
+        base = tuple(tuple(step.nodes[number] for number in homes) for homes in step.target)
+        assert all({THREE, FOUR} < set(homes) for homes in base)
+        assert layout_step(replace(rezoned, layout=msgspec.structs.replace(layout, base=base))) is None
