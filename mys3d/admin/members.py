@@ -124,7 +124,7 @@ async def _plan(ports: Ports, members: tuple[Member, ...], member: Member, act: 
         seconds = int(size * max(gained.values()) / limits.moved_bytes_per_second)
     copies = replicas_count(len(staying) + member.is_storage())
     is_held = is_up(ports, member) and act is not Act.PAUSE
-    copies_now = min(copies, len(up) + is_held) if is_held else min(copies - 1, len(up))
+    copies_now = min(copies, len(up) + 1) if is_held else min(copies - (member.id in nodes_of(layout.base)), len(up))
     voters_up = sum(is_up(ports, each) for each in members if each.id in voters and (is_held or each.id != member.id))
     copies_after = replicas_count(len(staying)) if moves else copies
     takers = len(up) + (is_held and not moves)  # of new blobs

@@ -9,7 +9,7 @@ from trio.testing import MockClock
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
 from mys3d.admin.damage import find_lost
-from mys3d.admin.members import remove_member
+from mys3d.admin.members import depart, remove_member
 from mys3d.duties.absences import Watched, absence_step
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc import Collector, Epochs
@@ -230,6 +230,8 @@ async def test_beside_an_excluded_node_three_homes_stay_and_it_is_removed_withou
         with pytest.raises(Rejected, match="n5 does not answer"):
             await town.depart(Act.DRAIN, 2)
         epoch = layout_of(town).epoch
+        plan = await depart(town.grid[0].ports, None, None, calls.Depart(Act.REPLACE, "n5", dry_run=True))
+        assert (plan.moved_bytes, plan.copies_now, plan.copies_after) == (0, 3, 3)
         await town.depart(Act.REPLACE, 4)
         await trio.sleep(5.0)
         assert (town.is_member(4), layout_of(town).epoch) == (False, epoch)
