@@ -6,7 +6,7 @@ back; `layouts` moves the partitions. Source: docs/decisions/0051-copies-are-reb
 """
 
 import contextlib
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Final
 
 import structlog
@@ -18,7 +18,7 @@ from mys3d.duties.layouts import nodes_of
 from mys3d.duties.rebuilds import Outlook, Rebuild, Stage, reached, rebuilds
 from mys3d.engine.homes import present_layout
 from mys3d.errors import Unavailable
-from mys3d.model.members import Intent, Member, partition_bits
+from mys3d.model.members import Intent, Member, MemberState, partition_bits
 from mys3d.model.names import Instant, NodeId
 from mys3d.ports import NodeStatus, Ports
 from mys3d.registry import members, queries
@@ -27,6 +27,7 @@ from mys3d.registry.commands import UpdateMember
 log = structlog.get_logger("mys3d.duties")
 
 _NOT_AWAY: Final = Instant(0)
+_NO_SAMPLE: Final = (0.0, 0.0)
 _GIVEN_UP: Final = (Stage.MAINTENANCE, Stage.TOO_FEW, Stage.SWITCHED_OFF, Stage.NO_ROOM)
 
 
@@ -47,6 +48,8 @@ def absence_step(known: Outlook, watched: Watched) -> UpdateMember | None:
 
 def _when_away(known: Outlook, watched: Watched) -> UpdateMember | None:
     member, stage = watched.member, watched.rebuild.stage if watched.rebuild else None
+    if member.state is not MemberState.ACTIVE:  # it has not arrived yet, or is being removed
+        return None
     if member.is_excluded:
         if stage in _GIVEN_UP:
             return UpdateMember(member.id, is_excluded=False)
@@ -96,6 +99,7 @@ class Absences:
     def __init__(self, ports: Ports) -> None:
         self._ports: Final = ports
         self._seen: dict[NodeId, tuple[tuple[bool, Intent], float]] = {}  # up or not; since when, on trio's clock
+        self._sample = (-NEVER, _NO_SAMPLE)  # when the size of a partition was last estimated, and the result
         pace = limits.absence_look_seconds
         self.duty: Final = Duty(ports, "absences", self._look, lambda: pace if self._seen else NEVER, pace_seconds=pace)
 
@@ -110,6 +114,8 @@ class Absences:
 
     def _is_settled(self, member: Member) -> bool:
         """True for a member that is up and has no mark, or that is known to be away and is no home."""
+        if member.state is not MemberState.ACTIVE:
+            return True
         if self._is_near(member.id):
             return not (member.away_since or member.is_excluded or member.former_partitions)
         if not member.away_since or member.is_storage():
@@ -126,9 +132,9 @@ class Absences:
             return
         answers = await self._ask_all()
         known = self._outlook(answers)
-        if any(each.stage in (Stage.DUE, Stage.RETURNING) for each in rebuilds(known)):  # else the size is not needed
-            partition = await registry.scan(queries.average_partition)
-            known = replace(self._outlook(answers), partition=partition)
+        if any(each.stage in (Stage.DUE, Stage.RETURNING) for each in rebuilds(known)):  # a yes needs a new estimate
+            self._sample = (trio.current_time(), await registry.scan(queries.average_partition))
+            known = self._outlook(answers)
         steps = [step for watched in self._watch(known) if (step := absence_step(known, watched)) is not None]
         for step in steps:
             await registry.propose(step)
@@ -156,7 +162,9 @@ class Absences:
         everyone = queries.members(view)
         up = reached(answers).union(member.id for member in everyone if self._is_near(member.id))
         disks = {node: answer.disk for node, answer in answers.items()} | {ports.node: ports.blobs.usage()}
-        return Outlook(everyone, present_layout(ports), queries.settings(view), ports.clock.now(), up, disks)
+        sampled_at, sample = self._sample
+        partition = sample if trio.current_time() - sampled_at < limits.absence_steady_seconds else _NO_SAMPLE
+        return Outlook(everyone, present_layout(ports), queries.settings(view), ports.clock.now(), up, disks, partition)
 
     def _watch(self, known: Outlook) -> list[Watched]:
         now, plans, before = trio.current_time(), {each.node: each for each in rebuilds(known)}, self._seen

@@ -39,6 +39,7 @@ def test_an_absence_is_recorded_from_its_beginning_unless_it_is_short_or_announc
     assert step(known, 3, seconds=4.0) is None
     assert step(known, 3, seconds=6.0) == UpdateMember(pure.N[3], away_since=known.now - 6000)
     assert step(pure.change(known, 3, intent=pure.Intent.PAUSE), 3) is None
+    assert step(pure.change(known, 3, state=pure.MemberState.JOINING), 3) is None
 
 
 def test_a_leader_that_has_just_begun_watches_for_a_minute_before_it_excludes_or_includes() -> None:
