@@ -20,7 +20,8 @@ from mys3d.registry.transaction import Reader, Transaction
 
 _STEP: Final = 389  # coprime to 1,024: partitions are looked at from all over the digests
 _BLOBS_MIN: Final = 2_000  # enough to estimate the size of all; where there are fewer, all are counted
-_BLOBS_MAX: Final = 20_000  # of one partition: with more than that the estimate is too low
+_BLOBS_MAX: Final = 20_000  # that are read of one partition; how far they reach into it tells how many it has
+_SPAN: Final = 2**64 // limits.partitions_count  # of a partition, in the first eight bytes of digests
 
 
 class Reference(msgspec.Struct, frozen=True, array_like=True):
@@ -105,6 +106,9 @@ def average_partition(reader: Reader) -> tuple[float, float]:
     while partitions_count < limits.partitions_count and blobs_count < _BLOBS_MIN:
         number = Partition(partitions_count * _STEP % limits.partitions_count)
         found = referenced(reader, number, None, _BLOBS_MAX)
+        if len(found) == _BLOBS_MAX:
+            factor = _SPAN / (int.from_bytes(found[-1].digest[:8], "big") % _SPAN + 1)
+            return factor * len(found), factor * sum(blob.length for blob in found)
         partitions_count += 1
         blobs_count += len(found)
         bytes_count += sum(blob.length for blob in found)

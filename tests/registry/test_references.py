@@ -2,7 +2,7 @@
 
 import pytest
 
-from mys3d.model.body import StagedBody
+from mys3d.model.body import BlobRef, StagedBody
 from mys3d.registry import keys, references
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.queries import references_count
@@ -44,3 +44,10 @@ def test_removing_a_reference_that_was_never_counted_is_an_assertion_error(tx, m
 
 def test_markers_and_staged_bodies_name_no_blobs_themselves(make):
     assert references.blobs_of(None) == references.blobs_of(StagedBody(3, 40)) == ()
+
+
+def test_the_size_of_a_partition_is_estimated_from_its_beginning_when_it_is_too_large_to_read(tx, monkeypatch):
+    monkeypatch.setattr(references, "_BLOBS_MAX", 100)
+    for number in range(1, 400):  # spread evenly over the first partition
+        references.put_reference(tx, BlobRef((number * 2**246 // 400).to_bytes(32, "big"), 10), 1)
+    assert references.average_partition(tx) == pytest.approx((400, 4000))
