@@ -10,10 +10,11 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import lru_cache
 
-from mys3d.model.members import Layout, Member
+from mys3d.model.members import Layout, Member, MemberState
 from mys3d.model.names import NodeId
 from mys3d.placement import keeps_zones_apart, next_layout
 from mys3d.registry.commands import BeginLayout, ReleaseLayout, SealLayout
+from mys3d.registry.members import REPLACED_CHANGES
 
 LayoutStep = BeginLayout | SealLayout | ReleaseLayout
 Homes = tuple[tuple[NodeId, ...], ...]
@@ -43,7 +44,8 @@ def layout_step(known: Situation) -> LayoutStep | None:
     if _is_rezoned(known, storage):
         return _begin(known, storage)
     if not layout.target:
-        return None if {member.id for member in storage} == nodes_of(layout.base) else _begin(known, storage)
+        is_placed = {member.id for member in storage} == nodes_of(layout.base)
+        return None if is_placed or _awaits_successor(known) else _begin(known, storage)
     if layout.seal_index == 0:
         return SealLayout(layout.epoch) if known.may_seal else None
     if _lost_homes(known):
@@ -52,11 +54,28 @@ def layout_step(known: Situation) -> LayoutStep | None:
         return undone
     silent = nodes_of(layout.target) - set(layout.reported)
     if not layout.reported or not all(map(known.is_away, silent)):
-        return None
+        return _with_newcomers(known, storage)
     if not _gives_up(known):
         return ReleaseLayout(layout.epoch, tuple(sorted(silent)))
     is_better = {member.id for member in storage} != nodes_of(layout.target)
     return _begin(known, storage) if is_better else None
+
+
+def _awaits_successor(known: Situation) -> bool:
+    """True while a home was removed and another node is joining: its partitions then move once, and not twice."""
+    homes = nodes_of(known.layout.base)
+    is_vacant = any(each.state is MemberState.LEAVING and each.id in homes for each in known.members)
+    return is_vacant and any(each.state is MemberState.JOINING and not known.is_away(each.id) for each in known.members)
+
+
+def _with_newcomers(known: Situation, storage: tuple[Member, ...]) -> BeginLayout | None:
+    """The change that replaces one which is still being filled, to use the nodes that joined since: without them its
+    homes may be too small ever to finish it. None: there are none, or a member of 0.1 could not follow."""
+    newcomers = {member.id for member in storage} - nodes_of(known.layout.base) - nodes_of(known.layout.target)
+    if not newcomers or any(member.level < REPLACED_CHANGES for member in known.members):
+        return None
+    change = _begin(known, storage)
+    return change if change is not None and newcomers.intersection(change.nodes) else None
 
 
 def _lost_homes(known: Situation) -> set[NodeId]:

@@ -17,6 +17,7 @@ from mys3d.duties.duty import NEVER, Duty, caught_up
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import fetch_blob
 from mys3d.engine.homes import is_home, present_layout
+from mys3d.engine.survey import held_by_no_one, survey_members
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef, InlineBlobs, Unfound
@@ -57,6 +58,7 @@ class MissingCopies:
         self._due: Final[list[_Task]] = []  # a heap by time
         self._ready: Final[list[tuple[int, int, _Task]]] = []  # due already: a heap by copies left elsewhere, and order
         self._doubts_count = 0
+        self._has_dropped = False  # since the last scan began, unfound blobs left the queue to make room
         self._is_level = False  # True once everything is applied that was committed before this start
         self._known: Final[set[Digest]] = set()  # queued or being fetched
         self._in_flight: Final[set[Digest]] = set()  # of those, the ones whose push may still be on its way
@@ -109,7 +111,9 @@ class MissingCopies:
         self._reconciling.wake()
 
     def _rest_seconds(self) -> float:
-        """Until the next doubt, unless the cluster has no layout yet."""
+        """Until the next doubt, unless the cluster has no layout yet, or blobs had to leave the queue."""
+        if self._overflows():
+            return limits.repair_backoff_max_seconds
         return limits.repair_grace_seconds if self.reconciling else NEVER
 
     async def _repair(self) -> None:
@@ -127,11 +131,11 @@ class MissingCopies:
         """Wait until every referenced blob of `partitions` is held; return the log index at which that was so.
 
         Where homes are about to change, the blobs held here are verified too: the copies that will be deleted may be
-        the only good ones.
+        the only good ones. Blobs that no member holds are not waited for.
         """
         while True:
             started, doubts_count = trio.current_time(), self._doubts_count
-            checked_at, missing = await self._scan(partitions, self._moving())
+            checked_at, missing = await self._scan(partitions, self._moving(), counts_lost=False)
             if missing == 0 and self._doubts_count == doubts_count:  # else a held blob may be lost since
                 return checked_at
             # Walking all references is expensive: rest longer than it took before looking again.
@@ -148,8 +152,32 @@ class MissingCopies:
                     self._note(blob, limits.repair_grace_seconds if self._is_level else 0.0)
             elif isinstance(command, (BeginLayout, ReleaseLayout)):
                 self._look_again()
+                self._retry_unfound()
             elif self._unfound and isinstance(command, (DeleteObject, Reap)):
                 self._giving_up.wake()
+
+    def _retry_unfound(self) -> None:
+        """A node that has joined may have brought them."""
+        if self._unfound:
+            now = trio.current_time()
+            self._due[:] = [
+                task._replace(at=now, attempt=0) if task.blob.digest in self._unfound else task for task in self._due
+            ]
+            heapq.heapify(self._due)
+            self._announce()
+
+    def _overflows(self) -> bool:
+        """True while more blobs may be unfound than the queue keeps."""
+        return self._has_dropped or len(self._unfound) >= limits.repair_unfound_max
+
+    def _drop(self, blob: BlobRef) -> None:
+        """Leave a blob to the next scan, so that those which can be fetched get into the queue."""
+        self._known.discard(blob.digest)
+        self._unfound.pop(blob.digest, None)
+        self._has_dropped = True
+        self._announce()
+        if not self.reconciling:
+            self.doubt()
 
     async def _forget_given_up(self) -> None:
         """Stop counting missing blobs that nothing names any more. Else they count until the next attempt to fetch
@@ -174,7 +202,10 @@ class MissingCopies:
         if layout is None or not is_home(self._ports, layout, partition_of(blob.digest)):
             return
         if len(self._known) >= limits.repair_queue_max:
-            self.doubt()
+            if self._overflows():  # scans are repeated anyway, and other nodes keep asking for what no one has
+                self._drop(blob)
+            else:
+                self.doubt()
             return
         self._known.add(blob.digest)
         if delay:
@@ -182,6 +213,9 @@ class MissingCopies:
         self._queue(blob, 0, delay)
 
     def _queue(self, blob: BlobRef, attempt: int, delay: float) -> None:
+        if blob.digest in self._unfound and len(self._unfound) > limits.repair_unfound_max:
+            self._drop(blob)
+            return
         self._order += 1
         heapq.heappush(self._due, _Task(trio.current_time() + delay, self._order, attempt, blob))
         self._announce()
@@ -267,10 +301,11 @@ class MissingCopies:
             await caught_up(self._ports)
             self._is_level = True
         doubts_count, layout = self._doubts_count, queries.layout(self._ports.registry.view())
+        self._has_dropped = False
         if layout is not None:
             await self._scan(sorted(_own_partitions(self._ports, layout), key=self._rank))
-        self.reconciling = layout is None or self._doubts_count != doubts_count
-        self.is_in_doubt = self.is_in_doubt and self.reconciling
+        self.reconciling = layout is None or self._doubts_count != doubts_count or self._overflows()
+        self.is_in_doubt = (self.is_in_doubt and self.reconciling) or self._overflows()
 
     def _moving(self) -> frozenset[Partition]:
         """The partitions that are moving to other homes."""
@@ -281,7 +316,7 @@ class MissingCopies:
         return frozenset(Partition(number) for number, (base, target) in pairs if set(base) != set(target))
 
     async def _scan(
-        self, partitions: Sequence[Partition], verified: frozenset[Partition] = frozenset()
+        self, partitions: Sequence[Partition], verified: frozenset[Partition] = frozenset(), *, counts_lost: bool = True
     ) -> tuple[LogIndex, int]:
         """Compare all references of `partitions` with the blobs held; queue what is missing and count it. Of the
         partitions in `verified` a blob that is held counts only if it is right.
@@ -296,10 +331,21 @@ class MissingCopies:
             for stretch in _ascending(found):
                 lacking = await self._ports.blobs.missing(stretch)
                 lacking += await self._rotten(stretch, verified)
-                missing += len(lacking)
+                missing += len(lacking) - (0 if counts_lost else await self._lost_count(lacking))
                 for blob in lacking:
                     await self._note_with_room(blob)
         return checked_at, missing
+
+    async def _lost_count(self, lacking: Sequence[BlobRef]) -> int:
+        """How many of these no member holds. All are asked now: an earlier failure says nothing of a node that has
+        joined since. 0 while a member or a directory is away."""
+        suspects = [blob for blob in lacking if blob.digest in self._unfound or self._overflows()]
+        suspects = [blob for blob in suspects if self._ports.carrier.find(blob.digest) is None]
+        if not suspects:
+            return 0
+        survey = await survey_members(self._ports)
+        lost = set() if survey.away else await held_by_no_one(self._ports, survey, suspects)
+        return 0 if survey.away else len(lost)
 
     async def _rotten(self, blobs: Sequence[BlobRef], partitions: frozenset[Partition]) -> list[BlobRef]:
         """Those of `blobs` in `partitions` whose copy here is damaged."""

@@ -99,6 +99,7 @@ repair_bytes_max: Final = 32 * MIB  # ... and large ones do not fill the memory
 lost_named_max: Final = 20  # objects without a good copy that a doctor names
 lost_listed_max: Final = 1_000  # ... and the command that lists them
 unfound_listed_max: Final = 1_000  # blobs without any copy, in one status: 50 KB
+repair_unfound_max: Final = repair_queue_max // 2  # of the queue, for blobs that no node had: the rest is for others
 repair_grace_seconds: Final = 1.0  # a commit may be applied before the push that belongs to it has arrived
 repair_backoff_max_seconds: Final = 64.0
 repair_scan_rows: Final = 1_000  # references one reconcile step reads from the registry

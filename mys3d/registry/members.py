@@ -26,6 +26,7 @@ TIMES_OF_RENAMES: Final = 2  # from this level on, a version says when it was re
 STRICT_POLICIES: Final = 3  # from this level on, a new policy allows the tags of an upload only if it says so
 LARGE_OBJECTS: Final = 2  # from this level on, objects have up to 48.8 TiB and not 5
 UNIQUE_NAMES: Final = 2  # from this level on, a node that joins has a name of its own
+REPLACED_CHANGES: Final = 2  # from this level on, a running change of the layout can be replaced by another
 ROTATION: Final = 2  # from this level on, the cluster's own keys can be rotated
 KEY_USES: Final = 2  # from this level on, the last use of an access key is recorded
 FORM_EVENTS: Final = 2  # from this level on, an upload by a form is an event of its own kind
