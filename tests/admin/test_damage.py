@@ -202,3 +202,19 @@ async def test_giving_up_an_object_leaves_its_replica(sites: Any, autojump_clock
         assert await _remove(a.ports, lost) is is_removed
     await sites.settle()
     assert (a.contents(), b.contents()) == (copies[:1], copies)
+
+
+async def test_former_members_are_named_for_what_was_written_before_the_recovery_until_they_return(
+    make_grid: MakeGrid,
+) -> None:
+    grid = await make_grid(2)
+    await lose(grid, "gone")
+    ports = grid[0].ports
+    (lost,) = (await find_lost(ports, grid[0].missing)).objects
+    for recovered_at, former in [(lost.modified_at, ("n3",)), (lost.modified_at - 1, ())]:
+        row = msgspec.structs.replace(
+            queries.cluster(ports.registry.view()), created_at=recovered_at, former=("n2", "n3")
+        )
+        ports.registry.rows.commit([(keys.CLUSTER, codec.encode(row))])
+        report = await find_lost(ports, grid[0].missing)
+        assert (report.former, "n3 may still hold" in sentences_of(report)[0]) == (former, bool(former))

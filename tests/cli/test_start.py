@@ -13,8 +13,9 @@ import pytest
 
 from mys3d.cli.configuration import config_of
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.start import BYTES_MAX, read_token
-from mys3d.node import known_directories
+from mys3d.cli.start import BYTES_MAX, _join, read_token
+from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable
+from mys3d.node import joining, known_directories
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
 from tests.free_ports import free_port_run
@@ -241,3 +242,32 @@ def test_a_machine_joins_with_the_token_that_is_piped_to_it(tmp_path: Path) -> N
     )
     assert done.returncode == Exit.UNREACHABLE
     assert UNREACHABLE in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("refusal", "given", "code", "hint"),
+    [
+        (Rejected(Reason.TOKEN_INVALID), ["--replace", "n3"], 5, "mys3d token --replace n3"),
+        (Rejected(Reason.NO_SUCH_MEMBER, "no member is called n7"), ["--replace", "n7"], 6, "without --replace"),
+        (Rejected(Reason.MEMBER_EXISTS, "n3 is still a member"), ["--rejoin"], 7, "mys3d start --data '{}'"),
+        (
+            Rejected(Reason.NAME_TAKEN, "n3 does not answer: `mys3d token --replace n3`, `mys3d join - --replace n3`"),
+            ["--rejoin"],
+            7,
+            "`mys3d token --replace n3`, `mys3d join - --replace n3 --rejoin --data '{}'`",
+        ),
+        (Unavailable(f"h:1 did not admit this node: {NO_MAJORITY} is within reach"), [], 4, "run `mys3d recover`"),
+    ],
+)
+async def test_the_advice_of_a_refused_join_fits_what_was_typed(
+    tmp_path: Path, monkeypatch: Any, refusal: Exception, given: list[str], code: int, hint: str
+) -> None:
+    async def refuse(*_: object, **__: object) -> None:
+        raise refusal
+
+    data = tmp_path / "a node"
+    monkeypatch.setattr(joining, "join_cluster", refuse)
+    replaces = given[1] if "--replace" in given else ""
+    with pytest.raises(Failure) as failed:
+        await _join(config_of({"data": str(data)}), "token@h:1", replaces, "--rejoin" in given)
+    assert failed.value.code == code and failed.value.hint.endswith(hint.format(data))

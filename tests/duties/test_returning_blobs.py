@@ -19,11 +19,8 @@ from mys3d.model.members import Layout
 from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, ChangeSettings
 from tests.admin.test_damage import put
-from tests.duties import test_layouts
-from tests.duties.test_layouts import MakeTown, Town
+from tests.duties.town import MakeTown, Town
 from tests.grid import add_node, join
-
-make_town = test_layouts.make_town
 
 
 async def name_absent(town: Town, count: int) -> list[bytes]:

@@ -22,7 +22,8 @@ from mys3d.cli.nodes import read_node
 from mys3d.cli.root import root
 from mys3d.cli.suggestions import COMMAND
 from tests.free_ports import free_port_run
-from tests.system.conftest import START_SECONDS, clean_environment, eventually, s3_client
+from tests.released.software import TODAY, Software
+from tests.system.conftest import START_SECONDS, eventually, s3_client
 
 ACCESS_KEY, SECRET_KEY, BUCKET = "ROOTKEY", "root-secret-key", "kept"
 SETTINGS = {"MYS3D_GC_PERIOD_MS": "1000", "MYS3D_DEAD_AFTER_MS": "5000", "MYS3D_GATEWAYS": "0"}
@@ -60,6 +61,7 @@ class Machine:
     home: Path
     port: int
     environment: dict[str, str] = field(default_factory=dict)
+    software: Software = TODAY
     process: subprocess.Popen[bytes] | None = None
 
     @property
@@ -76,7 +78,7 @@ class Machine:
         with (self.home / "log").open("wb") as log:
             self.process = subprocess.Popen(
                 [*guard, sys.executable, "-m", "mys3d", *map(str, words)],
-                env=clean_environment() | SETTINGS | own | self.environment,
+                env=self.software.environment() | SETTINGS | own | self.environment,
                 cwd=self.home, stdin=subprocess.PIPE, stdout=log, stderr=log,
             )  # fmt: skip
         assert self.process.stdin is not None
@@ -185,9 +187,11 @@ class Site:
         self.machines.append(Machine(name, self.folder / f"machine {name}", free_port_run(1)))
         return self.machines[-1]
 
-    def form(self, count: int, objects_count: int = 24) -> list[Machine]:
+    def form(self, count: int, objects_count: int = 24, software: Software = TODAY) -> list[Machine]:
         """A healthy cluster with objects; each node lies in a zone of its own."""
         first, *others = machines = [self.machine() for _ in range(count)]
+        for each in machines:
+            each.software = software
         first.serve("start", "--name", first.name, "--zone", f"zone-{first.name}", "--bucket", BUCKET)
         for each in others:
             each.serve("join", "-", "--name", each.name, "--zone", f"zone-{each.name}", given=first.token())
