@@ -137,3 +137,24 @@ async def test_many_requests_share_few_answers_and_none_waits_for_ever(autojump_
     server.seconds = 3600
     with pytest.raises(Unavailable, match="too slow"):
         await transit.wrapping_key("mys3d")
+
+
+@pytest.mark.parametrize(("status", "pause_seconds"), [(400, 20 * 60), (403, 60)])
+async def test_a_refused_login_is_not_repeated_for_each_request(autojump_clock, status, pause_seconds):
+    transit = Transit(server := MemoryVault(fault=HttpAnswer(status)), WITH_ROLE)
+    for _ in range(10):
+        with pytest.raises(Unavailable, match=rf"status {status}.*tries again every {pause_seconds // 60} min"):
+            await transit.wrapping_key("team")
+        await trio.sleep(pause_seconds / 10)
+    assert len(server.requests) == 1
+    server.fault = None
+    await trio.sleep(1)
+    assert (await transit.wrapping_key("team")).name == "team"
+
+
+async def test_a_login_that_got_no_answer_is_repeated_at_once():
+    transit = Transit(server := MemoryVault(fault=Unavailable("refused")), WITH_ROLE)
+    with pytest.raises(Unavailable, match="cannot be reached"):
+        await transit.wrapping_key("team")
+    server.fault = None
+    assert (await transit.wrapping_key("team")).name == "team"
