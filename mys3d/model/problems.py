@@ -7,7 +7,9 @@ which it is shown.
 
 import enum
 import shlex
+from collections.abc import Iterable
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import Final
 
 import msgspec
@@ -44,6 +46,16 @@ class Kind(enum.StrEnum):
     ZONE_RISK = "zone-risk"
     UPGRADE_INCOMPLETE = "upgrade-incomplete"
     NAME_SHARED = "name-shared"
+    REPLICATION_FAILS = "replication-fails"
+    EVENTS_FAIL = "events-fail"
+    ACCESS_LOGS_FAIL = "access-logs-fail"
+    INVENTORY_FAILS = "inventory-fails"
+    KEY_SERVER_FAILS = "key-server-fails"
+    CERTIFICATE_EXPIRES = "certificate-expires"
+    CERTIFICATE_UNUSABLE = "certificate-unusable"
+    ACCESS_KEY_EXPIRES = "access-key-expires"
+    DISK_FILLING = "disk-filling"
+    WEBHOOK_FAILS = "webhook-fails"
 
 
 class Problem(msgspec.Struct, frozen=True):
@@ -120,6 +132,13 @@ class Warnings:
             self._present[key] = msgspec.structs.replace(problem, since=former.since or problem.since)
         elif len(self._present) < limits.node_warnings_max:
             self._present[key] = problem
+
+    def replace(self, kind: Kind, problems: Iterable[Problem]) -> None:
+        """Make these the warnings of one kind. So that it cannot crowd out the others, only the first ones count."""
+        present = {(kind, each.subject): each for each in islice(problems, limits.warnings_of_kind_max)}
+        self._present = {key: each for key, each in self._present.items() if key[0] != kind or key in present}
+        for problem in present.values():
+            self.put(problem)
 
     def clear(self, kind: Kind, subject: str = "") -> None:
         self._present.pop((kind, subject), None)

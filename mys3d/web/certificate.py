@@ -10,9 +10,12 @@ from typing import Final
 
 import structlog
 import trio
+from cryptography import x509
 
 from mys3d import limits
+from mys3d.duties.warnings import Served
 from mys3d.errors import Unavailable
+from mys3d.model.names import Instant
 
 log = structlog.get_logger("mys3d.web")
 
@@ -27,15 +30,22 @@ class Certificate:
         self.key: Final = key
         self._contexts: Final[list[ssl.SSLContext]] = []
         self._shown: Stamp | None = None  # None: nothing was loaded yet
+        self._expires_at: Instant | None = None
+        self._troubles: list[str] = []  # of the last two looks, if they failed
 
     def check(self) -> None:
         """Read both files. Raises Unavailable: what is wrong with them. Blocks."""
         try:
             stamp = self._stamp()
             ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(self.chain, self.key)
+            expires_at = _expiry_of(self.chain.read_bytes())
         except (OSError, ValueError) as error:  # ssl.SSLError is an OSError
             raise Unavailable(f"certificate {self.chain} and key {self.key} cannot be used: {error}") from error
-        self._shown = stamp
+        self._shown, self._expires_at = stamp, expires_at
+
+    def served(self, port: str) -> Served:
+        """Files that did not fit at one look only were being renewed."""
+        return Served(port, str(self.chain), self._expires_at, "".join(self._troubles[1:]))
 
     def attach(self, context: ssl.SSLContext) -> None:
         """Use renewed certificates in `context` too."""
@@ -60,12 +70,24 @@ class Certificate:
             try:
                 if await trio.to_thread.run_sync(self.renew):
                     log.info("the certificate was renewed", chain=str(self.chain))
+                self._troubles = []
             except Unavailable as error:
+                self._troubles = [*self._troubles[-1:], str(error.__cause__ or error)]
                 log.warning("the old certificate is kept", why=str(error))
 
     def _stamp(self) -> Stamp:
         chain, key = self.chain.stat(), self.key.stat()
         return chain.st_mtime_ns, chain.st_size, key.st_mtime_ns, key.st_size
+
+
+def _expiry_of(chain: bytes) -> Instant | None:
+    """When the first of its certificates expires. None: it is in a form that only OpenSSL reads."""
+    try:
+        ends = [each.not_valid_after_utc for each in x509.load_pem_x509_certificates(chain)]
+    except (ValueError, x509.InvalidVersion) as error:
+        log.warning("certificate.expiry_unknown", why=str(error))
+        return None
+    return Instant(int(1000 * min(ends).timestamp()))
 
 
 async def checked_certificate(files: tuple[Path, Path] | None) -> Certificate | None:

@@ -6,7 +6,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.model import problems
-from mys3d.model.problems import Kind, Severity, Template, Warnings, by_urgency
+from mys3d.model.problems import Kind, Problem, Severity, Template, Warnings, by_urgency
 
 
 @pytest.fixture
@@ -49,3 +49,15 @@ def test_warnings_are_bounded(down):
     for number in range(2 * limits.node_warnings_max):
         warnings.put(down.problem(str(number), why=""))
     assert len(warnings.all()) == limits.node_warnings_max
+
+
+def test_the_warnings_of_a_kind_are_replaced_together_and_keep_their_start() -> None:
+    def warning(kind: Kind, subject: str, since: int) -> Problem:
+        return Problem(kind, Severity.WARNING, subject, "", "", "", since=since)
+
+    board, other = Warnings(), warning(Kind.KEY_SERVER_FAILS, "", 1)
+    board.put(other)
+    board.replace(Kind.DISK_FILLING, [warning(Kind.DISK_FILLING, subject, 1) for subject in "ab"])
+    board.replace(Kind.DISK_FILLING, [warning(Kind.DISK_FILLING, subject, 2) for subject in "bcdefghijklmn"])
+    assert [(each.subject, each.since) for each in board.all()[:3]] == [("", 1), ("b", 1), ("c", 2)]
+    assert len(board.all()) == 1 + limits.warnings_of_kind_max

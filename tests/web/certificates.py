@@ -12,14 +12,14 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 DAY = datetime.timedelta(days=1)
 
 
-def write_pair(chain: Path, key: Path, *names: str) -> Path:
+def write_pair(chain: Path, key: Path, *names: str, days: int = 1) -> Path:
     """Write a certificate for 127.0.0.1, localhost and `names` with its authority, and its key.
 
     Returns the file of the authority alone, which is made for this one certificate.
     """
     authority, private = ec.generate_private_key(ec.SECP256R1()), ec.generate_private_key(ec.SECP256R1())
     root = (
-        _begun("an authority", "an authority", authority.public_key())
+        _begun("an authority", "an authority", authority.public_key(), days)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(x509.KeyUsage(*[False] * 5, True, *[False] * 3), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(authority.public_key()), critical=False)
@@ -28,7 +28,7 @@ def write_pair(chain: Path, key: Path, *names: str) -> Path:
     hosts: list[x509.GeneralName] = [x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]
     hosts += [x509.DNSName(name) for name in ("localhost", *names)]
     leaf = (
-        _begun((names or ("localhost",))[0], "an authority", private.public_key())
+        _begun((names or ("localhost",))[0], "an authority", private.public_key(), days)
         .add_extension(x509.SubjectAlternativeName(hosts), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
@@ -43,7 +43,7 @@ def write_pair(chain: Path, key: Path, *names: str) -> Path:
     return trusted
 
 
-def _begun(subject: str, issuer: str, key: ec.EllipticCurvePublicKey) -> x509.CertificateBuilder:
+def _begun(subject: str, issuer: str, key: ec.EllipticCurvePublicKey, days: int) -> x509.CertificateBuilder:
     now = datetime.datetime.now(datetime.UTC)
     return (
         x509.CertificateBuilder()
@@ -52,5 +52,5 @@ def _begun(subject: str, issuer: str, key: ec.EllipticCurvePublicKey) -> x509.Ce
         .public_key(key)
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - DAY)
-        .not_valid_after(now + DAY)
+        .not_valid_after(now + days * DAY)
     )

@@ -2,6 +2,7 @@
 
 import contextlib
 import ssl
+import time
 from pathlib import Path
 from typing import Any
 
@@ -123,3 +124,21 @@ def test_files_that_vanish_are_reported(pair: Certificate) -> None:
     pair.chain.unlink()
     with pytest.raises(Unavailable, match="cannot be read"):
         pair.renew()
+
+
+async def test_the_end_of_the_certificate_in_use_is_known_and_so_is_a_renewal_that_stays_broken(
+    pair: Certificate, nursery: trio.Nursery, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "certificate_look_seconds", 0.001)
+    pair.check()
+    first = pair.served("s3")
+    assert first.expires_at == pytest.approx(1000 * (time.time() + 86_400), abs=600_000) and not first.trouble
+    pair.key.write_text("no key")
+    nursery.start_soon(pair.watch)
+    with trio.fail_after(30):
+        while not pair.served("s3").trouble:  # noqa: ASYNC110 # it has no event
+            await trio.sleep(0.001)
+        assert pair.served("s3").expires_at == first.expires_at
+        write_pair(pair.chain, pair.key, "second")
+        while pair.served("s3").trouble:  # noqa: ASYNC110 # as above
+            await trio.sleep(0.001)

@@ -1,0 +1,130 @@
+"""Warnings that only one node can find: its certificates, and its key server.        Floor: duties. Called by: node.
+
+Law: a node looks by itself, so a warning does not depend on a request that runs into the trouble. It is on the board of
+the node for as long as it is true. The certificates between nodes last 50 years, and are not watched.
+"""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Final
+
+from mys3d import limits
+from mys3d.duties.duty import NEVER, Duty
+from mys3d.errors import Unavailable
+from mys3d.meters import Gauge
+from mys3d.model.encryption import OWN_KEY
+from mys3d.model.names import Instant
+from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.ports import Ports
+from mys3d.registry import queries
+from mys3d.s3.dates import iso_date
+
+EXPIRY: Final = Gauge("mys3d_certificate_expiry_timestamp_seconds", "When the certificate of a port expires.", "port")
+
+_RENEW: Final = "Replace the file and its key with renewed ones. The node loads them without a restart."
+CERTIFICATE_EXPIRES: Final = Template(
+    "certificate-expires",
+    Kind.CERTIFICATE_EXPIRES,
+    Severity.WARNING,
+    "The certificate {path} of {node} expires at {time}.",
+    "From then on, clients refuse to connect to this node.",
+    _RENEW,
+)
+CERTIFICATE_EXPIRED: Final = Template(
+    "certificate-expired",
+    Kind.CERTIFICATE_EXPIRES,
+    Severity.WARNING,
+    "The certificate {path} of {node} expired at {time}.",
+    "Clients refuse to connect to this node.",
+    _RENEW,
+)
+CERTIFICATE_UNUSABLE: Final = Template(
+    "certificate-unusable",
+    Kind.CERTIFICATE_UNUSABLE,
+    Severity.WARNING,
+    "{node} cannot load its certificate {path}: {reason}",
+    "It serves the previous certificate for now, but would not start again.",
+    "Put a certificate and its matching key in place. The node loads them without a restart.",
+)
+KEY_SERVER_FAILS: Final = Template(
+    "key-server-fails",
+    Kind.KEY_SERVER_FAILS,
+    Severity.WARNING,
+    "{node} gets no key from the key server: {reason}",
+    "Requests to this node for objects with SSE-S3 or SSE-KMS fail.",
+    "Start or unseal the key server, and check its default key. If the kms settings are wrong, correct them and "
+    "restart the node.",
+)
+
+
+def own_name(ports: Ports) -> str:
+    """What status calls this node."""
+    member = queries.member(ports.registry.view(), ports.node)
+    return ports.node if member is None else member.name
+
+
+def time_of(instant: int) -> str:
+    """`2026-10-21 07:28 UTC`"""
+    return f"{iso_date(Instant(instant))[:16].replace('T', ' ')} UTC"
+
+
+@dataclass(frozen=True, slots=True)
+class Served:
+    """The certificate that a port shows."""
+
+    port: str  # "s3" or "admin"
+    path: str
+    expires_at: Instant | None  # of the certificate in its chain that expires first; None: not known
+    trouble: str  # why the present files are not loaded; empty: they are
+
+
+def certificates(ports: Ports, served: Callable[[], Iterable[Served]], *, has_any: bool) -> Duty:
+    async def look() -> None:
+        node, now, all_served = own_name(ports), ports.clock.now(), list(served())
+        for each in all_served:
+            if each.expires_at is not None:
+                EXPIRY.set(each.expires_at / 1000, each.port)
+        ports.warnings.replace(
+            Kind.CERTIFICATE_EXPIRES, filter(None, (_expiry(each, node, now) for each in all_served))
+        )
+        unusable = [
+            CERTIFICATE_UNUSABLE.problem(f"{node}:{each.path}", now, node=node, path=each.path, reason=each.trouble)
+            for each in all_served
+            if each.trouble
+        ]
+        ports.warnings.replace(Kind.CERTIFICATE_UNUSABLE, unusable)
+
+    return Duty(ports, "certificates", look, limits.certificate_look_seconds if has_any else NEVER)
+
+
+def _expiry(served: Served, node: str, now: Instant) -> Problem | None:
+    if served.expires_at is None or now < served.expires_at - limits.warning_ahead_days * limits.day_ms:
+        return None
+    template = CERTIFICATE_EXPIRES if now < served.expires_at else CERTIFICATE_EXPIRED
+    return template.problem(f"{node}:{served.path}", now, node=node, path=served.path, time=time_of(served.expires_at))
+
+
+class KeyServerProbe:
+    """Asks for the default key as an upload does. So it shares their token, their cache and their pause after a
+    refused login."""
+
+    def __init__(self, ports: Ports) -> None:
+        self._ports: Final = ports
+        self._failing_since = 0  # 0: the last probe succeeded
+        self._rest_seconds = NEVER if ports.key_server is None else 0.0
+        self.duty: Final = Duty(ports, "key-server", self._look, lambda: self._rest_seconds)
+
+    async def _look(self) -> None:
+        ports, found = self._ports, []
+        assert ports.key_server is not None, "without a key server the duty never wakes"
+        try:
+            await ports.key_server.wrapping_key(OWN_KEY)
+        except Unavailable as error:
+            if self._failing_since:  # one lost request needs no person
+                node = own_name(ports)
+                found.append(KEY_SERVER_FAILS.problem(node, self._failing_since, node=node, reason=error))
+            self._failing_since = self._failing_since or ports.clock.now()
+            self._rest_seconds = limits.key_server_again_seconds
+        else:
+            self._failing_since, self._rest_seconds = 0, limits.key_server_probe_seconds
+        ports.warnings.replace(Kind.KEY_SERVER_FAILS, found)
