@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.duties.delivery import deliver, each, needs_to_deliver, target_now
 from mys3d.duties.duty import Duty
+from mys3d.duties.warnings import own_name
 from mys3d.engine import authors
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.needs import Need
@@ -26,6 +27,7 @@ from mys3d.meters import Counter
 from mys3d.model.acl import Acl, Grants
 from mys3d.model.authors import Author
 from mys3d.model.names import BucketName, Instant
+from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.shares import shed
 from mys3d.policy.decide import Resource
 from mys3d.policy.delivery import Origin, Service
@@ -37,6 +39,14 @@ from mys3d.s3 import access_log
 
 LOST: Final = Counter("mys3d_access_log_lost_lines_total", "Lines of access logs that were not stored.", "why")
 BY_EVENT: Final = "EventTime"
+LOGS_FAIL: Final = Template(
+    "access-logs-fail",
+    Kind.ACCESS_LOGS_FAIL,
+    Severity.WARNING,
+    "The access log of {subject} cannot be written to {destination}: {reason}",
+    "Requests to this bucket are missing from its log.",
+    "Correct the destination bucket or the permission, or turn logging off. It is tried again every five minutes.",
+)
 
 log = structlog.get_logger("mys3d.duties")
 
@@ -83,6 +93,7 @@ class AccessLogs:
         self._held_size = 0  # of lines that wait for the permission of their author: they wake no one
         self._writing: Final = trio.Lock()  # who writes at the end waits for the duty, and loses nothing of it
         self._duty: Duty | None = None
+        self._failures: dict[BucketName, tuple[Batch, Problem]] = {}  # by source
 
     def note(self, origin: Origin, target: LogTarget, folder: str, at: Instant, line: bytes) -> None:
         """Keep one line. `folder`: as `access_log.key_of` wants it."""
@@ -114,6 +125,7 @@ class AccessLogs:
 
     async def _write(self, ports: Ports, budget: BufferBudget, vault: Vault) -> None:
         self._held_size = 0
+        self._failures = {name: each for name, each in self._failures.items() if _is_refused(ports, each[0])}
         for batch in list(self._waiting):
             lines = self._waiting.pop(batch)
             self._size -= sum(map(len, lines))  # a slow write of one bucket's lines leaves the others their room
@@ -123,12 +135,24 @@ class AccessLogs:
             except Rejected as refusal:
                 LOST.add(len(lines), "refused")
                 log.warning("access_logs.refused", bucket=batch.origin.name, why=str(refusal))
+                self._note_failure(ports, batch, str(refusal))
             except S3Error as refusal:
                 self._held_size += self._put_back(batch, lines)
                 log.warning("access_logs.held", bucket=batch.origin.name, why=refusal.message)
+                self._note_failure(ports, batch, refusal.message)
             except (Unavailable, OutcomeUnknown):
                 self._put_back(batch, lines)
                 raise
+        ports.warnings.replace(Kind.ACCESS_LOGS_FAIL, [problem for _, problem in self._failures.values()])
+
+    def _note_failure(self, ports: Ports, batch: Batch, reason: str) -> None:
+        """Lines of a configuration that is gone need no person."""
+        source = batch.origin.name
+        if _present_target(ports, batch) is not None and len(self._failures) < limits.warnings_of_kind_max:
+            problem = LOGS_FAIL.problem(
+                source, ports.clock.now(), node=own_name(ports), destination=batch.target.bucket, reason=reason
+            )
+            self._failures[source] = (batch, problem)
 
     def _put_back(self, batch: Batch, lines: list[bytes]) -> int:
         """Returns their bytes."""
@@ -138,20 +162,37 @@ class AccessLogs:
         return size
 
 
+def _present_target(ports: Ports, batch: Batch) -> LogTarget | None:
+    """The configuration of its source now, if it is that of the batch, whoever saved it last."""
+    view = ports.registry.view()
+    source = queries.bucket(view, batch.origin.name)
+    present = None if source is None or source.owner != batch.origin.owner else LOGGING.of(view, source.id)
+    return present if present is not None and replace(present, author=batch.target.author) == batch.target else None
+
+
+def _is_refused(ports: Ports, batch: Batch) -> bool:
+    """True while the destination is missing or closed, also when no line waits for it."""
+    if _present_target(ports, batch) is None:
+        return False
+    key = access_log.key_of(batch.target.prefix, batch.folder, ports.clock.now(), "0")
+    try:
+        target_now(ports, Service.LOGS, batch.origin, batch.target.bucket, key)
+    except Rejected:
+        return True
+    return False
+
+
 async def _write_one(ports: Ports, budget: BufferBudget, vault: Vault, batch: Batch, lines: list[bytes]) -> None:
     """Raises Rejected: the lines are given up. S3Error AccessDenied: they wait for a permission or another author."""
     unique = ports.entropy.token(8).hex().upper()
     key = access_log.key_of(batch.target.prefix, batch.folder, batch.day or ports.clock.now(), unique)
-    view = ports.registry.view()
-    source = queries.bucket(view, batch.origin.name)
-    present = None if source is None or source.owner != batch.origin.owner else LOGGING.of(view, source.id)
-    is_wanted = present is not None and replace(present, author=batch.target.author) == batch.target
-    wanted = present if is_wanted and present is not None else batch.target  # who saves it again takes it over
+    view, present = ports.registry.view(), _present_target(ports, batch)
+    wanted = present or batch.target  # who saves it again takes it over
     target = target_now(ports, Service.LOGS, batch.origin, wanted.bucket, key)
     try:
         await authors.check(ports, wanted.author, needs_of(view, batch.origin, wanted, key))
     except S3Error as refusal:
-        if is_wanted:
+        if present is not None:
             raise
         raise Rejected(Reason.LOCKED, refusal.message) from refusal
     await deliver(ports, budget, vault, target, key, each(lines), "text/plain", batch.target.grants)

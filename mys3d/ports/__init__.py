@@ -510,6 +510,7 @@ class Ports:
     garbage: Garbage = field(default_factory=Garbage)
     duties: dict[str, Work] = field(default_factory=dict)  # by name
     warnings: Warnings = field(default_factory=Warnings)
+    watched: dict[str, tuple[int | str, ...]] = field(default_factory=dict)  # see duties/watchlist
     audit: Audit = field(default_factory=NoAudit)
     http: Http = field(default_factory=NoHttp)
     publisher: Callable[[], Publisher] = _no_publisher  # makes one for a message broker

@@ -248,3 +248,25 @@ async def test_a_log_is_encrypted_as_its_bucket_says_or_not_written(logged: Any)
 async def test_a_customers_key_in_a_link_is_not_logged(logged: Any) -> None:
     await logged("GET", "/photos/k?X-Amz-Server-Side-Encryption-Customer-Key=c2VjcmV0")
     assert "Customer-Key=hidden" in str(await written(logged))
+
+
+@pytest.mark.parametrize("remedy", ["permit", "turn off"])
+async def test_a_log_that_cannot_be_written_is_a_warning_until_it_can_or_is_turned_off(
+    logged: Any, remedy: str
+) -> None:
+    services = logged.services
+
+    async def warnings() -> list[str]:
+        await services.access_logs.write(services.ports, BufferBudget(), services.vault)
+        return [each.text for each in services.ports.warnings.all()]
+
+    await logged("DELETE", "/logs?policy")
+    await logged("GET", "/photos")
+    (text,) = await warnings()
+    assert text.startswith("The access log of photos cannot be written to logs: ")
+    assert await warnings() == [text], "also without further requests"
+    if remedy == "permit":
+        await logged("PUT", "/logs?policy", permission())
+    else:
+        await logged("PUT", "/photos?logging", b"<BucketLoggingStatus/>")
+    assert await warnings() == []

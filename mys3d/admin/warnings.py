@@ -1,0 +1,40 @@
+"""The warnings that follow from the registry.        Floor: admin. Called by: status.
+
+Law: they are made from the rows that this node has applied, without waiting, so they are known without a majority.
+"""
+
+from collections.abc import Iterable
+from itertools import islice
+from typing import Final
+
+from msgspec.structs import replace
+
+from mys3d import limits
+from mys3d.duties.watchlist import FINDERS, of_events
+from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.ports import Ports
+
+MORE: Final = Template(
+    "more-of-a-kind",
+    Kind.EVENTS_FAIL,  # or any other
+    Severity.WARNING,
+    "There are more warnings of the kind {kind} than are shown.",
+    "",
+    "The others appear as these are resolved.",
+)
+
+
+def cluster_warnings(ports: Ports) -> list[Problem]:
+    """At most `limits.warnings_of_kind_max` of each kind, and one that says that there are more."""
+    view, now = ports.registry.view(), ports.clock.now()
+    found = _first(Kind.EVENTS_FAIL, of_events(view))
+    for kind, finder in FINDERS.items():
+        found += _first(kind, (problem for each in ports.watched.get(kind, ()) for problem in finder(view, each, now)))
+    return found
+
+
+def _first(kind: Kind, problems: Iterable[Problem]) -> list[Problem]:
+    found = list(islice(problems, limits.warnings_of_kind_max + 1))
+    if len(found) > limits.warnings_of_kind_max:
+        found[-1] = replace(MORE.problem(kind=kind), kind=kind)
+    return found

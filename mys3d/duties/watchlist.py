@@ -1,0 +1,243 @@
+"""Warnings that follow from the registry: targets, inventories and access keys.        Floor: duties. Called by: node,
+admin.
+
+Law: a status reads only the few rows that may be in trouble, however many buckets and keys there are. Every node keeps
+the list of them, from applied commands and a slow scan. A warning is made from the present rows, so it ends at once.
+"""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from itertools import islice
+from typing import Any, Final
+
+import trio
+
+from mys3d import limits
+from mys3d.duties.duty import Duty
+from mys3d.duties.inventories import INVENTORIES, RUNS
+from mys3d.duties.warnings import time_of
+from mys3d.model import targets as forms
+from mys3d.model.access import Credential
+from mys3d.model.changes import Stream
+from mys3d.model.names import AccessKey, BucketId, Instant, UserId
+from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.ports import AppliedEntry, Ports
+from mys3d.registry import buckets, outbox, queries, replication, targets
+from mys3d.registry.buckets import PutDocument
+from mys3d.registry.commands import ChangeKey, NoteKeyUses, RecordCopies, SetReplication
+from mys3d.registry.events import queue_of
+from mys3d.registry.replication import REPLICATION
+from mys3d.registry.transaction import Reader
+
+EVENTS_FAIL: Final = Template(
+    "events-fail",
+    Kind.EVENTS_FAIL,
+    Severity.WARNING,
+    "Events cannot be delivered to the target {subject}, and {count} are waiting: {reason}",
+    "They take space in the registry until they are delivered.",
+    "Repair the target or restore the permission, and delivery resumes. `mys3d target test {subject}` tries the "
+    "target. `mys3d target remove {subject}` removes it and discards the events.",
+)
+_RESUME: Final = (
+    "Repair the target or restore the permission, and replication resumes. `mys3d replicate status {bucket}` shows the "
+    "details. `mys3d replicate remove {bucket} --name {target}` ends this replication."
+)
+REPLICATION_STOPPED: Final = Template(
+    "replication-stopped",
+    Kind.REPLICATION_FAILS,
+    Severity.WARNING,
+    "Replication of {bucket} to {target} has stopped: {reason}",
+    "The other site lacks the changes since then.",
+    _RESUME,
+)
+REPLICAS_FAIL: Final = Template(
+    "replicas-fail",
+    Kind.REPLICATION_FAILS,
+    Severity.WARNING,
+    "Replication of {bucket} to {target} fails for {count} of its versions: {reason}",
+    "The other site lacks these versions.",
+    _RESUME,
+)
+INVENTORY_FAILS: Final = Template(
+    "inventory-fails",
+    Kind.INVENTORY_FAILS,
+    Severity.WARNING,
+    "The inventory {name} of {bucket} cannot be delivered to {destination}: {reason}",
+    "No new inventory report is written.",
+    "Correct the destination bucket or the permission, or delete the inventory configuration. It is retried hourly.",
+)
+_KEEP_OR_DELETE: Final = (
+    "Extend it with `mys3d key change {subject} --expires 90d`. If its clients have another key, or are to lose "
+    "access, delete it with `mys3d key delete {subject}`."
+)
+KEY_EXPIRES: Final = Template(
+    "access-key-expires",
+    Kind.ACCESS_KEY_EXPIRES,
+    Severity.WARNING,
+    "The access key {subject} of {user} is in use and expires at {time}.",
+    "From then on, its requests are refused.",
+    _KEEP_OR_DELETE,
+)
+KEY_EXPIRED: Final = Template(
+    "access-key-expired",
+    Kind.ACCESS_KEY_EXPIRES,
+    Severity.WARNING,
+    "The access key {subject} of {user} was in use and expired at {time}.",
+    "Its requests are refused.",
+    _KEEP_OR_DELETE,
+)
+
+
+def of_events(reader: Reader) -> Iterator[Problem]:
+    """Targets are few, and need no list."""
+    for target in targets.targets(reader):
+        queue = None if target.kind is forms.Kind.S3 else outbox.backlog(reader, Stream.EVENTS, queue_of(target))
+        if queue is not None and queue.trouble:
+            yield EVENTS_FAIL.problem(target.name, queue.oldest_at, count=queue.count, reason=queue.trouble)
+
+
+def _of_replication(reader: Reader, bucket: BucketId, _: Instant) -> Iterator[Problem]:
+    plan = replication.plan(reader, bucket)
+    links = [] if plan is None else [each for each in plan.links if each.target and (each.trouble or each.failed_count)]
+    if plan is None or not links:
+        return
+    name, rules = buckets.bucket_name(reader, bucket), REPLICATION.of(reader, bucket)
+    if name is None or rules is None:
+        return
+    for link in (each for each in links if rules.is_enabled(each.target)):
+        failed = replication.jobs(reader, link, True, 0, 1)
+        template = REPLICATION_STOPPED if link.trouble else REPLICAS_FAIL
+        yield template.problem(
+            f"{name}:{link.target}",
+            replication.lag(reader, plan, link)[1] or 0,
+            bucket=name,
+            target=link.target,
+            count=link.failed_count,
+            reason=link.trouble or "".join(job.failure for job in failed),
+        )
+
+
+def _of_inventories(reader: Reader, bucket: BucketId, _: Instant) -> Iterator[Problem]:
+    source = buckets.bucket_name(reader, bucket)
+    for name, run in RUNS.named(reader, bucket).items() if source else ():
+        wanted = INVENTORIES.of(reader, bucket, name) if run.trouble else None
+        if wanted is not None and wanted.is_enabled:
+            place = wanted.destination.bucket.name
+            yield INVENTORY_FAILS.problem(
+                f"{source}:{name}", run.began_at, name=name, bucket=source, destination=place, reason=run.trouble
+            )
+
+
+def _of_key(reader: Reader, access_key: AccessKey, now: Instant) -> Iterator[Problem]:
+    key = queries.credential(reader, access_key)
+    if key is None or key.expires_at is None or not _is_due(key, now):
+        return
+    user = queries.user(reader, UserId(key.user))
+    since = max(key.created_at, key.expires_at - limits.warning_ahead_days * limits.day_ms)
+    template = KEY_EXPIRES if now < key.expires_at else KEY_EXPIRED
+    yield template.problem(
+        access_key, since, user=key.user if user is None else user.name, time=time_of(key.expires_at)
+    )
+
+
+def _is_due(key: Credential, now: int) -> bool:
+    if key.expires_at is None or key.is_disabled or not key.used_at:
+        return False
+    is_in_use = now - key.used_at <= limits.key_in_use_days * limits.day_ms
+    return is_in_use and -limits.key_expired_days <= (key.expires_at - now) / limits.day_ms <= limits.warning_ahead_days
+
+
+# The warnings of one bucket or access key.
+FINDERS: Final[Mapping[Kind, Callable[[Reader, Any, Instant], Iterator[Problem]]]] = {
+    Kind.REPLICATION_FAILS: _of_replication,
+    Kind.INVENTORY_FAILS: _of_inventories,
+    Kind.ACCESS_KEY_EXPIRES: _of_key,
+}
+_COMMANDS: Final = frozenset((ChangeKey, NoteKeyUses, PutDocument, RecordCopies, SetReplication))
+
+
+class Watchlist:
+    """Keeps `Ports.watched`: by kind, the buckets and access keys that have a warning."""
+
+    def __init__(self, ports: Ports) -> None:
+        self._ports: Final = ports
+        self._changed: dict[tuple[Kind, int | str], None] = {}
+        self._scan_at = 0.0  # on the clock of trio
+        self.duty: Final = Duty(
+            ports, "watchlist", self.look, lambda: self._scan_at - trio.current_time(), pace_seconds=1.0
+        )
+        ports.registry.subscribe(self._on_applied)
+        ports.registry.on_replaced(self._scan_soon)
+
+    def _scan_soon(self) -> None:
+        self._scan_at = 0.0
+        self.duty.wake()
+
+    def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
+        for entry in entries:
+            if type(entry.command) in _COMMANDS and (changed := _changed_by(entry.command)):
+                self._changed.update(dict.fromkeys(changed))
+                self.duty.wake()
+        if len(self._changed) > limits.watch_page_rows:
+            self._changed.clear()
+            self._scan_soon()
+
+    async def look(self) -> None:
+        """Raises Unavailable."""
+        changed, self._changed = self._changed, {}
+        is_due, next_at = trio.current_time() >= self._scan_at, trio.current_time() + limits.watch_scan_seconds
+        self._scan_at = next_at if is_due else self._scan_at
+        try:
+            await self._judge(list(changed))
+            if is_due:
+                await self._scan()
+        except BaseException:
+            self._scan_at = 0.0  # a scan finds what these changes were
+            raise
+
+    async def _scan(self) -> None:
+        scan, count = self._ports.registry.scan, limits.watch_page_rows
+        await self._judge(await scan(_replicated))
+        bucket: BucketId | None = BucketId(0)
+        while bucket is not None:
+            found, bucket = await scan(partial(RUNS.buckets, after=bucket, limit=count))
+            await self._judge([(Kind.INVENTORY_FAILS, each) for each in found])
+        after = ""
+        while page := await scan(partial(queries.credentials, after=after, limit=count)):
+            now, after = self._ports.clock.now(), page[-1].access_key
+            await self._judge([(Kind.ACCESS_KEY_EXPIRES, key.access_key) for key in page if _is_due(key, now)])
+
+    async def _judge(self, candidates: list[tuple[Kind, int | str]]) -> None:
+        """List those of the candidates, and of the listed ones, that have a warning now."""
+        if not candidates:
+            return
+        watched = self._ports.watched
+        listed = [(kind, each) for kind in FINDERS for each in watched.get(kind, ())]
+        query = partial(_troubled, candidates=[*listed, *candidates], now=self._ports.clock.now())
+        troubled = await self._ports.registry.scan(query)
+        for kind in FINDERS:
+            found = (each for its_kind, each in troubled if its_kind is kind)
+            watched[kind] = tuple(islice(found, limits.watched_of_kind_max))
+
+
+def _changed_by(command: object) -> list[tuple[Kind, int | str]]:
+    match command:
+        case ChangeKey():
+            return [(Kind.ACCESS_KEY_EXPIRES, command.access_key)]
+        case NoteKeyUses():
+            return [(Kind.ACCESS_KEY_EXPIRES, access_key) for access_key, _ in command.uses]
+        case PutDocument() if command.kind.startswith(f"{RUNS.kind}/"):
+            return [(Kind.INVENTORY_FAILS, command.bucket)]
+        case RecordCopies() if command.trouble or any(result.failure for result in command.results):
+            return [(Kind.REPLICATION_FAILS, command.bucket)]
+        case SetReplication():
+            return [(Kind.REPLICATION_FAILS, command.bucket)]
+    return []
+
+
+def _replicated(reader: Reader) -> list[tuple[Kind, int | str]]:
+    return [(Kind.REPLICATION_FAILS, plan.bucket) for plan in replication.plans(reader)]
+
+
+def _troubled(reader: Reader, candidates: list[tuple[Kind, int | str]], now: Instant) -> list[tuple[Kind, int | str]]:
+    return [(kind, each) for kind, each in dict.fromkeys(candidates) if any(FINDERS[kind](reader, each, now))]

@@ -1,0 +1,47 @@
+"""Types a command of `mys3d` at a node in memory."""
+
+import shlex
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+from click.testing import CliRunner, Result
+
+from mys3d.admin.calls import CALLS
+from mys3d.admin.services import FUNCTIONS
+from mys3d.cli import admin_client, calling
+from mys3d.cli.root import root
+
+
+class _Unanswered(Exception):
+    """The command makes a call for the first time."""
+
+
+async def type_in(command: str, given: str = "", **parts: Any) -> Result:
+    """`parts`: of the node, as its calls name them. Questions are answered with yes.
+
+    The command cannot wait for the node, so it runs again for each call, with the answers so far.
+    """
+    answers: list[Any] = []
+    while True:
+        left = list(answers)
+
+        def ask_any(_data: Path, _method: str, path: str, fields: object = None, left: list[Any] = left) -> Any:
+            if not left:
+                raise _Unanswered(path[1:], fields or {})
+            return left.pop(0)
+
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(admin_client, "ask_any", ask_any)
+            patch.setattr("click.testing._NamedTextIOWrapper.isatty", lambda _: True)
+            patch.setattr(calling, "ask_yes", lambda *_, **__: True)
+            result = CliRunner().invoke(root, shlex.split(command)[1:], given, prog_name="mys3d")
+        if not isinstance(result.exception, _Unanswered):
+            assert result.exception is None or isinstance(result.exception, SystemExit), repr(result.exception)
+            return result
+        name, fields = result.exception.args
+        request = msgspec.convert(fields, CALLS[name].record)
+        function, names = FUNCTIONS[type(request)]
+        offered = {"request": request, "caller": None, **parts}
+        answers.append(msgspec.json.decode(msgspec.json.encode(await function(**{n: offered[n] for n in names}))))
