@@ -17,7 +17,7 @@ import trio
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.charts import Chart, chart_of, together
-from mys3d.duties.filling import growth, room_bytes
+from mys3d.duties.filling import room_bytes
 from mys3d.duties.history import History, step_seconds
 from mys3d.duties.recent import Recent, Served
 from mys3d.engine.admission import member_called
@@ -44,7 +44,7 @@ class Requests(msgspec.Struct, frozen=True):
 class Filling(enum.StrEnum):
     """How disks fill."""
 
-    UNKNOWN = "unknown"  # some node has not run for long enough
+    UNKNOWN = "unknown"  # the disks of some node are not known for long enough
     STEADY = "steady"  # no growth can be seen
     GROWING = "growing"
 
@@ -140,15 +140,14 @@ async def forecast(ports: Ports, steps: History, request: calls.Forecast) -> Ful
 async def _fullness(ports: Ports, steps: History) -> Fullness:
     """That of this node."""
     disk, free = ports.blobs.usage(), room_bytes(ports.blobs.usage())
-    times, used = steps.filling()
-    speed = growth(times, used)
+    speed, known_seconds = (None, 0) if steps.filling is None else steps.filling.speed()
     return Fullness(
         (),
         (),
         Filling.UNKNOWN if speed is None else Filling.GROWING if speed else Filling.STEADY,
         disk.size_bytes - disk.free_bytes,
         free,
-        times[-1] - times[0] if times else 0,
+        known_seconds,
         None if speed is None else round(86400 * speed),
         int(ports.clock.now() / 1000 + free / speed) if speed else None,
         "",

@@ -17,6 +17,7 @@ from typing import Final, NamedTuple
 import trio
 
 from mys3d import limits
+from mys3d.duties.filling import Filling
 from mys3d.meters import METERS, SECONDS, Counter, Gauge, Histogram, Labels
 from mys3d.ports import Ports
 
@@ -100,7 +101,8 @@ class _Counted:
 class History:
     """The steps of this node. `run` takes them."""
 
-    def __init__(self, ports: Ports) -> None:
+    def __init__(self, ports: Ports, filling: Filling | None = None) -> None:
+        self.filling: Final = filling  # the weeks of its disks; None: they are not kept
         self._ports: Final = ports
         self.steps: Final = Ring(limits.history_step_seconds, limits.history_steps_max)
         self.minutes: Final = Ring(_MINUTE, limits.history_minutes_max)
@@ -134,12 +136,6 @@ class History:
         now, ring = self._now(), self.steps if seconds <= _RECENT_SECONDS else self.minutes
         count = step_seconds(seconds, points) // ring.seconds
         return await put_together(ring.since(max(now - seconds, after)), count, now)
-
-    def filling(self) -> tuple[Sequence[int], Sequence[float]]:
-        """Times, and the bytes that were used then: one an hour, up to now."""
-        kept = self.minutes.since(0)
-        first = (len(kept.times) - 1) % 60 if kept.times else 0
-        return kept.times[first::60], kept.columns["used"][first::60]
 
     def _now(self) -> int:
         """The end of a step that is nearest."""

@@ -1,8 +1,8 @@
-"""The small files of a running node: `node.json` and `scrub.json`.        Floor: composition root. Called by: life.
+"""The small files of a running node: `node.json`, and the notes of duties.        Floor: composition root.
 
-The commands of this machine find the node by the first one; the second one stores the state of its scrub. Law: a file
-is there whole or not at all, and holds no secret. `node.json` is there while the node serves, and a start ignores one
-that is left from a power cut.
+Called by: life. The commands of this machine find the node by `node.json`. Law: a file is there whole or not at all,
+and holds no secret in plain text. `node.json` is there while the node serves, and a start ignores one that is left from
+a power cut.
 """
 
 import json
@@ -44,13 +44,15 @@ def announced(config: NodeConfig, addresses: Addresses, run: str) -> Iterator[No
 
 
 SCRUB_FILE: Final = "scrub.json"
+FILLING_FILE: Final = "filling.json"
+ALERTS_FILE: Final = "alerts.json"
 
 
-class ScrubFile:
-    """The note in a data directory."""
+class NoteFile:
+    """The note of one duty."""
 
-    def __init__(self, data: Path) -> None:
-        self._path: Final = data / SCRUB_FILE
+    def __init__(self, path: Path) -> None:
+        self._path: Final = path
 
     async def load(self) -> bytes | None:
         """None: there is none yet, or it cannot be read."""
@@ -63,7 +65,7 @@ class ScrubFile:
     def _load(self) -> bytes | None:
         try:
             return self._path.read_bytes()
-        except OSError:  # the note is optional: without it a round is repeated
+        except OSError:  # the note is optional: without it, its duty begins again
             return None
 
     def _save(self, text: bytes) -> None:

@@ -35,6 +35,7 @@ from mys3d.duties.comparison import Comparison
 from mys3d.duties.counting import counting
 from mys3d.duties.duty import Duty, run_duties
 from mys3d.duties.events import Events
+from mys3d.duties.filling import Filling
 from mys3d.duties.full_nodes import full_nodes
 from mys3d.duties.gc import Collector, Epochs
 from mys3d.duties.history import History
@@ -51,6 +52,8 @@ from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import Service, own_status
 from mys3d.duties.trash import emptying_trash
 from mys3d.duties.usage import Usage
+from mys3d.duties.warnings import KeyServerProbe, Served, certificates
+from mys3d.duties.watchlist import Watchlist
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.keychain import Keychain
 from mys3d.engine.listeners import Listeners
@@ -69,7 +72,7 @@ from mys3d.node.acquaintances import Acquaintances
 from mys3d.node.bootstrap import become_ready
 from mys3d.node.declaring import add_declared, add_webhooks, sources_of, without_declared
 from mys3d.node.doctor import advice
-from mys3d.node.files import ScrubFile, announced
+from mys3d.node.files import FILLING_FILE, SCRUB_FILE, NoteFile, announced
 from mys3d.node.gateways import machine
 from mys3d.node.gateways.desk import Parts
 from mys3d.node.gateways.pool import Pool
@@ -87,7 +90,7 @@ from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.web.admin_guard import Guard
 from mys3d.web.app import admin_app, s3_app
-from mys3d.web.certificate import checked_certificate
+from mys3d.web.certificate import Certificate, checked_certificate
 from mys3d.web.client import HttpClient
 from mys3d.web.console.pages import console_routes
 from mys3d.web.console.parts import Parts as Console
@@ -165,17 +168,30 @@ class Node:
         )
 
         # Duties
-        note, vault = ScrubFile(config.data), Vault(identity.cluster_key)
+        note, vault = NoteFile(config.data / SCRUB_FILE), Vault(identity.cluster_key)
         self.scrub = Scrub(ports, note.load, note.save)
         self.keys = Keychain(identity.node, identity.key, identity.cluster_key, identity.authority, vault)
         self.acquaintances = Acquaintances(ports, identity, self.keys, self.network, self.consensus, stop.set)
-        self.key_uses, self.usage, self.history = KeyUses(), Usage(ports), History(ports)
+        self._watch()
+        self.key_uses, self.usage, self.history = KeyUses(), Usage(ports), History(ports, self.filling)
         self.access_logs, self.own_budget = AccessLogs(), BufferBudget()  # of objects that the store writes itself
         self.recent = Recent(clock, config.slow_request_ms)
         self.listeners = Listeners()
         self.duties = self._background()
         service = Service(ports, self.missing, self.scrub, partial(own_part, ports, self.history, self.recent))
         inbound.attach(service, self.consensus, self.network.address_of)
+
+    def _watch(self) -> None:
+        """Make what finds warnings."""
+        ports, data = self.ports, self.config.data
+        disks = NoteFile(data / FILLING_FILE)
+        self.filling = Filling(ports, disks.load, disks.save)
+        self.certificates: dict[str, Certificate | None] = {}  # by port, once the ports are open
+        has_any = bool(self.config.certificate or self.config.admin_certificate)
+        self.expiry = certificates(ports, self._served, has_any=has_any)
+
+    def _served(self) -> list[Served]:
+        return [each.served(port) for port, each in self.certificates.items() if each is not None]
 
     def _background(self) -> list[Duty]:
         """The work that goes on beside requests."""
@@ -200,6 +216,10 @@ class Node:
             Collector(self.ports, self.missing).duty,
             rotation(self.ports, self.keys, self.identity.certificate, self._new_authority),
             *self.acquaintances.duties,
+            self.filling.duty,
+            self.expiry,
+            KeyServerProbe(self.ports).duty,
+            Watchlist(self.ports).duty,
         ]
 
     async def run(self, on_ready: Ready | None) -> None:
@@ -293,6 +313,7 @@ class Node:
             config.admin_endpoint or "",
             config.openid,
         )
+        await self._load_certificates()
         await serve_front(
             s3_app(
                 front,
@@ -316,11 +337,16 @@ class Node:
             ),
             str(config.admin_bind),
             shutdown=self.stop,
-            certificate=await checked_certificate(config.certificate),
-            admin_certificate=await checked_certificate(config.admin_certificate),
+            certificate=self.certificates["s3"],
+            admin_certificate=self.certificates["admin"],
             lender=self._gateways(services),
             task_status=task_status,
         )
+
+    async def _load_certificates(self) -> None:
+        self.certificates["s3"] = await checked_certificate(self.config.certificate)
+        self.certificates["admin"] = await checked_certificate(self.config.admin_certificate)
+        self.expiry.wake()
 
     def _services(self) -> Services:
         return replace(

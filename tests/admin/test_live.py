@@ -11,12 +11,13 @@ import trio
 from mys3d import limits
 from mys3d.admin import calls, live
 from mys3d.admin.calls import Shown
-from mys3d.duties.history import History, Step
+from mys3d.duties.filling import Filling
+from mys3d.duties.history import History
 from mys3d.duties.recent import Recent
 from mys3d.duties.service import Service
 from mys3d.errors import Rejected, Unavailable
 from mys3d.ports import Event, Ports, Spent
-from tests.grid import DeafListener
+from tests.grid import DeafListener, Paper
 
 
 class Node:
@@ -25,7 +26,9 @@ class Node:
     def __init__(self, grid: Any, number: int) -> None:
         node = grid[number]
         self.ports: Ports = node.ports
-        self.steps, self.recent = History(self.ports), Recent(self.ports.clock, slow_ms=100)
+        paper = Paper()
+        self.filling = Filling(self.ports, paper.load, paper.save)
+        self.steps, self.recent = History(self.ports, self.filling), Recent(self.ports.clock, slow_ms=100)
         tell = partial(live.own_part, self.ports, self.steps, self.recent)
         grid.network.detach(self.ports.node)
         grid.network.attach(self.ports.node, Service(self.ports, node.missing, node.scrub, tell), DeafListener())
@@ -114,13 +117,15 @@ async def test_nothing_is_said_of_the_future_before_something_is_known(nodes: Se
 
 
 async def test_the_first_node_that_is_full_is_named(nodes: Sequence[Node]) -> None:
-    now = nodes[0].ports.clock.now() // 1000
     for node, speed in zip(nodes, (1, 5), strict=True):
-        for hour in range(0, 9 * 3600, 60):
-            node.steps.minutes.add(now - 9 * 3600 + hour, Step(used=1000 + speed * hour))
+        for _ in range(9):
+            node.ports.clock.date += 3_600_000
+            node.ports.blobs.size_bytes -= speed * 3600
+            await node.filling.look()
+    now = nodes[0].ports.clock.now() // 1000
     found = await live.forecast(nodes[0].ports, nodes[0].steps, calls.Forecast())
     assert (found.state, found.bytes_per_day, found.first_full) == ("growing", 6 * 86400, "n2")
-    assert found.full_at == pytest.approx(now + found.free_bytes / 2 / 5, abs=2)
+    assert found.full_at == pytest.approx(now + nodes[1].ports.blobs.usage().free_bytes / 5, abs=2)
     assert found.known_seconds == 8 * 3600
 
 

@@ -59,9 +59,6 @@ async def test_days_are_shown_in_few_steps_and_no_unfinished_one(history: Histor
     assert [time % 3600 for time in steps.times] == [0] * len(steps.times)
     assert len(steps.times) in (2, 3)
     assert steps.columns["requests"][-1] == pytest.approx(1 / 60, rel=0.001)
-    times, used = history.filling()
-    assert [time - times[0] for time in times] == [0, 3600, 7200]
-    assert len(used) == 3
 
 
 def test_a_ring_keeps_the_newest_and_little_memory() -> None:

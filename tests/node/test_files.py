@@ -10,7 +10,7 @@ import pytest
 from mys3d.config import Address, NodeConfig
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses
-from mys3d.node.files import NODE_FILE, SCRUB_FILE, ScrubFile, announced
+from mys3d.node.files import NODE_FILE, SCRUB_FILE, NoteFile, announced
 
 ADDRESSES = Addresses("10.0.0.1:9000", "10.0.0.1:9001", "10.0.0.1:9002")
 RUN = "5" * 32
@@ -51,23 +51,23 @@ def test_a_file_of_a_dead_node_is_replaced(config: NodeConfig, tmp_path: Path) -
 
 
 async def test_what_was_saved_is_loaded_and_replaced_whole(tmp_path: Path) -> None:
-    assert await ScrubFile(tmp_path).load() is None
-    await ScrubFile(tmp_path).save(b"a longer note")
-    await ScrubFile(tmp_path).save(b"short")
-    assert await ScrubFile(tmp_path).load() == b"short"
+    assert await NoteFile(tmp_path / SCRUB_FILE).load() is None
+    await NoteFile(tmp_path / SCRUB_FILE).save(b"a longer note")
+    await NoteFile(tmp_path / SCRUB_FILE).save(b"short")
+    assert await NoteFile(tmp_path / SCRUB_FILE).load() == b"short"
     assert os.listdir(tmp_path) == [SCRUB_FILE]
 
 
 async def test_a_crash_while_it_is_written_leaves_the_old_note(tmp_path: Path) -> None:
-    await ScrubFile(tmp_path).save(b"old")
+    await NoteFile(tmp_path / SCRUB_FILE).save(b"old")
     (tmp_path / "scrub.new").write_bytes(b"ne")
-    assert await ScrubFile(tmp_path).load() == b"old"
-    await ScrubFile(tmp_path).save(b"new")
-    assert await ScrubFile(tmp_path).load() == b"new"
+    assert await NoteFile(tmp_path / SCRUB_FILE).load() == b"old"
+    await NoteFile(tmp_path / SCRUB_FILE).save(b"new")
+    assert await NoteFile(tmp_path / SCRUB_FILE).load() == b"new"
 
 
 async def test_a_file_that_cannot_be_written_or_read_is_reported(tmp_path: Path) -> None:
     (tmp_path / SCRUB_FILE).mkdir()
-    assert await ScrubFile(tmp_path).load() is None
+    assert await NoteFile(tmp_path / SCRUB_FILE).load() is None
     with pytest.raises(Unavailable, match=r"scrub\.json cannot be written"):
-        await ScrubFile(tmp_path).save(b"note")
+        await NoteFile(tmp_path / SCRUB_FILE).save(b"note")
