@@ -147,6 +147,7 @@ class Work:
     looked_at: int = 0  # wall clock in milliseconds at the end of the last successful step; 0: none yet
     share: float | None = None  # done of the current round, 0 to 1; None: no round is running
     trouble: str = ""  # why the last step failed; empty: it did not
+    failing_since: int = 0  # wall clock in milliseconds at the first of the steps that failed in a row
 
 
 @dataclass(slots=True)

@@ -93,6 +93,7 @@ class Duty:
 
     def _note(self, trouble: str) -> None:
         """Log once that a duty has failed for longer than an election takes."""
+        self.work.failing_since = (self.work.failing_since or self._ports.clock.now()) if trouble else 0
         self.work.trouble = trouble
         if not trouble:
             if self._is_known_to_fail:
