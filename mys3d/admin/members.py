@@ -6,7 +6,6 @@ mistake: a node that answers, or one of the last three that hold copies, needs -
 that reads and writes continue while it is away; if that is not certain, the answer is no.
 """
 
-from collections import Counter
 from collections.abc import Callable
 from typing import Final, TypedDict
 
@@ -15,7 +14,8 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
-from mys3d.admin.status import ClusterStatus, cluster_status
+from mys3d.admin.reports import collect_reports
+from mys3d.admin.tolerance import obstacles
 from mys3d.admin.troubles import Trouble
 from mys3d.duties.layouts import begin, gains, nodes_of
 from mys3d.duties.repair import MissingCopies
@@ -25,7 +25,7 @@ from mys3d.engine.admission import how_to_replace, is_up, member_called, word_fo
 from mys3d.engine.keychain import Keychain
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.access import Authority
-from mys3d.model.members import Intent, Layout, Member, MemberState
+from mys3d.model.members import Intent, Member, MemberState
 from mys3d.model.names import NodeId
 from mys3d.placement import replicas_count, write_quorum
 from mys3d.ports import Ports
@@ -213,30 +213,16 @@ class StopVerdict(msgspec.Struct, frozen=True):
 
 async def may_stop(ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.MayStop) -> StopVerdict:
     """Decide from what all nodes report now. Raises Rejected when no member has this name, Unavailable."""
-    status = await cluster_status(ports, missing, scrub)
-    view = ports.registry.view()
-    member = member_called(queries.members(view), request.node or ports.node)
-    layout, voters = queries.layout(view), queries.voters(view)
-    assert layout is not None, "a status needs a layout"
-    up = {NodeId(node.id) for node in status.nodes if node.reachable} - {member.id}
-    reasons = []
-    if sum(voter in up for voter in voters) * 2 <= len(voters):
-        reasons.append(Trouble.VOTE_NEEDED)
-    storage = [each.id for each in queries.members(view) if each.is_storage() and each.id in up]
-    if len(storage) < write_quorum(status.copies.target, queries.settings(view).write_quorum):
-        reasons.append(Trouble.SPACE_NEEDED)
-    if member.id in nodes_of(layout.base) | nodes_of(layout.target):
-        reasons += _copies_at_stake(layout, status, member.id, up)
-    return StopVerdict(member.id, member.name, not reasons, tuple(reasons))
-
-
-def _copies_at_stake(layout: Layout, status: ClusterStatus, node: NodeId, up: set[NodeId]) -> list[Trouble]:
-    reasons = []
-    if layout.target:
-        reasons.append(Trouble.FILLS_OTHERS)
-    if any(each.blobs_missing for each in status.nodes if each.id != node):
-        reasons.append(Trouble.OTHERS_LACK)
-    others = Counter(sum(home in up for home in homes) for homes in layout.base if node in homes)
-    if others[0]:
-        reasons.append(Trouble.ONLY_COPY)
-    return reasons
+    reports = await collect_reports(ports, missing, scrub)
+    member = member_called(reports.members, request.node or ports.node)
+    reasons = set(obstacles(reports.resources, frozenset({member.id})))
+    if Trouble.ONLY_COPY in reasons and all(homes & reports.serving - {member.id} for homes in reports.resources.homes):
+        reasons = reasons - {Trouble.ONLY_COPY} | {Trouble.OTHERS_LACK}  # the other homes run: it is a matter of time
+    if member.id in nodes_of(reports.layout.base) | nodes_of(reports.layout.target):
+        if reports.layout.target:
+            reasons.add(Trouble.FILLS_OTHERS)
+        if any(answer.blobs_missing for node, answer in reports.answers.items() if node != member.id):
+            reasons.add(Trouble.OTHERS_LACK)
+    if not reports.is_confirmed and member.id != ports.node:  # what this node knows may be outdated
+        reasons.add(Trouble.VOTE_NEEDED if reports.standstill is Trouble.NO_MAJORITY else Trouble.NO_LEADER)
+    return StopVerdict(member.id, member.name, not reasons, tuple(each for each in Trouble if each in reasons))

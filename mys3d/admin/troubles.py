@@ -1,6 +1,6 @@
 """Why a node is not ready, a cluster not well, or a node still needed.        Floor: admin. Called by: status, node.
 
-Law: no trouble has a name, an address or a number, because health checks show it to anyone. docs/operations.md lists
+Law: no trouble has a name, an address or a number, because health checks show it to anyone. docs/status.md lists
 each with what helps.
 """
 
@@ -19,10 +19,14 @@ class Trouble(enum.StrEnum):
     NO_MAJORITY = "no majority of voters answers"
     NO_LEADER = "no leader is known"
     STALLED = "the leader cannot write its registry"
+    LEFT_BEHIND = "this node does not keep up with the leader"
     FEW_TAKERS = "too few nodes can take copies"
 
     # It takes them, and is not as safe as it should be.
     AWAY = "a node does not answer"
+    CUT = "two nodes do not reach each other"
+    BEHIND = "a node does not keep up with the leader"
+    UNREADABLE = "some objects cannot be read"
     MISSING = "copies are missing, and are made again"
     CHECKING = "copies are being checked"
     FULL = "a node takes no copies"
@@ -31,6 +35,7 @@ class Trouble(enum.StrEnum):
     # This node may not be stopped now.
     VOTE_NEEDED = "the other voters that answer are no majority: nothing could be written or read"
     SPACE_NEEDED = "too few other nodes could take copies: nothing could be written"
+    LINK_NEEDED = "two other nodes do not reach each other"
     FILLS_OTHERS = "the layout changes: new homes are being filled from it"
     OTHERS_LACK = "other nodes lack copies, which may be on it"
     ONLY_COPY = "some objects would have no copy within reach"

@@ -4,7 +4,6 @@ Law: colour is never the only sign; every number carries its unit.
 """
 
 import time
-from collections import Counter
 from typing import Any
 
 from rich.console import Group, RenderableType
@@ -13,20 +12,20 @@ from rich.text import Text
 
 from mys3d.cli.output import rich_text
 from mys3d.cli.scrub import summary
+from mys3d.cli.suggestions import with_data
 from mys3d.cli.targets import backlog_line
-from mys3d.model.units import size
+from mys3d.model.units import size, span
 
 _MARKS = {"healthy": ("●", "green"), "degraded": ("▲", "yellow"), "unavailable": ("✗", "red")}
+_SEVERITIES = {"critical": ("✗", "red"), "degraded": ("▲", "yellow"), "warning": ("!", "yellow")}
 
 
 def status_view(status: dict[str, Any]) -> RenderableType:
-    """Return the headline, one row per node, and the lines about upgrades, troubles, garbage, copies and scrubs."""
+    """Return the headline, one row per node, the problems, and the lines about space, copies and scrubs."""
     nodes = sorted(status["nodes"], key=lambda node: (len(node["name"]), node["name"]))
-    first = map(
-        rich_text, [*_upgrades(status), *_twins(nodes), *_troubles(nodes), *map(backlog_line, status.get("events", ()))]
-    )
-    lines = (*first, _garbage(status["garbage"]), _copies(status), _scrubs(nodes))
-    return Group(_headline(status), _table(nodes), *lines)
+    events = (rich_text(backlog_line(waiting)) for waiting in status.get("events", ()))
+    lines = (*events, *_space(status), _garbage(status["garbage"]), _copies(status), _scrubs(nodes))
+    return Group(_headline(status), _table(nodes), *_problems(status), *lines)
 
 
 def _headline(status: dict[str, Any]) -> Text:
@@ -52,6 +51,7 @@ def _table(nodes: list[dict[str, Any]]) -> Table:
 
 def _row(node: dict[str, Any]) -> list[str]:
     state = node["state"] if node["reachable"] else f"{node['state']}, not reachable"
+    state += ", not serving" if node["reachable"] and not node.get("serving", True) else ""
     state += ", rows differ" if node.get("rows_differ") else ""
     role = "leader ★" if node["role"] == "leader" else str(node["role"])
     if not node["reachable"]:
@@ -71,51 +71,27 @@ def _row(node: dict[str, Any]) -> list[str]:
     ]
 
 
-def _upgrades(status: dict[str, Any]) -> list[str]:
-    """A node of the first release does not report which nodes run older software."""
-    names = status.get("to_upgrade", ())
-    return [f"still to be upgraded: {', '.join(sorted(names))}"] if names else []
-
-
-def _twins(nodes: list[dict[str, Any]]) -> list[str]:
-    """The first release let nodes with equal names join."""
-    shared = sorted(name for name, count in Counter(node["name"] for node in nodes).items() if count > 1)
-    return [f"several nodes are called {name}: start one of them with --name NAME" for name in shared]
-
-
-def _troubles(nodes: list[dict[str, Any]]) -> list[str]:
-    """One line for each node and directory with a problem, and what to do about it."""
+def _problems(status: dict[str, Any]) -> list[Text]:
+    """Two lines for each: what is wrong, and what to do. Releases up to 0.2 report none."""
+    if "problems" not in status:
+        return [rich_text("this node runs older software, which lists no problems: upgrade and restart it")]
     lines = []
-    for node in nodes:
-        if not node["reachable"]:
-            lost = f"if it is lost for good: mys3d remove {node['name']}"
-            lines.append(f"{node['name']}  does not answer: start it, or see whether its network is up; {lost}")
-        for directory in (node["disk"] or {}).get("directories", []):
-            lines += [f"{node['name']}  {directory['path']}: {trouble}" for trouble in _troubles_of(directory)]
-    return lines
+    for problem in status["problems"]:
+        mark, colour = _SEVERITIES.get(problem["severity"], ("?", "red"))
+        age = f" (for {span(time.time() - problem['since'] / 1000)})" if problem["since"] else ""
+        line = rich_text(f"{mark} {problem['severity']}{age}: ", colour)
+        lines.append(line.append(rich_text(f"{problem['text']} {problem['risk']}".rstrip())))
+        lines.append(rich_text(f"    {with_data(problem['remedy'])}"))
+    return [Text(), *lines, Text()] if lines else []
 
 
-def _troubles_of(directory: dict[str, Any]) -> list[str]:
-    troubles = []
-    if directory["offline"]:
-        troubles.append(f"offline: {directory['offline']}")
-    elif not directory["is_writable"]:
-        troubles.append(_fullness(directory))
-    if directory["damages_count"]:
-        troubles.append(f"{directory['damages_count']} blobs found damaged since its start")
-    if directory["unreadable_volumes_count"]:
-        troubles.append(f"{directory['unreadable_volumes_count']} volumes cannot be read and are kept for a rescue")
-    return troubles
-
-
-def _fullness(directory: dict[str, Any]) -> str:
-    """Why a directory takes no new blobs. A node of the first release reports no capacity."""
-    goes_on = "reads and deletes go on"
-    spare = directory.get("spare_bytes")
-    if spare is not None and spare < directory["free_bytes"]:
-        return f"holds as much as its configured capacity allows: raise it, delete objects or join a node; {goes_on}"
-    free = size(directory["free_bytes"])
-    return f"full: {free} free, nothing is written until there is more: free some, or join a node; {goes_on}"
+def _space(status: dict[str, Any]) -> list[Text]:
+    if "space" not in status:
+        return []
+    space = status["space"]
+    stored = "still counting" if space["stored_bytes"] is None else f"{size(space['stored_bytes'])} stored"
+    reclaimable = size(space["reclaimable_bytes"])
+    return [rich_text(f"space: {stored}, {size(space['usable_bytes'])} usable free, {reclaimable} reclaimable")]
 
 
 def _cell(number: object) -> str:
@@ -125,7 +101,8 @@ def _cell(number: object) -> str:
 def _copies(status: dict[str, Any]) -> Text:
     copies, layout = status["copies"], status["layout"]
     target = copies["target"]
-    text = f"{target} {'copy' if target == 1 else 'copies'} of every blob wanted, {copies['missing_blobs']} missing"
+    wanted = f"{target} {'copy' if target == 1 else 'copies'} of every blob wanted"
+    text = f"{wanted}, {copies['missing_blobs']} under-replicated"
     return rich_text(f"{text}; layout {layout['epoch']}{_moving(layout)}")
 
 

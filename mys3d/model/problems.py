@@ -72,6 +72,9 @@ class Problem(msgspec.Struct, frozen=True):
     template: str = ""  # with `values`, for translations
     values: dict[str, str] = {}
 
+    def as_warning(self) -> "Problem":
+        return msgspec.structs.replace(self, severity=Severity.WARNING)
+
 
 TEMPLATES: Final[dict[str, "Template"]] = {}
 

@@ -12,14 +12,13 @@ import trio
 from mys3d import limits
 from mys3d.admin.calls import MayStop
 from mys3d.admin.members import may_stop
-from mys3d.admin.status import cluster_status
+from mys3d.admin.problems import problems_of, troubles_of
+from mys3d.admin.reports import collect_reports
 from mys3d.admin.troubles import Trouble
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Rejected, Unavailable
-from mys3d.placement import write_quorum
 from mys3d.ports import Ports
-from mys3d.registry import queries
 from mys3d.web.health import Health, Verdict
 
 
@@ -55,10 +54,11 @@ class Verdicts:
 
     async def cluster(self) -> Verdict:
         try:
-            status = await cluster_status(self.ports, self.missing, self.scrub)
+            reports = await collect_reports(self.ports, self.missing, self.scrub)
         except Unavailable:
             return Verdict(False, (Trouble.UNKNOWN_CLUSTER,))
-        return Verdict(status.health == "healthy", status.troubles)
+        troubles = troubles_of(reports, problems_of(reports, self.ports.clock.now()))
+        return Verdict(not troubles, troubles)
 
     async def stop(self) -> Verdict:
         try:
@@ -71,8 +71,8 @@ class Verdicts:
 
     async def writes(self) -> Verdict:
         try:
-            status = await cluster_status(self.ports, self.missing, self.scrub)
+            reports = await collect_reports(self.ports, self.missing, self.scrub)
         except Unavailable:
             return Verdict(False, (Trouble.UNKNOWN_CLUSTER,))
-        quorum = write_quorum(status.copies.target, queries.settings(self.ports.registry.view()).write_quorum)
-        return Verdict(status.writable, () if status.writable else status.troubles, quorum)
+        troubles = () if reports.standstill is None else (reports.standstill,)
+        return Verdict(not troubles, troubles, reports.resources.write_quorum)

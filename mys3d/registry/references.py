@@ -5,7 +5,7 @@ anyone; a row exists only while the count is above 0. A blob that leaves one lis
 never passes through 0.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
 import msgspec
@@ -100,11 +100,13 @@ def referenced(reader: Reader, partition: Partition, after: Digest | None, limit
     return found
 
 
-def average_partition(reader: Reader) -> tuple[float, float]:
-    """How many blobs and bytes a partition has, on average: an estimate from a sample of partitions."""
+def average_partition(reader: Reader, among: Collection[int] = range(limits.partitions_count)) -> tuple[float, float]:
+    """How many blobs and bytes these partitions have, on average: an estimate from a sample of them."""
     partitions_count = blobs_count = bytes_count = 0
-    while partitions_count < limits.partitions_count and blobs_count < _BLOBS_MIN:
-        number = Partition(partitions_count * _STEP % limits.partitions_count)
+    for step in range(limits.partitions_count):
+        number = Partition(step * _STEP % limits.partitions_count)
+        if number not in among or blobs_count >= _BLOBS_MIN:
+            continue
         found = referenced(reader, number, None, _BLOBS_MAX)
         if len(found) == _BLOBS_MAX:
             factor = _SPAN / (int.from_bytes(found[-1].digest[:8], "big") % _SPAN + 1)

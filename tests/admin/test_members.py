@@ -251,7 +251,16 @@ async def voting(make_grid: MakeGrid, count: int) -> Any:
     grid = await make_grid(count)
     for node in grid.ids[1:]:
         await grid[0].ports.registry.set_voter(node, votes=True)
+    for node in grid.nodes:
+        node.missing.reconciling = False
     return grid
+
+
+async def test_a_node_may_not_stop_while_the_others_check_their_copies(make_grid: MakeGrid) -> None:
+    grid = await voting(make_grid, 3)
+    for node in grid.nodes[1:]:
+        node.missing.doubt()
+    assert (await asked(grid)).reasons == ("other nodes lack copies, which may be on it",)
 
 
 async def test_one_of_three_may_stop_and_then_no_other(make_grid: MakeGrid) -> None:

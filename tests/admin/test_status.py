@@ -1,7 +1,6 @@
 """The state of a cluster, as a record and as a sentence."""
 
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
 from typing import Any
 
 import msgspec
@@ -10,21 +9,19 @@ import trio
 from trio.testing import MockClock
 
 from mys3d import limits
-from mys3d.admin.status import (
-    Facts,
-    cluster_status,
-    health_of,
-    losses_allowed,
-    sentence_of,
-    troubles_of,
-    writable,
-)
+from mys3d.admin.status import cluster_status, sentence_of, tolerance_of
 from mys3d.admin.troubles import Trouble
-from mys3d.cluster_settings import WriteQuorum
+from mys3d.cluster_settings import ClusterSettings, WriteQuorum
+from mys3d.engine.budget import BufferBudget
+from mys3d.engine.put import put_object
 from mys3d.errors import Unavailable
+from mys3d.model.body import BlobRef
+from mys3d.model.digest import digest_of
 from mys3d.model.members import MemberState
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.commands import CompareRows
+from mys3d.web.console.words import retold
+from tests.reports import FULL, directory, disk, reports
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 
@@ -50,7 +47,7 @@ async def test_the_document_has_the_fields_that_were_promised(make_grid: MakeGri
     node = document["nodes"][0]
     assert set(node) == {
         "id", "name", "zone", "state", "role", "reachable", "term", "applied_index", "lag", "disk", "blobs_missing",
-        "s3", "admin", "peers", "version", "scrub", "rows_differ", "duties", "traffic", "up_seconds",
+        "s3", "admin", "peers", "version", "scrub", "rows_differ", "duties", "traffic", "up_seconds", "serving",
     }  # fmt: skip
     assert (node["role"], node["name"], node["s3"], node["lag"]) == ("leader", "n1", "n0:9000", 0)
     assert set(node["disk"]) == {"size_bytes", "free_bytes", "blobs_count", "directories"}
@@ -73,7 +70,7 @@ async def test_a_voter_that_lost_its_journal_does_not_vote_until_promoted(make_g
     assert (told.writable, told.sentence) == (True, "cannot lose a node")
     grid.cluster.incarnations[grid.ids[2]] = b"m" * 16
     told = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
-    assert told.sentence == "writes stand still: 1 of 3 voters can vote, 2 are needed"
+    assert told.sentence == "reads and writes stand still: 1 of 3 voters can vote, 2 are needed"
 
 
 async def test_a_node_that_is_cut_off_is_shown_as_not_reachable(make_grid: MakeGrid) -> None:
@@ -141,7 +138,7 @@ async def test_writes_stand_still_when_no_majority_confirms_the_leader(make_grid
 
     monkeypatch.setattr(grid[0].ports.registry, "barrier", barrier)
     told = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
-    assert (told.writable, told.sentence) == (False, "writes stand still: no leader is known")
+    assert (told.writable, told.sentence) == (False, "reads and writes stand still: no leader is known")
 
 
 async def test_before_the_cluster_is_known_there_is_no_document(make_grid: MakeGrid, monkeypatch: Any) -> None:
@@ -182,84 +179,61 @@ async def test_a_node_whose_rows_differ_is_named_and_the_cluster_is_not_healthy(
     assert status.sentence.startswith(f"the registry of {status.nodes[2].name} is not that of the others; ")
 
 
-THREE = Facts(
-    voters=3, voters_up=3, members=3, members_up=3, storage_up=3, replicas=3, missing_blobs=0, is_settled=True,
-    has_leader=True,
-)  # fmt: skip
-ONE = replace(THREE, voters=1, voters_up=1, members=1, members_up=1, storage_up=1, replicas=1)
-TWO = replace(THREE, voters=2, voters_up=2, members=2, members_up=2, storage_up=2, replicas=2)
-FIVE = replace(THREE, voters=5, voters_up=5, members=5, members_up=5, storage_up=5)
-ONE_DOWN = replace(THREE, voters_up=2, members_up=2, storage_up=2)
-RESTORING = replace(THREE, missing_blobs=7)
-TWO_DOWN = replace(THREE, voters_up=1, members_up=1, storage_up=1)
+async def test_the_blobs_of_a_dead_node_are_counted_at_once(make_grid, finisher, pieces) -> None:
+    grid = await settled(make_grid, 4)
+    blobs = []
+    for number in range(40):
+        data = b"%d" % number
+        await put_object(grid[0].ports, BufferBudget(2**23), pieces(data), frozenset(), finisher(grid, f"k{number}"))
+        blobs.append(BlobRef(digest_of(data), len(data)))
+    held_count = sum(3 in grid.holders(blob) for blob in blobs)
+    grid.network.partition(grid.ids[3])
+    told = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
+    assert 0 < told.copies.missing_blobs == held_count < 40
+    assert told.space.stored_bytes == sum(blob.length for blob in blobs)
+    assert [(each.kind, each.subject) for each in told.problems] == [("node-down", "n4"), ("under-replicated", "")]
+    assert "begin to rebuild its copies in 30 min" in told.problems[0].risk
+    assert told.troubles == (Trouble.AWAY,)
 
 
-def told(facts: Facts) -> str:
-    return sentence_of(facts, losses_allowed(facts))
+ALL = ClusterSettings(write_quorum=WriteQuorum.ALL)
+HURT = {"disk": disk(directory(), directory(offline="EIO", is_writable=False))}
 
 
 @pytest.mark.parametrize(
-    ("facts", "health", "sentence"),
+    ("state", "sentence"),
     [
-        (THREE, "healthy", "can lose 1 node"),
-        (FIVE, "healthy", "can lose 2 nodes"),
-        (ONE, "healthy", "no redundancy: one node holds the only copy"),
-        (TWO, "healthy", "cannot lose a node: writes need both"),
-        (ONE_DOWN, "degraded", "cannot lose another node: 1 of 3 are down"),
-        (RESTORING, "degraded", "cannot lose a node: 7 copies are being restored"),
-        (replace(THREE, is_settled=False), "degraded", "cannot lose a node: copies are being checked"),
-        (TWO_DOWN, "unavailable", "writes stand still: 1 of 3 voters can vote, 2 are needed"),
-        (replace(THREE, quorum=WriteQuorum.ALL), "healthy", "cannot lose a node"),
+        (reports(3), "can lose 1 node"),
+        (reports(5), "can lose 2 nodes"),
+        (reports(1), "no redundancy: one node holds the only copy"),
+        (reports(2), "cannot lose a node: writes need both"),
+        (reports(3, down=[3]), "cannot lose another node: 1 of 3 are down"),
+        (reports(5, down=[3]), "can lose 1 node"),
+        (reports(3, n2={"blobs_missing": 7}), "can lose 1 node"),
         (
-            replace(ONE_DOWN, quorum=WriteQuorum.ALL),
-            "unavailable",
-            "writes stand still: 2 nodes can take blobs, 3 are needed",
+            reports(3, n2={"blobs_missing": 4}, n3={"blobs_missing": 3}),
+            "cannot lose a node: 7 copies are being restored",
         ),
-        (replace(THREE, has_leader=False), "unavailable", "writes stand still: no leader is known"),
         (
-            replace(THREE, missing_blobs=3, unfound=1),
-            "degraded",
-            "cannot lose a node: 3 copies are being restored; 1 blobs have no good copy: mys3d lost",
+            reports(3, n2={"reconciling": True}, n3={"reconciling": True}),
+            "cannot lose a node: copies are being checked",
         ),
-        (replace(THREE, is_moving=True), "healthy", "can lose 1 node; data moves to other nodes"),
-        (replace(THREE, storage_up=2, full=("n2",)), "degraded", "cannot lose a node; n2 can take no blobs"),
-        (replace(THREE, hurt=("n2", "n3")), "healthy", "can lose 1 node; n2, n3 has a directory out of service"),
-        (
-            replace(THREE, is_stalled=True),
-            "unavailable",
-            "writes stand still: the leader cannot write its registry: is its disk full?",
-        ),
-        (replace(THREE, storage_up=1), "unavailable", "writes stand still: 1 nodes can take blobs, 2 are needed"),
+        (reports(3, down=[2, 3]), "reads and writes stand still: 1 of 3 voters can vote, 2 are needed"),
+        (reports(3, settings=ALL), "cannot lose a node"),
+        (reports(3, down=[3], settings=ALL), "writes stand still: 2 nodes can take blobs, 3 are needed"),
+        (reports(3, n2=FULL), "cannot lose a node; n2 can take no blobs"),
+        (reports(3, n2=HURT), "can lose 1 node; n2 has a directory out of service"),
+        (reports(3, stalled=[1]), "writes stand still: the leader cannot write its registry: is its disk full?"),
+        (reports(3, stalled=[2]), "cannot lose a node: n2 cannot serve requests"),
+        (reports(3, late=[2]), "cannot lose a node: n2 cannot serve requests"),
+        (reports(3, cuts=[(1, 2)], at=3), "cannot lose a node: some nodes do not reach each other"),
+        (reports(3, cuts=[(1, 2)], at=1), "cannot lose a node: some nodes do not reach each other"),
+        (reports(3, cuts=[(1, 2)], at=2), "requests fail at this node: it does not keep up with the leader"),
+        (reports("AAABBCC", voters=[1, 2, 4, 5, 6]), "can lose 2 nodes; can lose 1 zone"),
+        (reports("AAABBCC"), "can lose 2 nodes; cannot lose a zone"),
     ],
-)  # fmt: skip
-def test_a_cluster_is_summed_up_in_a_sentence(facts: Facts, health: str, sentence: str) -> None:
-    assert (health_of(facts), told(facts)) == (health, sentence)
-    assert bool(troubles_of(facts, differs=False)) == (health != "healthy")
-
-
-def test_what_is_wrong_has_no_names() -> None:
-    facts = replace(ONE_DOWN, missing_blobs=7, is_settled=False, full=("n2",))
-    assert troubles_of(facts, differs=True) == (
-        Trouble.AWAY, Trouble.MISSING, Trouble.CHECKING, Trouble.FULL, Trouble.DIFFERENT,
-    )  # fmt: skip
-    halted = [TWO_DOWN, replace(THREE, has_leader=False), replace(THREE, is_stalled=True), replace(THREE, storage_up=1)]
-    assert [troubles_of(each, differs=True) for each in halted] == [
-        (Trouble.NO_MAJORITY,), (Trouble.NO_LEADER,), (Trouble.STALLED,), (Trouble.FEW_TAKERS,),
-    ]  # fmt: skip
-
-
-def test_a_missing_copy_counts_as_the_copy_that_a_dead_node_might_have_held() -> None:
-    facts = replace(FIVE, members_up=4, voters_up=4, storage_up=4, missing_blobs=1)
-    assert losses_allowed(facts) == 0
-
-
-def test_a_cluster_that_can_lose_a_node_is_writable_after_losing_it() -> None:
-    for facts in (THREE, FIVE):
-        for _ in range(losses_allowed(facts)):
-            facts = replace(
-                facts,
-                voters_up=facts.voters_up - 1,
-                members_up=facts.members_up - 1,
-                storage_up=facts.storage_up - 1,
-            )
-        assert writable(facts)
+)
+def test_a_cluster_is_summed_up_in_a_sentence(state, sentence) -> None:
+    assert sentence_of(state, tolerance_of(state)) == sentence
+    french = retold("fr", sentence).split(" ; ")
+    assert set(french).isdisjoint(sentence.split("; ")), "each clause has its translation"

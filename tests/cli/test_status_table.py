@@ -1,10 +1,13 @@
 """What a person sees of the status."""
 
 import io
+import time
 from typing import Any
 
+import msgspec
 from rich.console import Console
 
+from mys3d.admin.absent import LOST
 from mys3d.cli.status_table import status_view
 
 
@@ -25,9 +28,11 @@ def shown(**changes: Any) -> str:
         "layout": {"epoch": 4, "sealed": 3, "in_transition": False},
         "garbage": {"blobs_count": 7, "bytes_count": 3_400_000, "walked_ago_seconds": 42},
         "nodes": [node("n1", role="leader"), node("n2")],
+        "space": {"stored_bytes": 12 * 10**9, "usable_bytes": 5 * 10**11, "reclaimable_bytes": 45 * 10**6},
+        "problems": [],
     }
     console = Console(file=io.StringIO(), width=200)
-    console.print(status_view(status | changes))
+    console.print(status_view({name: value for name, value in (status | changes).items() if value is not None}))
     output = console.file
     assert isinstance(output, io.StringIO)
     return output.getvalue()
@@ -44,15 +49,9 @@ def test_every_node_has_a_row_with_its_numbers() -> None:
     assert " ".join(rows[2].split()) == wanted
 
 
-def test_nodes_with_the_same_name_are_reported() -> None:
-    assert "called" not in shown()
-    assert "several nodes are called n1: start one of them with --name NAME" in shown(nodes=[node("n1"), node("n1")])
-
-
 def test_a_node_that_cannot_be_reached_shows_no_numbers() -> None:
     row = shown(nodes=[node("n2", reachable=False, disk=None)]).splitlines()[2]
     assert "active, not reachable" in row
-    assert "n2  does not answer: start it" in shown(nodes=[node("n2", reachable=False, disk=None)])
     assert "1.5 TB" not in row
 
 
@@ -63,9 +62,9 @@ def test_a_leader_that_cannot_be_reached_is_not_shown_as_leading() -> None:
 
 
 def test_a_line_counts_copies_and_tells_of_moves() -> None:
-    assert shown().splitlines()[-2] == "3 copies of every blob wanted, 0 missing; layout 4"
+    assert shown().splitlines()[-2] == "3 copies of every blob wanted, 0 under-replicated; layout 4"
     moving = shown(layout={"epoch": 5, "sealed": 4, "in_transition": True}, copies={"target": 1, "missing_blobs": 9})
-    assert moving.splitlines()[-2] == "1 copy of every blob wanted, 9 missing; layout 5, moving"
+    assert moving.splitlines()[-2] == "1 copy of every blob wanted, 9 under-replicated; layout 5, moving"
 
 
 def test_the_last_line_tells_of_the_scrubs() -> None:
@@ -75,37 +74,28 @@ def test_the_last_line_tells_of_the_scrubs() -> None:
     assert last == "scrub: last full round of all nodes never; 1 damaged copy found, 1 healed"
 
 
-def test_nodes_that_are_still_to_be_upgraded_have_a_line() -> None:
-    assert "still to be upgraded: n1, n3" in shown(to_upgrade=["n3", "n1"]).splitlines()
-    assert "upgraded" not in shown(to_upgrade=[])
-    assert "upgraded" not in shown()
-
-
 def test_an_unknown_health_is_still_shown() -> None:
     assert "? strange" in shown(health="strange")
 
 
-def test_a_directory_in_trouble_has_a_line_of_its_own_and_a_sound_one_has_none() -> None:
-    sound = {
-        "path": "/mnt/a", "offline": "", "is_writable": True, "free_bytes": 5, "damages_count": 0,
-        "unreadable_volumes_count": 0,
-    }  # fmt: skip
-    changes: list[dict[str, Any]] = [
-        {},
-        {"path": "/mnt/b", "offline": "is gone", "is_writable": False},
-        {"path": "/mnt/c", "is_writable": False, "free_bytes": 3_000_000},
-        {"path": "/mnt/e", "is_writable": False, "free_bytes": 3_000_000, "spare_bytes": -5},
-        {"path": "/mnt/d", "damages_count": 2, "unreadable_volumes_count": 1},
-    ]
-    disk = {"size_bytes": 1, "free_bytes": 1, "blobs_count": 1, "directories": [sound | change for change in changes]}
-    text = shown(nodes=[node("n1", disk=disk)])
-    assert "/mnt/a" not in text
-    assert "n1  /mnt/b: offline: is gone" in text
-    assert "n1  /mnt/c: full: 3.0 MB free" in text
-    assert "join a node" in text
-    assert "n1  /mnt/e: holds as much as its configured capacity allows" in text
-    assert "n1  /mnt/d: 2 blobs found damaged" in text
-    assert "n1  /mnt/d: 1 volumes cannot be read" in text
+def test_a_problem_has_its_age_and_its_remedy() -> None:
+    problem = LOST.problem("n2", int(time.time() - 300) * 1000, word="n2")
+    lines = shown(problems=[msgspec.to_builtins(problem)]).splitlines()
+    assert lines[5:7] == ["▲ degraded (for 5 min): n2 does not answer.", f"    {problem.remedy}"]
+
+
+def test_a_node_that_answers_and_serves_nothing_is_marked() -> None:
+    assert "active, not serving" in shown(nodes=[node("n2", serving=False)])
+    assert "not serving" not in shown()
+
+
+def test_a_line_says_what_is_stored_and_what_fits() -> None:
+    assert "space: 12.0 GB stored, 500 GB usable free, 45.0 MB reclaimable" in shown().splitlines()
+    assert "space: still counting" in shown(space={"stored_bytes": None, "usable_bytes": 0, "reclaimable_bytes": 0})
+
+
+def test_the_status_of_an_older_node_does_not_pass_for_one_without_problems() -> None:
+    assert "runs older software, which lists no problems" in shown(problems=None, space=None)
 
 
 def test_a_line_says_how_much_garbage_there_is() -> None:

@@ -7,7 +7,7 @@ from quart import Response
 
 from mys3d.admin.calls import Forecast, History, Status
 from mys3d.web.console.frame import Visit, page
-from mys3d.web.console.problems import problems_of
+from mys3d.web.console.problems import notices_of
 
 
 @page("/")
@@ -27,9 +27,7 @@ async def show_state(visit: Visit) -> Response:
 async def _state(visit: Visit) -> dict[str, Any]:
     status = await visit.visitor.ask(Status())
     forecast = None if visit.visitor.lacks(Forecast) else await visit.visitor.ask(Forecast())
-    disks = [node.disk for node in status.nodes if node.reachable]
-    total, free = sum(disk.size_bytes for disk in disks), sum(disk.free_bytes for disk in disks)
-    return {"status": status, "problems": problems_of(status), "forecast": forecast, "total": total, "free": free}
+    return {"status": status, "notices": notices_of(status, visit.language), "forecast": forecast}
 
 
 @page("/history")

@@ -1,63 +1,64 @@
-"""What is wrong with the cluster, and the button that helps.        Floor: web (pure). Called by: overview.
+"""The problems of a status in the reader's language, each with the button that helps.        Floor: web (pure).
 
-Law: a problem is something that a person can do something about, or has to wait for; each says which.
+Called by: overview. Law: a button does what a command of the remedy does, so it is offered only where that works.
 """
 
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+import shlex
+from dataclasses import dataclass
+from urllib.parse import urlencode
 
-from mys3d.admin.status import ClusterStatus, NodeState
+from mys3d.admin.status import ClusterStatus
+from mys3d.model.problems import TEMPLATES, Problem, Severity, filled
+from mys3d.web.console.words import sentence_in, translate
 
-_ADD, _NODES = "nodes?open=add", "nodes"
+_ADD = ("nodes?open=add", "Add a node")
 
 
 @dataclass(frozen=True, slots=True)
-class Problem:
-    """A sentence with values in braces, and where to go. `page`: empty: there is nothing to do but wait."""
+class Notice:
+    """Commands stand in backticks. `page`: empty: there is no button."""
 
     text: str
-    values: Mapping[str, object] = field(default_factory=dict)
+    remedy: str = ""
     page: str = ""
     button: str = ""
+    is_critical: bool = False
+    since: int = 0
 
 
-def problems_of(status: ClusterStatus) -> list[Problem]:
+def notices_of(status: ClusterStatus, language: str) -> list[Notice]:
     """The most urgent first."""
-    found = [problem for node in status.nodes for problem in _of_node(node)]
+    notices = [_notice(problem, language) for problem in status.problems]
     if len(status.nodes) == 1:
         text = "This cluster has one node: when its disk is lost, everything is lost."
-        found.append(Problem(text, {}, _ADD, "Add a node"))
-    if status.copies.missing_blobs:
-        found.append(
-            Problem("{count} copies are missing and are being restored.", {"count": status.copies.missing_blobs})
-        )
+        notices.append(Notice(translate(language, text, {}), "", *_ADD))
     if status.layout.progress is not None:
         text = "Copies move to other nodes: about {percent} % is done."
-        found.append(Problem(text, {"percent": status.layout.progress.percent}))
-    if status.to_upgrade:
-        found.append(Problem("{nodes} run older software: upgrade them.", {"nodes": ", ".join(status.to_upgrade)}))
-    return found
+        notices.append(Notice(translate(language, text, {"percent": status.layout.progress.percent})))
+    return notices
 
 
-def _of_node(node: NodeState) -> Iterator[Problem]:
-    name = {"node": node.name}
-    if not node.reachable:
-        text = "{node} does not answer: start it, or see whether its network is up. If it is lost for good, replace it."
-        yield Problem(text, name, f"plan?node={node.name}&act=replace", "Replace it")
-        return
-    if node.rows_differ:
-        yield Problem("The metadata of {node} is not that of the others: restart it, and it rebuilds them.", name)
-    for directory in node.disk.directories:
-        place = {**name, "path": directory.path}
-        if directory.offline:
-            text = "{path} of {node} is out of service: {why}."
-            yield Problem(text, {**place, "why": directory.offline}, _NODES, "Look at the nodes")
-        elif not directory.is_writable:
-            text = "{path} of {node} is full and takes no more: delete objects, or add a node."
-            yield Problem(text, place, _ADD, "Add a node")
-        if directory.damages_count:
-            text = "{count} blobs on {path} of {node} were damaged. Good copies replace them; the disk may be failing."
-            yield Problem(text, {**place, "count": directory.damages_count}, _NODES, "Look at the nodes")
-    for duty, work in node.duties.items():
-        if work.trouble:
-            yield Problem("On {node}, {duty} fails: {why}.", {**name, "duty": duty, "why": work.trouble})
+def _notice(problem: Problem, language: str) -> Notice:
+    """A problem from other software, whose template differs from ours, stays English."""
+    sentences = [problem.text, problem.risk, problem.remedy]
+    template = TEMPLATES.get(problem.template)
+    if template is not None:
+        english = [template.text, template.risk, template.remedy]
+        try:
+            if [filled(each, problem.values) for each in english] == sentences:
+                sentences = [filled(sentence_in(language, each), problem.values) for each in english]
+        except KeyError:  # it has other values too
+            pass
+    text, risk, remedy = sentences
+    is_critical = problem.severity is Severity.CRITICAL
+    return Notice(f"{text} {risk}".rstrip(), remedy, *_button(problem), is_critical, problem.since)
+
+
+def _button(problem: Problem) -> tuple[str, str]:
+    for command in problem.commands:
+        match shlex.split(command):
+            case ["mys3d", "replace", node]:
+                return f"plan?{urlencode({'node': node, 'act': 'replace'})}", "Replace it"
+            case ["mys3d", "token"]:
+                return _ADD
+    return ("nodes", "Look at the nodes") if "node" in problem.values else ("", "")

@@ -1,83 +1,61 @@
-"""What is wrong, and what to press."""
+"""The problems of a status, and what to press."""
 
-from typing import Any
+import importlib
+import pkgutil
+import re
+from types import SimpleNamespace
 
 import msgspec
-import pytest
 
+import mys3d.duties
+from mys3d.admin import absent, problems
 from mys3d.admin.moving import Progress
-from mys3d.admin.status import ClusterStatus, NodeState
-from mys3d.meters import Work
-from mys3d.ports import DirectoryUsage
-from mys3d.web.console.problems import problems_of
-from mys3d.web.console.words import translate
-
-NODE: Any = {
-    "id": "1", "name": "n1", "zone": "z", "state": "active", "role": "leader", "reachable": True, "term": 1,
-    "applied_index": 1, "lag": 0, "blobs_missing": 0, "s3": "", "admin": "", "peers": "", "version": "1",
-    "disk": {"size_bytes": 10, "free_bytes": 5, "blobs_count": 1},
-}  # fmt: skip
+from mys3d.model.problems import TEMPLATES
+from mys3d.web.console.problems import notices_of
+from mys3d.web.console.words import sentence_in
 
 
-def status(*nodes: dict[str, Any], **more: Any) -> ClusterStatus:
-    found = {
-        "format": 1, "cluster": {"id": "c", "region": "r"}, "health": "healthy", "writable": True, "sentence": "",
-        "copies": {"target": 3, "missing_blobs": 0}, "layout": {"epoch": 1, "sealed": 1, "in_transition": False},
-        "garbage": {"blobs_count": 0, "bytes_count": 0, "walked_ago_seconds": None}, "nodes": nodes or [NODE] * 3,
-    }  # fmt: skip
-    return msgspec.convert(found | more, ClusterStatus)
+def notices(*found, nodes_count=3, progress=None, language="en"):
+    status = SimpleNamespace(problems=found, nodes=[None] * nodes_count, layout=SimpleNamespace(progress=progress))
+    return notices_of(status, language)
 
 
-def said(found: ClusterStatus) -> list[str]:
-    problems = problems_of(found)
-    assert [problem.text for problem in problems if translate("fr", problem.text, {}) == problem.text] == []
-    return [problem.text.format_map(problem.values) for problem in problems]
+def test_a_healthy_cluster_has_no_notices():
+    assert notices() == []
 
 
-def directory(**about: Any) -> NodeState:
-    usual = {"path": "/mnt/a", "device": 1, "size_bytes": 1, "free_bytes": 1, "blobs_count": 0, "is_writable": True}
-    disk = msgspec.structs.replace(status().nodes[0].disk, directories=(DirectoryUsage(**{**usual, **about}),))
-    return msgspec.structs.replace(status().nodes[0], disk=disk)
-
-
-def with_node(node: NodeState) -> ClusterStatus:
-    return msgspec.structs.replace(status(), nodes=(node, *status().nodes[:2]))
-
-
-def test_a_healthy_cluster_has_no_problems() -> None:
-    assert problems_of(status()) == []
-
-
-def test_one_node_is_a_problem_and_so_is_one_that_is_away() -> None:
-    (one,) = problems_of(status(NODE))
+def test_one_node_and_a_rebalance_are_mentioned():
+    one, moving = notices(nodes_count=1, progress=Progress(40, ()))
     assert (one.page, one.button) == ("nodes?open=add", "Add a node")
-    (away,) = problems_of(status(NODE, NODE, {**NODE, "name": "n3", "reachable": False}))
-    assert away.page == "plan?node=n3&act=replace"
+    assert (moving.page, "about 40 %" in moving.text) == ("", True)
 
 
-@pytest.mark.parametrize(
-    ("about", "words"),
-    [
-        ({"offline": "it does not answer"}, "/mnt/a of n1 is out of service: it does not answer."),
-        ({"is_writable": False}, "/mnt/a of n1 is full"),
-        ({"damages_count": 3}, "3 blobs on /mnt/a of n1 were damaged"),
-    ],
-)
-def test_a_directory_says_what_it_lacks(about: Any, words: str) -> None:
-    (found,) = said(with_node(directory(**about)))
-    assert found.startswith(words)
+def test_a_button_is_offered_only_where_its_command_is():
+    waiting = TEMPLATES["node-down-waiting"].problem("a&b", word="a&b", wait="3 min")
+    too_few = TEMPLATES["node-down-too-few"].problem("n3", word="n3")
+    full = problems.DISK_FULL.problem("n1:/d", node="n1", free="1 GB")
+    pages = [notice.page for notice in notices(waiting, too_few, absent.SILENT.problem("n2"), full)]
+    assert pages == ["plan?node=a%26b&act=replace", "", "", "nodes?open=add"]
 
 
-def test_what_goes_on_by_itself_has_no_button() -> None:
-    layout = msgspec.structs.replace(status().layout, progress=Progress(40, ()))
-    copies = msgspec.structs.replace(status().copies, missing_blobs=7)
-    found = msgspec.structs.replace(status(), layout=layout, copies=copies, to_upgrade=("n2",))
-    assert [problem.page for problem in problems_of(found)] == ["", "", ""]
-    assert "about 40 %" in said(found)[1]
+def test_a_problem_is_told_in_french():
+    (notice,) = notices(absent.LOST.problem("{n3}", word="n3"), language="fr")
+    assert notice.text == "{n3} ne répond pas."
+    assert "lancez `mys3d token --replace n3`" in notice.remedy
 
 
-def test_metadata_and_duties_are_looked_at() -> None:
-    node = msgspec.structs.replace(
-        status().nodes[0], rows_differ=True, duties={"scrub": Work(trouble="a disk is away")}
-    )
-    assert [sentence[:20] for sentence in said(with_node(node))] == ["The metadata of n1 i", "On n1, scrub fails: "]
+def test_a_problem_of_other_software_is_shown_as_it_came():
+    problem = absent.LOST.problem("n3", word="n3")
+    for changes in ({"template": "new"}, {"values": {}}, {"remedy": "Something else."}):
+        (notice,) = notices(msgspec.structs.replace(problem, **changes), language="fr")
+        assert notice.text == "n3 does not answer."
+
+
+def test_every_template_has_a_translation_with_the_same_values_and_commands():
+    for module in pkgutil.iter_modules(mys3d.duties.__path__, "mys3d.duties."):
+        importlib.import_module(module.name)
+    for template in TEMPLATES.values():
+        for english in filter(None, (template.text, template.risk, template.remedy)):
+            french = sentence_in("fr", english)
+            assert french != english
+            assert sorted(re.findall(r"`.*?`|{\w*}", french)) == sorted(re.findall(r"`.*?`|{\w*}", english))

@@ -4,11 +4,9 @@ import ast
 import json
 import re
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from mys3d.admin.status import Facts, losses_allowed, sentence_of
 from mys3d.web.console import words
 from mys3d.web.console.frame import PAGES
 from mys3d.web.console.pages import console_routes  # noqa: F401 (it fills the table of pages)
@@ -64,23 +62,9 @@ def test_what_has_no_translation_stays_english(monkeypatch: pytest.MonkeyPatch) 
     assert isinstance(HERE, Path)
 
 
-@pytest.mark.parametrize(
-    ("facts", "french"),
-    [
-        ({}, "peut perdre 1 nœud"),
-        ({"members_up": 2, "voters_up": 2, "storage_up": 2}, "ne peut perdre aucun autre nœud : 1 sur 3 sont arrêtés"),
-        ({"voters_up": 1}, "écritures arrêtées : 1 votants sur 3 répondent, il en faut 2"),
-        (
-            {"is_moving": True, "full": ("n1",)},
-            "peut perdre 1 nœud ; n1 n’accepte plus de données ; des",
-        ),
-    ],
-)
-def test_the_state_of_a_cluster_is_told_in_french(facts: dict[str, Any], french: str) -> None:
-    usual = {"voters": 3, "voters_up": 3, "members": 3, "members_up": 3, "storage_up": 3, "replicas": 3}
-    found = Facts(**{**usual, "missing_blobs": 0, "is_settled": True, "has_leader": True, **facts})
-    sentence = sentence_of(found, losses_allowed(found))
-    assert retold("fr", sentence).startswith(french)
+def test_the_state_of_a_cluster_is_told_in_french() -> None:
+    sentence = "can lose 1 node; n1 can take no blobs; something new"
+    assert retold("fr", sentence) == "peut perdre 1 nœud ; n1 n’accepte plus de données ; something new"
     assert retold("en", sentence) == sentence
 
 

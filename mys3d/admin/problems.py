@@ -1,0 +1,379 @@
+"""What is wrong with a cluster, by the reports of its members.        Floor: admin (pure). Called by: status, node.
+
+Law: health follows from these records alone: a cluster is healthy when it has none but warnings. A problem that only
+one node can report has that node's name as its value `node`.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from itertools import islice
+from typing import Final
+
+from mys3d import limits
+from mys3d.admin.absent import absent_members
+from mys3d.admin.reports import Reports, follows
+from mys3d.admin.tolerance import obstacles
+from mys3d.admin.troubles import Trouble
+from mys3d.duties.rebuilds import Rebuild
+from mys3d.model.members import MemberState
+from mys3d.model.names import NodeId
+from mys3d.model.problems import Kind, Problem, Severity, Template, by_urgency
+from mys3d.model.units import size
+from mys3d.ports import DirectoryUsage, NodeStatus
+
+_CRITICAL, _DEGRADED, _WARNING = Severity
+_NO_REQUESTS: Final = "Reads and writes fail."
+_ADD_NODE: Final = "add a node: run `mys3d token`, and `mys3d join -` on the new machine."
+
+NO_MAJORITY: Final = Template(
+    "no-majority",
+    Kind.NO_MAJORITY,
+    _CRITICAL,
+    "Only {up} of {count} voters can vote, and {needed} are needed.",
+    _NO_REQUESTS,
+    "Start the other nodes, or repair the network. If they are lost for good, stop the nodes that still run, and run "
+    "`mys3d recover` on {best}.",
+)
+NO_LEADER: Final = Template(
+    "no-leader",
+    Kind.NO_LEADER,
+    _CRITICAL,
+    "No leader is known.",
+    _NO_REQUESTS,
+    "An election takes seconds. If this lasts, check the links between the nodes and the disks of their registries.",
+)
+LEADER_STALLED: Final = Template(
+    "leader-stalled",
+    Kind.LEADER_STALLED,
+    _CRITICAL,
+    "The leader, {subject}, cannot write its registry.",
+    "Writes fail.",
+    "Free space on the disk of its registry.",
+)
+NO_WRITE_QUORUM: Final = Template(
+    "no-write-quorum",
+    Kind.NO_WRITE_QUORUM,
+    _CRITICAL,
+    "Only {up} of the {needed} nodes that a write needs can take its copies.",
+    "Uploads fail. Reads and deletes continue.",
+    "Start the nodes that are down, and free space on those that are full.",
+)
+LINK_DOWN: Final = Template(
+    "link-down",
+    Kind.LINK_DOWN,
+    _DEGRADED,
+    "{one} and {other} are both running, and do not reach each other.",
+    "While one of them leads, requests fail at the other.",
+    "Check the network and the firewall between {one_address} and {other_address}, in both directions.",
+)
+_BEHIND_RISK: Final = "Requests fail there, and neither its vote nor its copies can be relied on."
+NOT_FOLLOWING: Final = Template(
+    "not-following",
+    Kind.NODE_BEHIND,
+    _DEGRADED,
+    "{subject} does not hear the leader.",
+    _BEHIND_RISK,
+    "If this lasts, check its link to the leader, {leader}.",
+)
+LAGGING: Final = Template(
+    "lagging",
+    Kind.NODE_BEHIND,
+    _DEGRADED,
+    "{subject} lags behind the leader.",
+    _BEHIND_RISK,
+    "A node that was away catches up by itself. If its lag does not shrink, check its disk and its network.",
+)
+STALLED: Final = Template(
+    "stalled",
+    Kind.NODE_BEHIND,
+    _DEGRADED,
+    "{subject} cannot write its registry.",
+    _BEHIND_RISK,
+    "Free space on the disk of its registry.",
+)
+DIFFERS: Final = Template(
+    "registry-differs",
+    Kind.REGISTRY_DIFFERS,
+    _DEGRADED,
+    "The registry of {subject} is not that of the others.",
+    "Its answers may be wrong.",
+    "It rebuilds its registry by itself if most nodes agree. If this lasts, run `mys3d doctor` on each node.",
+)
+UNFOUND: Final = Template(
+    "blobs-unfound",
+    Kind.BLOBS_UNREADABLE,
+    _CRITICAL,
+    "Blobs without a good copy on any running node: {count}.",
+    "Their objects cannot be read.",
+    "`mys3d lost` lists the objects, and the nodes that may still hold them.",
+)
+ALL_HOMES_DOWN: Final = Template(
+    "all-homes-down",
+    Kind.BLOBS_UNREADABLE,
+    _CRITICAL,
+    "All nodes that hold {percent} % of the blobs are down.",
+    "Their objects cannot be read.",
+    "Start {nodes}.",
+)
+
+
+def _under_replicated(name: str, remedy: str) -> Template:
+    text = "Blobs with fewer than {copies} copies: {count}."
+    return Template(name, Kind.UNDER_REPLICATED, _DEGRADED, text, "They survive fewer failures.", remedy)
+
+
+COPIES_AWAY: Final = _under_replicated("copies-away", "The missing copies are on {nodes}.")
+COPIES_BLOCKED: Final = _under_replicated("copies-blocked", "Repair continues when there is room on {nodes}.")
+COPIES_COMING: Final = _under_replicated("copies-coming", "Wait while repair fetches them to {nodes}.")
+UNCHECKED: Final = Template(
+    "copies-unchecked",
+    Kind.COPIES_UNCHECKED,
+    _DEGRADED,
+    "{subject} is checking whether it has all its copies.",
+    "",
+    "Wait. A node does this after a start, and after it has lost a copy.",
+)
+_FULL_RISK: Final = "It takes no new blobs. Reads and deletes continue."
+DISK_FULL: Final = Template(
+    "disk-full",
+    Kind.DISK_FULL,
+    _DEGRADED,
+    "{subject} is full: {free} are free, which is its reserve.",
+    _FULL_RISK,
+    f"Delete objects, or {_ADD_NODE}",
+)
+AT_CAPACITY: Final = Template(
+    "at-capacity",
+    Kind.DISK_FULL,
+    _DEGRADED,
+    "{subject} holds as much as its configured capacity allows.",
+    _FULL_RISK,
+    f"Raise node.capacity, delete objects, or {_ADD_NODE}",
+)
+OFFLINE: Final = Template(
+    "disk-offline",
+    Kind.DISK_OFFLINE,
+    _DEGRADED,
+    "{subject} is out of service: {why}.",
+    "Its copies are fetched again from other nodes, if there are any and another directory has room.",
+    "Mount, repair or replace the disk, and restart {node}.",
+)
+DAMAGES: Final = Template(
+    "disk-damages",
+    Kind.DISK_ERRORS,
+    _WARNING,
+    "Damaged blobs in {subject} since the node started: {count}.",
+    "The disk may be failing.",
+    "Check the disk. `mys3d scrub start` verifies all copies now. A restart of {node} resets the count.",
+)
+UNREADABLE_VOLUMES: Final = Template(
+    "unreadable-volumes",
+    Kind.DISK_ERRORS,
+    _WARNING,
+    "Volumes in {subject} that cannot be read: {count}.",
+    "Their blobs count as missing.",
+    "The files are kept for a rescue, and the log of {node} names them. Check the disk.",
+)
+DUTY_FAILS: Final = Template(
+    "duty-fails",
+    Kind.DUTY_FAILS,
+    _WARNING,
+    "The background task {duty} fails on {node}: {why}.",
+    "",
+    "It is retried. If this lasts, read the log of {node}.",
+)
+_ZONE_TEXT: Final = "The cluster would not survive the loss of the zone {subject}."
+FEW_ZONES: Final = Template(
+    "few-zones",
+    Kind.ZONE_RISK,
+    _WARNING,
+    _ZONE_TEXT,
+    "With two zones, no placement of the votes survives the loss of either.",
+    "Add a node in a third zone: run `mys3d token`, and `mys3d join - --zone ZONE` on the new machine.",
+)
+ZONE_VOTES: Final = Template(
+    "zone-votes",
+    Kind.ZONE_RISK,
+    _WARNING,
+    _ZONE_TEXT,
+    "It has {votes} of the {count} votes.",
+    "The votes are spread within minutes once all nodes are up and upgraded.",
+)
+ZONE_QUORUM: Final = Template(
+    "zone-quorum",
+    Kind.ZONE_RISK,
+    _WARNING,
+    _ZONE_TEXT,
+    "Each write needs {needed} nodes, and fewer would remain.",
+    "Add a node in another zone: run `mys3d token`, and `mys3d join - --zone ZONE` on the new machine.",
+)
+UPGRADE: Final = Template(
+    "upgrade-incomplete",
+    Kind.UPGRADE_INCOMPLETE,
+    _WARNING,
+    "Still to be upgraded: {nodes}.",
+    "Newer features are refused until then.",
+    "Upgrade and restart one node at a time.",
+)
+NAME_SHARED: Final = Template(
+    "name-shared",
+    Kind.NAME_SHARED,
+    _WARNING,
+    "Several nodes are called {subject}.",
+    "Commands need their ids.",
+    "Restart one of them with --name NAME.",
+)
+
+# What the health checks, which anyone may ask, say of each kind.
+_TROUBLES: Final[dict[str, Trouble]] = {
+    Kind.NODE_DOWN: Trouble.AWAY,
+    Kind.LINK_DOWN: Trouble.CUT,
+    Kind.NODE_BEHIND: Trouble.BEHIND,
+    Kind.BLOBS_UNREADABLE: Trouble.UNREADABLE,
+    Kind.UNDER_REPLICATED: Trouble.MISSING,
+    Kind.COPIES_UNCHECKED: Trouble.CHECKING,
+    Kind.DISK_FULL: Trouble.FULL,
+    Kind.DISK_OFFLINE: Trouble.FULL,
+    Kind.REGISTRY_DIFFERS: Trouble.DIFFERENT,
+}
+
+
+def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), away_count: int = 0) -> list[Problem]:
+    """`away_count`: the blobs that have a home which is down. Without the last two only details are missing."""
+    problems = [
+        *_standstill(reports),
+        *absent_members(reports, rebuilds, now),
+        *islice(_links(reports), limits.links_listed_max),
+        *_followers(reports),
+        *_copies(reports, away_count),
+        *_zones(reports),
+    ]
+    for node, answer in reports.answers.items():
+        problems += _of_disks(reports.named([node]), answer)
+        if reports.standstill is None:  # else they all fail, for a reason that is listed
+            problems += _of_duties(reports.named([node]), answer, now)
+        problems += answer.warnings
+    shared = (name for name, count in Counter(reports.names.values()).items() if count > 1)
+    return [*problems, *map(NAME_SHARED.problem, shared)]
+
+
+def troubles_of(reports: Reports, problems: list[Problem]) -> tuple[Trouble, ...]:
+    """Why the cluster is not healthy, without names. Empty: it is."""
+    if reports.standstill is not None:
+        return (reports.standstill,)
+    serious = {_TROUBLES[each.kind] for each in by_urgency(problems) if each.severity is not _WARNING}
+    if not reports.lacking:
+        serious.discard(Trouble.MISSING)  # the copies are on a node that is down, and that is said
+    return tuple(trouble for trouble in Trouble if trouble in serious)
+
+
+def _standstill(reports: Reports) -> Iterator[Problem]:
+    """A node that is left behind has its record among the followers."""
+    resources = reports.resources
+    match reports.standstill:
+        case Trouble.NO_MAJORITY:
+            best = max(reports.answers, key=lambda node: (reports.answers[node].raft.last_index, node == reports.node))
+            counts = {"up": len(reports.voters_up), "count": resources.voters_count, "needed": resources.majority}
+            yield NO_MAJORITY.problem("", 0, best=reports.named([best]), **counts)
+        case Trouble.NO_LEADER:
+            yield NO_LEADER.problem()
+        case Trouble.STALLED if reports.leader is not None:
+            yield LEADER_STALLED.problem(reports.named([reports.leader]))
+        case Trouble.FEW_TAKERS:
+            yield NO_WRITE_QUORUM.problem(up=len(resources.writable), needed=resources.write_quorum)
+
+
+def _links(reports: Reports) -> Iterator[Problem]:
+    ends = {member.id: (member.name, member.addresses.peers) for member in reports.members}
+    for (one, one_address), (other, other_address) in sorted(sorted(map(ends.__getitem__, c)) for c in reports.cuts):
+        subject = f"{one}, {other}"
+        yield LINK_DOWN.problem(subject, one=one, other=other, one_address=one_address, other_address=other_address)
+
+
+def _followers(reports: Reports) -> Iterator[Problem]:
+    yield from (DIFFERS.problem(reports.named([node])) for node in reports.differing)
+    if reports.leader is None or reports.standstill in (Trouble.NO_MAJORITY, Trouble.NO_LEADER):
+        return
+    idle = (reports.expected & reports.answers.keys()) - reports.serving - {reports.leader}
+    if reports.standstill is Trouble.LEFT_BEHIND:
+        idle |= {reports.node}
+    for node in sorted(idle):
+        answer, name = reports.answers[node], reports.named([node])
+        if answer.raft.is_stalled:
+            yield STALLED.problem(name, node=name)
+        elif follows(answer, reports.leader):
+            yield LAGGING.problem(name, node=name)
+        else:
+            yield NOT_FOLLOWING.problem(name, node=name, leader=reports.named([reports.leader]))
+
+
+def _copies(reports: Reports, away_count: int) -> Iterator[Problem]:
+    gone = [partition for partition, count in reports.copies_left.items() if not count]
+    unfound = {each.digest: each for answer in reports.answers.values() for each in answer.unfound}
+    if gone and reports.is_confirmed:
+        homes = reports.named({node for partition in gone for node in reports.layout.base[partition]})
+        yield ALL_HOMES_DOWN.problem(percent=max(1, 100 * len(gone) // limits.partitions_count), nodes=homes)
+    elif unfound and reports.is_confirmed:
+        yield UNFOUND.problem("", min(each.since for each in unfound.values()), count=len(unfound))
+    counts = {"count": away_count + sum(reports.lacking.values()), "copies": reports.copies_count}
+    if blocked := reports.full.intersection(reports.lacking):
+        yield COPIES_BLOCKED.problem("", 0, nodes=reports.named(blocked), **counts)
+    elif away_count:
+        away = {node for partition in reports.copies_left for node in reports.layout.base[partition]} - reports.up
+        since = min((each.away_since for each in reports.members if each.id in away and each.away_since), default=0)
+        yield COPIES_AWAY.problem("", since, nodes=reports.named(away), **counts)
+    elif reports.lacking:
+        yield COPIES_COMING.problem("", 0, nodes=reports.named(reports.lacking), **counts)
+    for name in sorted(reports.named([node]) for node in reports.unchecked):
+        yield UNCHECKED.problem(name, node=name)
+
+
+def _zones(reports: Reports) -> Iterator[Problem]:
+    """The zones whose loss would not be survived even if all nodes were well."""
+    members = [member for member in reports.members if member.state is MemberState.ACTIVE]
+    zones = sorted({member.zone for member in members})
+    if not reports.has_zones:
+        return
+    storage = frozenset(member.id for member in members if member.is_storage() or member.is_excluded)
+    at_best = replace(reports.resources, voting=frozenset(reports.voters), writable=storage, cuts=frozenset())
+    for zone in zones:
+        lost = frozenset[NodeId](member.id for member in members if member.zone == zone)
+        reasons = obstacles(at_best, lost)
+        if Trouble.VOTE_NEEDED in reasons and len(zones) == 2:
+            yield FEW_ZONES.problem(zone)
+        elif Trouble.VOTE_NEEDED in reasons:
+            yield ZONE_VOTES.problem(zone, votes=len(lost & at_best.voting), count=at_best.voters_count)
+        elif Trouble.SPACE_NEEDED in reasons:
+            yield ZONE_QUORUM.problem(zone, needed=at_best.write_quorum)
+
+
+def _of_disks(name: str, answer: NodeStatus) -> Iterator[Problem]:
+    """A directory that takes no blobs is only a warning while the node has another one that does."""
+    disk = answer.disk
+    unusable = [_unusable(name, directory) for directory in disk.directories if not directory.is_writable]
+    if disk.is_writable:
+        yield from (problem.as_warning() for problem in unusable)
+    else:
+        yield from unusable or [DISK_FULL.problem(name, node=name, free=size(disk.free_bytes))]
+    for directory in disk.directories:
+        subject = f"{name}:{directory.path}"
+        if directory.unreadable_volumes_count:
+            yield UNREADABLE_VOLUMES.problem(subject, node=name, count=directory.unreadable_volumes_count)
+        elif directory.damages_count:
+            yield DAMAGES.problem(subject, node=name, count=directory.damages_count)
+
+
+def _unusable(name: str, directory: DirectoryUsage) -> Problem:
+    subject = f"{name}:{directory.path}"
+    if directory.offline:
+        return OFFLINE.problem(subject, node=name, why=directory.offline)
+    is_capped = directory.spare_bytes is not None and directory.spare_bytes < directory.free_bytes
+    return (AT_CAPACITY if is_capped else DISK_FULL).problem(subject, node=name, free=size(directory.free_bytes))
+
+
+def _of_duties(name: str, answer: NodeStatus, now: int) -> Iterator[Problem]:
+    """A step that fails during an election needs no one."""
+    for duty, work in answer.duties.items():
+        if work.trouble and now - work.failing_since >= 1000 * limits.duty_trouble_seconds:
+            yield DUTY_FAILS.problem(f"{name}:{duty}", work.failing_since, node=name, duty=duty, why=work.trouble)

@@ -1,0 +1,248 @@
+"""What all members report at one moment.        Floor: admin. Called by: status, problems, members, node (health).
+
+Law: a node counts only for what it has just shown. To answer is not enough: it serves requests if it also follows the
+leader and applies the log in time.
+"""
+
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import combinations
+
+import trio
+
+from mys3d import limits
+from mys3d.admin.tolerance import Nodes, Resources
+from mys3d.admin.troubles import Trouble
+from mys3d.cluster_settings import ClusterSettings
+from mys3d.duties.comparison import differing_nodes
+from mys3d.duties.layouts import nodes_of
+from mys3d.duties.rebuilds import reached
+from mys3d.duties.repair import MissingCopies
+from mys3d.duties.scrub import Scrub
+from mys3d.duties.service import own_status
+from mys3d.errors import Unavailable
+from mys3d.model.members import Layout, Member, MemberState
+from mys3d.model.names import LogIndex, NodeId, Partition
+from mys3d.placement import replicas_count, write_quorum
+from mys3d.ports import NodeStatus, Ports
+from mys3d.registry import queries
+
+
+@dataclass(frozen=True)
+class Reports:
+    """The answers of the members, beside what the registry of `node` says of them."""
+
+    node: NodeId  # that asked
+    members: tuple[Member, ...]
+    voters: tuple[NodeId, ...]
+    layout: Layout
+    settings: ClusterSettings
+    answers: Mapping[NodeId, NodeStatus]
+    is_confirmed: bool  # a majority confirmed a leader to `node`
+    late: Nodes = frozenset()  # they follow the leader, and did not apply in time what it had committed
+
+    @cached_property
+    def names(self) -> dict[NodeId, str]:
+        return {member.id: member.name for member in self.members}
+
+    def named(self, nodes: Iterable[NodeId]) -> str:
+        return ", ".join(sorted(self.names.get(node, node) for node in nodes))
+
+    @property
+    def has_zones(self) -> bool:
+        """False when there is one zone, or one for each node: zones then say nothing that nodes do not."""
+        zones = [member.zone for member in self.members if member.state is MemberState.ACTIVE]
+        return 1 < len(set(zones)) < len(zones)
+
+    @cached_property
+    def leader(self) -> NodeId | None:
+        return leader_of(self.answers)
+
+    @cached_property
+    def expected(self) -> Nodes:
+        """A member that was admitted and is still joining holds nothing, so it is not missed."""
+        return frozenset(member.id for member in self.members if member.state is not MemberState.JOINING)
+
+    @cached_property
+    def up(self) -> Nodes:
+        """They answered, or `node` is not connected to them and another member is."""
+        connected = self.answers[self.node].reaches or ()
+        return frozenset(self.answers).union((reached(self.answers) & self.names.keys()).difference(connected))
+
+    @property
+    def down(self) -> Nodes:
+        return self.expected - self.up
+
+    @cached_property
+    def serving(self) -> Nodes:
+        following = (node for node, answer in self.answers.items() if follows(answer, self.leader))
+        return frozenset(node for node in following if not self.answers[node].raft.is_stalled) - self.late
+
+    @cached_property
+    def cuts(self) -> frozenset[Nodes]:
+        """Pairs of running members of which at least one says that it does not reach the other."""
+        reaches = {node: set(answer.reaches) for node, answer in self.answers.items() if answer.reaches is not None}
+        pairs = combinations(self.up & self.expected, 2)
+        return frozenset(
+            frozenset((one, other))
+            for one, other in pairs
+            if other not in reaches.get(one, (other,)) or one not in reaches.get(other, (one,))
+        )
+
+    @cached_property
+    def differing(self) -> tuple[NodeId, ...]:
+        return differing_nodes({node: answer.raft.compared for node, answer in self.answers.items()})
+
+    @cached_property
+    def lacking(self) -> dict[NodeId, int]:
+        """How many blobs each node knows that it lacks, without those that a running layout change gives to it."""
+        counts = {node: answer.blobs_missing - answer.blobs_coming for node, answer in self.answers.items()}
+        return {node: count for node, count in counts.items() if count}
+
+    @property
+    def unchecked(self) -> Nodes:
+        """They do not know yet whether they lack something."""
+        return frozenset(node for node, answer in self.answers.items() if answer.reconciling and not answer.is_moving)
+
+    @property
+    def full(self) -> Nodes:
+        return frozenset(node for node, answer in self.answers.items() if not answer.disk.is_writable)
+
+    @property
+    def copies_count(self) -> int:
+        return replicas_count(len(nodes_of(self.layout.base)))
+
+    @cached_property
+    def resources(self) -> Resources:
+        """During a layout change the old homes count: they keep and fetch every blob until it ends."""
+        storage = {member.id for member in self.members if member.is_storage()}
+        return Resources(
+            voters_count=len(self.voters),
+            voting=self.voters_up & self.serving,
+            write_quorum=write_quorum(self.copies_count, self.settings.write_quorum),
+            writable=frozenset(storage & self.answers.keys() - self.full),
+            homes=frozenset(map(frozenset, self.layout.base)),
+            complete=(self.serving - self.unchecked).difference(self.lacking, self.differing),
+            cuts=self.cuts,
+        )
+
+    @property
+    def voters_up(self) -> Nodes:
+        """A voter that lost its journal is listed, but its vote does not count until it is promoted again."""
+        waiting = (node for node, answer in self.answers.items() if answer.raft.awaits_promotion)
+        return self.up.intersection(self.voters).difference(waiting)
+
+    @cached_property
+    def standstill(self) -> Trouble | None:
+        """What prevents writes at `node`. None: nothing does."""
+        if len(self.voters_up) < self.resources.majority:
+            return Trouble.NO_MAJORITY
+        if any(node == self.leader and answer.raft.is_stalled for node, answer in self.answers.items()):
+            return Trouble.STALLED
+        if not self.is_confirmed or self.answers[self.node].raft.is_stalled:
+            is_led = len(self.resources.voting - {self.node}) >= self.resources.majority
+            is_cut_off = self.leader is not None and frozenset((self.node, self.leader)) in self.cuts
+            return Trouble.LEFT_BEHIND if is_led or is_cut_off or self.is_confirmed else Trouble.NO_LEADER
+        return Trouble.FEW_TAKERS if len(self.resources.writable) < self.resources.write_quorum else None
+
+    @cached_property
+    def copies_left(self) -> dict[Partition, int]:
+        """Of each partition that has a home which is down, how many homes are up. A new home counts once it has
+        verified its copies."""
+        layout, counts = self.layout, {}
+        for number, homes in enumerate(layout.base):
+            filled = set(layout.reported).intersection(layout.target[number]) if layout.target else set()
+            count = len(self.up & filled.union(homes))
+            if count < len(homes):
+                counts[Partition(number)] = count
+        return counts
+
+
+def leader_of(answers: Mapping[NodeId, NodeStatus]) -> NodeId | None:
+    """The leader of the highest term in which any of these nodes knows one."""
+    known = [(answer.raft.term, answer.raft.leader) for answer in answers.values() if answer.raft.leader is not None]
+    return max(known)[1] if known else None
+
+
+def follows(answer: NodeStatus, leader: NodeId | None) -> bool:
+    """True for the leader too."""
+    if leader is None or answer.raft.leader != leader:
+        return False
+    return answer.node == leader or answer.reaches is None or leader in answer.reaches
+
+
+async def collect_reports(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Reports:
+    """Ask every member at once. Raises Unavailable before this node knows its cluster."""
+    view = ports.registry.view()
+    layout = queries.layout(view)
+    if layout is None or queries.cluster(view) is None:
+        raise Unavailable(Trouble.UNKNOWN_CLUSTER)
+    answers, index = await _ask_all(ports, [member.id for member in queries.members(view)])
+    answers[ports.node] = own_status(ports, missing, scrub)
+    leader = leader_of(answers)
+    committed = max(answer.raft.commit_index for answer in answers.values()) if index is None else index
+    behind = [node for node, each in answers.items() if each.raft.applied_index < committed and follows(each, leader)]
+    late = await _wait_for(ports, answers, behind, committed)
+    view = ports.registry.view()  # the answers may know of changes that came meanwhile
+    members = queries.members(view)
+    known = {ports.node, *(member.id for member in members)}
+    return Reports(
+        node=ports.node,
+        members=members,
+        voters=queries.voters(view),
+        layout=queries.layout(view) or layout,
+        settings=queries.settings(view),
+        answers={node: answer for node, answer in answers.items() if node in known},
+        is_confirmed=index is not None and leader is not None,
+        late=late,
+    )
+
+
+async def _ask_all(ports: Ports, members: list[NodeId]) -> tuple[dict[NodeId, NodeStatus], LogIndex | None]:
+    """The answers of the other nodes that gave one in time, and the index of a barrier. None: it failed.
+
+    Once half of the nodes have answered the others have a second: one that hangs does not delay the answer.
+    """
+    answers: dict[NodeId, NodeStatus] = {}
+    others = [node for node in members if node != ports.node and ports.peers.reachable(node)]
+    confirmed: list[LogIndex] = []
+
+    async def ask(node: NodeId, scope: trio.CancelScope) -> None:
+        with suppress(Unavailable):  # shown as not reachable: it is absent from the answers
+            answers[node] = await ports.peers.status(node)
+            if 2 * (len(answers) + 1) > len(others):
+                scope.deadline = min(scope.deadline, trio.current_time() + limits.status_grace_seconds)
+
+    async def confirm() -> None:
+        with suppress(Unavailable):
+            confirmed.append(await ports.registry.barrier())
+
+    with trio.move_on_after(limits.status_deadline_seconds):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(confirm)
+            async with trio.open_nursery() as asking:
+                for node in others:
+                    asking.start_soon(ask, node, asking.cancel_scope)
+    return answers, confirmed[0] if confirmed else None
+
+
+async def _wait_for(ports: Ports, answers: dict[NodeId, NodeStatus], behind: list[NodeId], index: LogIndex) -> Nodes:
+    """Ask these nodes again until they have applied `index`, and return those that take too long. A lag in entries
+    says nothing by itself: under load every follower has one."""
+    late = set(behind)
+
+    async def ask(node: NodeId) -> None:
+        with suppress(Unavailable):
+            while answers[node].raft.applied_index < index:
+                await trio.sleep(limits.status_again_seconds)
+                answers[node] = await ports.peers.status(node)
+            late.discard(node)
+
+    with trio.move_on_after(limits.status_lag_seconds):
+        async with trio.open_nursery() as nursery:
+            for node in behind:
+                if node != ports.node:  # whose barrier has failed
+                    nursery.start_soon(ask, node)
+    return frozenset(late)

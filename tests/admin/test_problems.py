@@ -1,0 +1,87 @@
+"""What is wrong with a cluster."""
+
+from dataclasses import replace
+
+import pytest
+
+from mys3d import limits
+from mys3d.admin.problems import problems_of, troubles_of
+from mys3d.admin.troubles import Trouble
+from mys3d.cluster_settings import ClusterSettings, WriteQuorum
+from mys3d.meters import Work
+from mys3d.model.body import Unfound
+from mys3d.model.problems import by_urgency
+from tests.reports import FULL, directory, disk, reports
+
+NOW = 10**9
+OFFLINE = directory(path="/e", offline="EIO", is_writable=False)
+
+
+def on(*directories):
+    return {"disk": disk(*directories)}
+
+
+def failing(seconds):
+    return {"duties": {"scrub": Work(trouble="why", failing_since=NOW - int(1000 * seconds))}}
+
+
+@pytest.mark.parametrize(
+    ("state", "templates", "troubles"),
+    [
+        (reports(3), [], []),
+        (reports(2, down=[2]), ["no-majority", "node-down-silent"], [Trouble.NO_MAJORITY]),
+        (reports(3, at=2, down=[1]), ["no-leader", "node-down-silent"], [Trouble.NO_LEADER]),
+        (reports(3, stalled=[1]), ["leader-stalled"], [Trouble.STALLED]),
+        (reports(3, stalled=[2]), ["stalled"], [Trouble.BEHIND]),
+        (reports(3, stalled=[2], at=2), ["stalled"], [Trouble.LEFT_BEHIND]),
+        (reports(3, n1=FULL, n2=FULL), ["no-write-quorum", "disk-full", "disk-full"], [Trouble.FEW_TAKERS]),
+        (reports(3, cuts=[(2, 3)]), ["link-down"], [Trouble.CUT]),
+        (reports(3, cuts=[(1, 2)]), ["link-down"], [Trouble.CUT]),
+        (reports(3, cuts=[(1, 2)], at=2), ["link-down", "not-following"], [Trouble.LEFT_BEHIND]),
+        (reports(3, cuts=[(1, 2)], at=3), ["link-down", "not-following"], [Trouble.CUT, Trouble.BEHIND]),
+        (reports(3, late=[2]), ["lagging"], [Trouble.BEHIND]),
+        (reports(3, n2={"blobs_missing": 2}), ["copies-coming"], [Trouble.MISSING]),
+        (reports(3, n2={"blobs_missing": 2, "blobs_coming": 2}), [], []),
+        (reports(3, n2={"blobs_missing": 2, **FULL}), ["copies-blocked", "disk-full"], [Trouble.MISSING, Trouble.FULL]),
+        (reports(3, n2={"reconciling": True}), ["copies-unchecked"], [Trouble.CHECKING]),
+        (reports(3, n2={"unfound": (Unfound(b"d", 1, 5),)}), ["blobs-unfound"], [Trouble.UNREADABLE]),
+        (
+            reports("AABBCCC", down=[2, 4, 6], voters=[1, 3, 5]),
+            ["all-homes-down", *["node-down-lost"] * 3],
+            [Trouble.AWAY, Trouble.UNREADABLE],
+        ),
+        (reports(3, n2=on(OFFLINE)), ["disk-offline"], [Trouble.FULL]),
+        (reports(3, n2=on(directory(is_writable=False, spare_bytes=0))), ["at-capacity"], [Trouble.FULL]),
+        # Warnings leave a cluster healthy.
+        (reports(3, n2=on(directory(), OFFLINE)), ["disk-offline"], []),
+        (reports(3, n2=on(directory(damages_count=1))), ["disk-damages"], []),
+        (reports(3, n2=on(directory(unreadable_volumes_count=1))), ["unreadable-volumes"], []),
+        (reports(3, n2=failing(limits.duty_trouble_seconds)), ["duty-fails"], []),
+        (reports(3, n2=failing(1)), [], []),
+        (reports("AAB"), ["few-zones"], []),
+        (reports("AAABBCC"), ["zone-votes"], []),
+        (reports("AAABBCC", voters=[1, 2, 4, 5, 6]), [], []),
+        (reports("ABCC", settings=ClusterSettings(write_quorum=WriteQuorum.ALL)), ["zone-quorum"], []),
+        (reports("AB"), [], []),
+    ],
+)
+def test_each_state_has_its_problems(state, templates, troubles):
+    problems = problems_of(state, NOW)
+    assert [problem.template for problem in by_urgency(problems)] == templates
+    assert list(troubles_of(state, problems)) == troubles
+
+
+def test_recover_is_suggested_on_the_survivor_with_the_longest_log():
+    state = reports(5, down=[1, 4, 5], at=2)
+    ahead = replace(state.answers["n3"], raft=replace(state.answers["n3"].raft, last_index=99))
+    problem = problems_of(replace(state, answers={**state.answers, "n3": ahead}), NOW)[0]
+    assert problem.remedy.endswith("`mys3d recover` on n3.")
+
+
+def test_a_node_that_is_cut_off_from_the_leader_alone_does_not_suggest_recover():
+    assert not [problem for problem in problems_of(reports(3, cuts=[(1, 2)], at=2), NOW) if problem.commands]
+
+
+def test_broken_links_are_listed_up_to_a_limit():
+    cuts = [(one, other) for one in range(2, 10) for other in range(one + 1, 10)]
+    assert len(problems_of(reports(9, cuts=cuts), NOW)) == limits.links_listed_max < len(cuts)

@@ -1,0 +1,90 @@
+"""What all members report at one moment."""
+
+from dataclasses import replace
+
+import msgspec
+import pytest
+import trio
+
+from mys3d import limits
+from mys3d.admin.calls import MayStop
+from mys3d.admin.members import may_stop
+from mys3d.admin.reports import collect_reports
+from mys3d.admin.status import cluster_status
+from mys3d.admin.troubles import Trouble
+from tests.reports import names, reports
+
+
+@pytest.fixture
+async def grid(make_grid):
+    grid = await make_grid(3)
+    for node in grid.nodes:
+        node.missing.reconciling = False
+        if node is not grid[0]:
+            await grid[0].ports.registry.set_voter(node.ports.node, votes=True)
+    return grid
+
+
+def parts(node):
+    return node.ports, node.missing, node.scrub
+
+
+@pytest.mark.parametrize("directions", [[(0, 1)], [(1, 0)], [(0, 1), (1, 0)]])
+async def test_a_link_cut_between_the_leader_and_a_follower_is_seen_from_every_node(grid, directions, autojump_clock):
+    for source, target in directions:
+        grid.network.cut(grid.ids[source], grid.ids[target])
+    for node in grid.nodes:
+        status = await cluster_status(*parts(node))
+        assert status.health != "healthy"
+        assert status.tolerance.nodes == 0
+        assert not (await may_stop(*parts(node), MayStop("n3"))).is_safe
+    status = await cluster_status(*parts(grid[2]))
+    assert ("link-down", "n1, n2") in [(problem.kind, problem.subject) for problem in status.problems]
+
+
+def lag(monkeypatch, node, seconds):
+    """From now on the node applies the last entry after so many seconds."""
+    status, until = node.ports.registry.status, trio.current_time() + seconds
+
+    def lagging():
+        return replace(status(), applied_index=status().applied_index - (trio.current_time() < until))
+
+    monkeypatch.setattr(node.ports.registry, "status", lagging)
+
+
+async def test_a_follower_that_catches_up_soon_serves(grid, monkeypatch, autojump_clock):
+    lag(monkeypatch, grid[1], limits.status_lag_seconds / 2)
+    assert (await collect_reports(*parts(grid[2]))).serving == set(grid.ids)
+
+
+async def test_a_follower_that_stays_behind_does_not_count(grid, monkeypatch, autojump_clock):
+    lag(monkeypatch, grid[1], 3600)
+    status = await cluster_status(*parts(grid[2]))
+    assert [node.serving for node in status.nodes] == [True, False, True]
+    assert (status.health, status.troubles) == ("degraded", (Trouble.BEHIND,))
+    verdicts = [await may_stop(*parts(grid[2]), MayStop(name)) for name in ("n1", "n2", "n3")]
+    assert [verdict.reasons for verdict in verdicts] == [(Trouble.VOTE_NEEDED,), (), (Trouble.VOTE_NEEDED,)]
+
+
+def test_a_node_that_others_reach_is_not_down():
+    state = reports(3, cuts=[(1, 2)])
+    assert (state.down, state.cuts, state.copies_left) == (set(), {names(1, 2)}, {})
+
+
+def test_a_node_that_is_connected_and_does_not_answer_is_down():
+    state = reports(3)
+    hung = replace(state, answers={node: state.answers[node] for node in ("n1", "n3")})
+    assert (hung.down, hung.cuts) == (names(2), set())
+
+
+def test_older_software_that_does_not_say_whom_it_reaches_is_judged_by_its_leader():
+    assert reports(3, n2={"reaches": None}).serving == names(1, 2, 3)
+    cut = reports(3, at=3, cuts=[(1, 2)], n1={"reaches": None}, n2={"reaches": None})
+    assert (cut.serving, cut.cuts) == (names(1, 3), set())
+
+
+def test_a_new_home_counts_once_it_has_verified_its_copies():
+    state = reports(4, down=[4])
+    moving = msgspec.structs.replace(state.layout, target=reports(3).layout.base)
+    assert len(replace(state, layout=moving).copies_left) == len(state.copies_left) == 768
+    assert len(replace(state, layout=msgspec.structs.replace(moving, reported=("n1",))).copies_left) == 512

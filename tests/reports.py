@@ -1,0 +1,57 @@
+"""Builder: what the members of a cluster report, in any state. Nodes are given by number, from 1; n1 leads."""
+
+from dataclasses import replace
+from functools import cache
+
+from mys3d.admin.reports import Reports
+from mys3d.cluster_settings import ClusterSettings
+from mys3d.model.members import Addresses, Layout, Member, MemberState
+from mys3d.placement import next_layout
+from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus, RaftStatus
+from mys3d.registry.levels import LEVEL
+
+
+def directory(**changes):
+    return replace(DirectoryUsage("/d", 1, 10**12, 10**11, 0, True, room_bytes=9 * 10**10), **changes)
+
+
+def disk(*directories):
+    free_bytes = sum(each.free_bytes for each in directories)
+    return DiskUsage(10**12, free_bytes, 0, any(each.is_writable for each in directories), directories)
+
+
+FULL = {"disk": disk(directory(is_writable=False, room_bytes=0, free_bytes=10**9))}
+
+
+def names(*numbers):
+    return frozenset(f"n{number}" for number in numbers)
+
+
+@cache
+def _cluster(zones):
+    members = tuple(
+        Member(1, f"n{n}", f"n{n}", b"i", Addresses("", "", f"h{n}:9002"), zone, 1, MemberState.ACTIVE, n, LEVEL)
+        for n, zone in enumerate(zones, 1)
+    )
+    return members, Layout(1, 1, 0, 0, next_layout(members, ()))
+
+
+def reports(zones, *, at=1, down=(), cuts=(), late=(), stalled=(), voters=(), settings=None, **changes):
+    """`zones`: a letter for each node, or their number. `changes`: fields of a node's status, by its name."""
+    members, layout = _cluster("z" * zones if isinstance(zones, int) else zones)
+    voting = tuple(sorted(names(*voters or range(1, 1 + (5 if len(members) >= 5 else min(3, len(members)))))))
+    up = [member.id for member in members if member.id not in names(*down)]
+    broken = {names(*pair) for pair in cuts}
+    reaches = {node: [other for other in up if other != node and {node, other} not in broken] for node in up}
+    is_led = "n1" in up and 2 * len({"n1", *reaches["n1"]}.intersection(voting)) > len(voting)
+
+    def answer(node):
+        leader = "n1" if is_led and (node == "n1" or "n1" in reaches[node]) else None
+        raft = RaftStatus(1, leader, voting, leader == node, 9, 9, 9, {}, is_stalled=node in names(*stalled))
+        status = NodeStatus(node, raft, disk(directory()), 0, False, "1", reaches=tuple(reaches[node]))
+        return replace(status, **changes.get(node, {}))
+
+    answers = {node: answer(node) for node in (f"n{at}", *reaches[f"n{at}"])}
+    is_confirmed = answers[f"n{at}"].raft.leader is not None
+    settings = settings or ClusterSettings()
+    return Reports(f"n{at}", members, voting, layout, settings, answers, is_confirmed, names(*late))
