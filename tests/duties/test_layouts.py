@@ -117,7 +117,7 @@ async def _disturbed(town: Town, change: str, step: str, fault: str, number: int
 def _needs_no_operator(town: Town) -> None:
     """Each blob is on three of the nodes that are left, or on all of them. Only a live node that was removed may
     still wait, for a dead one that has to take its copies."""
-    left = {number for number in range(len(town.grid.nodes)) if number not in town.gone and town.is_member(number)}
+    left = {number for number in range(len(town.grid.nodes)) if number not in town.gone and town.is_active(number)}
     is_leaving = any(member.state is MemberState.LEAVING for member in queries.members(town.door().view()))
     assert is_leaving or not queries.layout(town.door().view()).target, "the layout still moves"
     assert min(len(town.grid.holders(blob) & left) for blob in town.blobs) >= min(3, len(left))
