@@ -76,7 +76,7 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
         int,
         About(
             "a voter that was silent for this long loses its vote to another node that has the log, if there is one; "
-            "it keeps its partitions, and returns as a learner",
+            "it returns as a learner, and keeps its partitions until `rebuild_after_ms`",
             least=500,  # below that, an election looks like a death
             most=24 * 3600 * 1000,
             wrong="dead after {} ms",
