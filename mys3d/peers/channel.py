@@ -14,6 +14,7 @@ from typing import Final
 import trio
 
 from mys3d import limits
+from mys3d.peers.flow import Flow
 from mys3d.ports import Buffer
 
 _RECORD_BYTES: Final = 16 * limits.KIB  # RFC 8446 section 5.1; one read returns at most one record
@@ -27,6 +28,7 @@ class Channel:
     """A connected TLS socket after its handshake. One task may receive while another sends."""
 
     def __init__(self, sock: ssl.SSLSocket) -> None:
+        self.flow: Final = Flow(sock)
         self._sock: Final = sock
         self._buffer: Final = memoryview(bytearray(limits.peer_batch_bytes))
 
@@ -50,6 +52,7 @@ class Channel:
                 while filled < len(room):
                     taken = self._sock.recv_into(room[filled:], len(room) - filled)
                     filled += taken
+                    self.flow.received_bytes += taken
                     if taken < _RECORD_BYTES:
                         return filled
             except ssl.SSLWantReadError:
@@ -63,12 +66,14 @@ class Channel:
             view = memoryview(piece)
             while view:
                 try:
-                    view = view[self._sock.send(view[: limits.peer_batch_bytes]) :]
+                    sent = self._sock.send(view[: limits.peer_batch_bytes])
                 except ssl.SSLWantWriteError:
                     await ready(self._sock, for_reading=False)
                 except ssl.SSLWantReadError:
                     await ready(self._sock, for_reading=True)
                 else:
+                    self.flow.sent_bytes += sent
+                    view = view[sent:]
                     if view:
                         await trio.lowlevel.checkpoint()  # let other connections run
 

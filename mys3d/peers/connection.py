@@ -5,6 +5,7 @@ one `send` stay together and in order.
 """
 
 from collections import deque
+from collections.abc import Callable
 from typing import Final, Protocol
 
 import trio
@@ -13,6 +14,7 @@ from mys3d import limits
 from mys3d.buffers import Buffers
 from mys3d.meters import Counter
 from mys3d.peers.bulk import SEAL_BYTES, Seal
+from mys3d.peers.flow import Flow
 from mys3d.peers.frames import Frame, FrameParser, new_room
 from mys3d.ports import Buffer
 
@@ -24,6 +26,9 @@ _DIRECT_BYTES: Final = 16 * limits.KIB  # less of a body than this is received w
 
 class Pipe(Protocol):
     """A transport: TLS or a plain socket. Every failure is an OSError."""
+
+    @property
+    def flow(self) -> Flow: ...
 
     async def receive(self) -> memoryview: ...
 
@@ -44,6 +49,8 @@ class Connection:
         self, channel: Pipe, frame_bytes_max: int, ours: Seal | None = None, theirs: Seal | None = None
     ) -> None:
         self.channel: Final = channel
+        self.written_bytes = 0  # since its beginning
+        self.on_written: Callable[[], None] | None = None  # called when the queue has become shorter
         self._ours: Final = ours
         self._theirs: Final = theirs
         self._parser = FrameParser(frame_bytes_max)
@@ -57,6 +64,12 @@ class Connection:
     def queued_bytes(self) -> int:
         """Bytes not yet written to the socket."""
         return self._queued_bytes
+
+    @property
+    def begun(self) -> Frame | None:
+        """The first part of the frame that is arriving, not authenticated yet. None: there is none."""
+        frame = self._parser.begun
+        return frame if frame is None or self._theirs is None else frame._replace(payload=frame.payload[SEAL_BYTES:])
 
     def admit(self, frame_bytes_max: int, buffers: Buffers | None = None) -> None:
         """Accept frames up to the limit of the lane, now that the peer is authenticated."""
@@ -114,13 +127,16 @@ class Connection:
             size = sum(map(len, batch))
             SENT.add(size)
             self._queued_bytes -= size
+            self.written_bytes += size
             batch.clear()
+            if self.on_written is not None:
+                self.on_written()
             self._waiting.unpark_all()
             if self._queue:
                 await trio.lowlevel.checkpoint()
 
     def close(self) -> None:
-        self._is_closed = True
+        self._is_closed, self.on_written = True, None
         self._waiting.unpark_all()
         self.channel.close()
 

@@ -94,6 +94,11 @@ class FrameParser:
         """The buffer for the rest of the current body. None: call `feed`."""
         return None if self._body is None else self._body[self._filled :]
 
+    @property
+    def begun(self) -> Frame | None:
+        """The frame whose body is awaited, with the part of it that has arrived. None: no body is awaited."""
+        return None if self._body is None else Frame(self._kind, self._request, self._body[: self._filled])
+
     def filled(self, count: int) -> list[Frame]:
         """Note that `count` bytes were written to `awaited`. Return the frame that they complete, if any."""
         assert self._body is not None, "`filled` is called only while a body is awaited"

@@ -20,6 +20,7 @@ from mys3d.peers import channel, frames, messages, pki
 from mys3d.peers.bulk import seals_of
 from mys3d.peers.channel import Channel
 from mys3d.peers.connection import Connection, Pipe
+from mys3d.peers.flow import Flow
 from mys3d.peers.frames import Frame, Kind
 from mys3d.peers.identity import Identity
 from mys3d.peers.messages import Hello, Refused, Welcome
@@ -34,6 +35,7 @@ class PlainChannel:
     """A connected socket that never blocks. One task may receive while another sends. Every failure is an OSError."""
 
     def __init__(self, sock: socket.socket) -> None:
+        self.flow: Final = Flow(sock)
         self._sock: Final = sock
         self._buffer: Final = memoryview(bytearray(limits.plain_first_bytes))
 
@@ -50,9 +52,12 @@ class PlainChannel:
     async def _read(self, room: memoryview) -> int:
         while True:
             try:
-                return self._sock.recv_into(room)
+                count = self._sock.recv_into(room)
             except BlockingIOError:
                 await channel.ready(self._sock, for_reading=True)
+            else:
+                self.flow.received_bytes += count
+                return count
 
     async def send(self, *pieces: Buffer) -> None:
         """Send all of `pieces`. If this fails or is cancelled, the channel must be closed."""
@@ -63,6 +68,7 @@ class PlainChannel:
             except BlockingIOError:
                 await channel.ready(self._sock, for_reading=False)
                 continue
+            self.flow.sent_bytes += sent
             left = _rest(left, sent)
             if left:
                 await trio.lowlevel.checkpoint()

@@ -1,8 +1,8 @@
 """Our connection to one peer, with reconnects, and the requests on it.        Floor: driver.
 
 Law: each lane has its own connection, so bulk never delays control. When it breaks, its requests fail at once and its
-queue is lost. Reconnects back off with jitter, up to a limit. Every request ends: by its answer, by its deadline (one
-sweeper for all of them), or with its connection. A late answer is dropped.
+queue is lost. Reconnects back off with jitter, up to a limit. One sweeper checks the deadlines of all requests. A peer
+is not silent while a ping is still on its way to it, behind other frames that are being delivered.
 """
 
 from collections.abc import Awaitable, Callable
@@ -16,89 +16,16 @@ import trio
 from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.model.names import NodeId
-from mys3d.peers import frames, messages
+from mys3d.peers import frames
+from mys3d.peers.calls import Calls
 from mys3d.peers.connection import Connection
 from mys3d.peers.frames import Frame, Kind
 from mys3d.peers.handshake import TurnedAway
 from mys3d.ports import Buffer
 
 T = TypeVar("T")
-_REQUESTS: Final = 1 << 32  # ids wrap around; calls live for seconds
 log = structlog.get_logger("mys3d.peers")
 _SMOOTHING: Final = 0.125  # RFC 6298 section 2, the round trip estimate of TCP
-
-
-@dataclass(slots=True, eq=False)
-class _Call:
-    task: trio.lowlevel.Task
-    deadline: float  # of trio's clock
-    frame: Frame | None = None
-    error: Exception | None = None
-
-
-class Calls:
-    """The requests of one connection."""
-
-    def __init__(self, node: NodeId, connection: Connection) -> None:
-        self._node: Final = node
-        self._connection: Final = connection
-        self._pending: Final[dict[int, _Call]] = {}
-        self._last = 0
-
-    async def call(self, kind: Kind, deadline: float, parse: Callable[[Buffer], T], *pieces: Buffer) -> T:
-        """Send a request and return its answer, parsed. Raises Unavailable, and what the other side raised."""
-        request = self._last = (self._last + 1) % _REQUESTS
-        head = frames.head(kind, request, sum(map(len, pieces)))
-        if not self._connection.send(head, *pieces):
-            raise Unavailable(f"node {self._node} does not keep up: too much waits to be sent")
-        call = self._pending[request] = _Call(trio.lowlevel.current_task(), deadline)
-
-        def abort(_: object) -> trio.lowlevel.Abort:
-            del self._pending[request]
-            return trio.lowlevel.Abort.SUCCEEDED
-
-        await trio.lowlevel.wait_task_rescheduled(abort)
-        if call.frame is None:
-            assert call.error is not None, "a call is woken by its answer or by an error"
-            try:
-                raise call.error
-            finally:
-                del call  # break the reference cycle of error and frame, which would keep the pieces
-        if call.frame.kind == Kind.FAILED:
-            raise self._read(messages.error_of, call.frame)
-        return self._read(parse, call.frame)
-
-    def answer(self, frame: Frame) -> None:
-        """Wake the tasks that wait for this frame. Raises ValueError if its acknowledgements are malformed."""
-        if frame.kind != Kind.PUSHED:
-            self._wake(frame.request, frame, None)
-            return
-        for request in messages.parse_pushed(frame.payload):
-            self._wake(request, frame, None)
-
-    def sweep(self, now: float) -> None:
-        """Fail the calls whose deadline has passed."""
-        late = [request for request, call in self._pending.items() if call.deadline <= now]
-        for request in late:
-            self._wake(request, None, Unavailable(f"node {self._node} did not answer in time"))
-
-    def fail(self, why: str) -> None:
-        """Fail all calls, because the connection is gone."""
-        for request in list(self._pending):
-            self._wake(request, None, Unavailable(f"node {self._node}: {why}"))
-
-    def _wake(self, request: int, frame: Frame | None, error: Exception | None) -> None:
-        call = self._pending.pop(request, None)
-        if call is not None:
-            call.frame, call.error = frame, error
-            trio.lowlevel.reschedule(call.task)
-
-    def _read(self, parse: Callable[[Buffer], T], frame: Frame) -> T:
-        """Parse an answer. Raises Unavailable if this version does not understand it."""
-        try:
-            return parse(frame.payload)
-        except ValueError as error:
-            raise Unavailable(f"node {self._node} sent an answer that this node cannot read: {error}") from error
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,12 +52,11 @@ class Lane:
         self._on_change: Final = on_change  # called with True when connected, False when broken
         self._dice: Final = dice
         self._session: _Session | None = None
-        self._pushed_bytes = 0
-        self._room: Final = trio.lowlevel.ParkingLot()
         self._nudge = trio.Event()
         self._refusal = ""  # the last one that was logged
         self._ping_sent_at = 0.0
         self._heard_at = 0.0
+        self._ping_end: int | None = None  # the position of the first ping since then; None: there was none
 
     @property
     def is_up(self) -> bool:
@@ -149,20 +75,7 @@ class Lane:
         """Send a request and return the parsed answer. Raises Unavailable, and what the other side raised."""
         if self._session is None:
             raise Unavailable(f"node {self._node} is not reachable")
-        return await self._session.calls.call(kind, trio.current_time() + seconds, parse, *pieces)
-
-    async def push(self, seconds: float, *pieces: Buffer) -> None:
-        """A call that carries a blob. Waits while too many bytes are under way. Raises like `call`."""
-        size = sum(map(len, pieces))
-        deadline = trio.current_time() + seconds
-        if self._under_way() + size > limits.peer_pushed_bytes_max:
-            await self._wait_for_room(size, seconds)
-        self._pushed_bytes += size
-        try:
-            await self.call(Kind.PUSH, deadline - trio.current_time(), len, *pieces)
-        finally:
-            self._pushed_bytes -= size
-            self._room.unpark_all()
+        return await self._session.calls.call(kind, seconds, parse, *pieces)
 
     async def run(self) -> None:
         """Connect, serve, reconnect; never returns."""
@@ -188,8 +101,14 @@ class Lane:
             await self._back_off(attempts)
 
     def sweep(self, now: float) -> None:
-        if self._session is not None:
-            self._session.calls.sweep(now)
+        if self._session is None:
+            return
+        connection = self._session.connection
+        motion = connection.channel.flow.sample(now)
+        delivered = connection.written_bytes - motion.unacknowledged_bytes
+        if motion.is_receiving or (motion.is_sending and self._ping_end is not None and delivered < self._ping_end):
+            self._heard_at = now
+        self._session.calls.sweep(now, motion)
 
     def ping(self, now: float) -> None:
         """Send a ping, or close the connection if the peer was silent for too long."""
@@ -199,25 +118,14 @@ class Lane:
             self.hang_up()
             return
         self._ping_sent_at = now
-        self._session.connection.send(frames.encode(Kind.PING, 0))
+        connection = self._session.connection
+        connection.send(frames.encode(Kind.PING, 0))
+        if self._ping_end is None:
+            self._ping_end = connection.written_bytes + connection.queued_bytes
 
     def hang_up(self) -> None:
         if self._session is not None:
             self._session.connection.close()
-
-    def _under_way(self) -> int:
-        """Bytes of pushes. The frame of a cancelled push stays in the queue, and counts until it is sent."""
-        return max(self._pushed_bytes, 0 if self._session is None else self._session.connection.queued_bytes)
-
-    async def _wait_for_room(self, size: int, seconds: float) -> None:
-        with trio.move_on_after(seconds):
-            while self._under_way() + size > limits.peer_pushed_bytes_max:
-                if self._pushed_bytes + size > limits.peer_pushed_bytes_max or self._session is None:
-                    await self._room.park()
-                else:
-                    await self._session.connection.drained(limits.peer_pushed_bytes_max - size)
-            return
-        raise Unavailable(f"node {self._node} does not keep up with {self._under_way()} bytes")
 
     async def _connect(self) -> Connection | None:
         """Dial once. None: it failed. The peer may be down, or may not know us yet."""
@@ -242,7 +150,7 @@ class Lane:
 
     async def _serve(self, connection: Connection) -> None:
         calls = Calls(self._node, connection)
-        self._heard_at = trio.current_time()
+        self._heard_at, self._ping_end = trio.current_time(), None
         self._session = _Session(connection, calls)
         log.info("peer connected", node=self._node, lane=self._name)
         self._on_change(True)
@@ -258,6 +166,7 @@ class Lane:
 
     def _handle(self, calls: Calls, frame: Frame) -> None:
         now = self._heard_at = trio.current_time()
+        self._ping_end = None
         if frame.kind == Kind.PONG:
             sample, known = now - self._ping_sent_at, self.round_trip_seconds
             self.round_trip_seconds = sample if known is None else known + _SMOOTHING * (sample - known)
@@ -270,5 +179,4 @@ class Lane:
             return
         log.info("peer disconnected", node=self._node, lane=self._name, why=why)
         session.calls.fail(why)
-        self._room.unpark_all()
         self._on_change(False)

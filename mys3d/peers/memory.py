@@ -2,13 +2,15 @@
 
 Law: behaves like `network.PeerNetwork` and passes its contract suite. Frames of one link arrive in order or not at all.
 A link is one-way: if source -> target is cut, requests and frames from `source` do not reach `target`, and answers from
-`source` to `target` are lost after the work was done.
+`source` to `target` are lost after the work was done. A link of limited bandwidth carries one blob after the other, and
+that time does not count for deadlines.
 """
 
+import math
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Final, Generic, TypeVar
+from typing import Final, Generic, NamedTuple, TypeVar
 
 import trio
 
@@ -29,6 +31,11 @@ T = TypeVar("T")
 class _Link:
     is_cut: bool = False
     delay_seconds: float = 0.0
+    bytes_per_second: float = math.inf
+    carried_bytes: int = 0  # of blobs
+    free_at: float = 0.0  # when the blob that it carries has arrived
+    pushed: Digest | None = None  # that blob; None: it was fetched
+    turn: trio.StrictFIFOLock = field(default_factory=trio.StrictFIFOLock)
     frames_to_drop: int = 0
     generation: int = 0  # frames of an earlier generation were lost with their connection
     arrives_at: float = 0.0  # when the last frame sent arrives
@@ -45,6 +52,12 @@ class Attached:
 
     service: PeerService
     listener: WireListener
+
+
+class _Push(NamedTuple):
+    digest: Digest
+    data: Sequence[Buffer]
+    touch: GcEpoch
 
 
 @dataclass(slots=True)
@@ -92,6 +105,42 @@ class MemoryNetwork:
     def delay(self, source: NodeId, target: NodeId, seconds: float) -> None:
         """Delay everything from `source` to `target` by `seconds` from now on."""
         self._link(source, target).delay_seconds = seconds
+
+    def throttle(self, source: NodeId, target: NodeId, bytes_per_second: float) -> None:
+        """Limit the bandwidth for blobs from `source` to `target` from now on."""
+        self._link(source, target).bytes_per_second = bytes_per_second
+
+    def carried_bytes(self, source: NodeId, target: NodeId) -> int:
+        """Bytes of blobs that were sent from `source` to `target` so far."""
+        return self._link(source, target).carried_bytes
+
+    async def carry(self, source: NodeId, target: NodeId, size: int, pushed: _Push | None = None) -> None:
+        """Wait until the link has carried a blob. Once it has begun, it is carried even if this is cancelled."""
+        link = self._link(source, target)
+        if link.bytes_per_second == math.inf or not self.is_open(source, target):
+            link.carried_bytes += size
+            return
+        async with link.turn:
+            await trio.sleep_until(link.free_at)
+            link.free_at = trio.current_time() + size / link.bytes_per_second
+            link.carried_bytes += size
+            link.pushed = None if pushed is None else pushed.digest
+            try:
+                await trio.sleep_until(link.free_at)
+            except trio.Cancelled:
+                if pushed is not None:
+                    self._nursery.start_soon(self._land, source, target, link.free_at, pushed)
+                raise
+
+    def incoming(self, node: NodeId) -> frozenset[Digest]:
+        now = trio.current_time()
+        busy = (link for (_, target), link in self._links.items() if target == node and link.free_at > now)
+        return frozenset(link.pushed for link in busy if link.pushed is not None)
+
+    async def _land(self, source: NodeId, target: NodeId, at: float, pushed: _Push) -> None:
+        await trio.sleep_until(at)
+        if self.is_open(source, target):
+            await self._serve(self._nodes[target], lambda other: other.service.on_push(*pushed), _Answer())
 
     def drop(self, source: NodeId, target: NodeId, frames_count: int) -> None:
         """Lose the next frames silently, like a connection that breaks after they were sent."""
@@ -186,12 +235,19 @@ class MemoryPeers:
 
     async def push(self, node: NodeId, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
         sent = [b"".join(data)]  # the other node never shares memory with us
+        await self._network.carry(self._node, node, len(sent[0]), _Push(digest, sent, touch))
         await self._call(node, limits.push_deadline_seconds, lambda service: service.on_push(digest, sent, touch))
+
+    def incoming(self) -> frozenset[Digest]:
+        return self._network.incoming(self._node)
 
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> Bytes | None:
         deadline = limits.fetch_deadline_seconds
         found = await self._call(node, deadline, lambda service: service.on_fetch(digest, start, stop))
-        return None if found is None else bytes(found)
+        if found is None:
+            return None
+        await self._network.carry(node, self._node, len(found))
+        return bytes(found)
 
     async def have(self, node: NodeId, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
         return await self._call(node, limits.have_deadline_seconds, lambda service: service.on_have(blobs, touch))

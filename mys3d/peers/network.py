@@ -158,7 +158,10 @@ class PeerNetwork:
 
     async def push(self, node: NodeId, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
         lane = self._link(node).lane_for(sum(map(len, data)))
-        await lane.push(limits.push_deadline_seconds, messages.push_head(digest, touch), *data)
+        await lane.call(Kind.PUSH, limits.push_deadline_seconds, len, messages.push_head(digest, touch), *data)
+
+    def incoming(self) -> frozenset[Digest]:
+        return self._server.incoming()
 
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> Bytes | None:
         request = messages.FETCH.pack(digest, start, stop)
@@ -251,3 +254,4 @@ class PeerNetwork:
                 ping_at = now + limits.peer_ping_seconds
             for link in self._links.values():
                 link.sweep(now, is_ping_due)
+            self._server.sweep(now)

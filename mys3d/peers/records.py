@@ -19,6 +19,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from mys3d.buffers import Buffers
 from mys3d.peers.bulk import keys_of
 from mys3d.peers.connection import Pipe
+from mys3d.peers.flow import Flow
 from mys3d.ports import Buffer
 
 RECORD_BYTES_MAX: Final = 1 << 20
@@ -66,6 +67,10 @@ class RecordChannel:
         self._buffers: Final = buffers
         self._arrived = memoryview(b"")  # still encrypted
         self._opened: memoryview | None = None  # the rest of a record that was longer than the caller's buffer
+
+    @property
+    def flow(self) -> Flow:
+        return self._plain.flow
 
     async def receive(self) -> memoryview:
         """Return received bytes, at least one."""

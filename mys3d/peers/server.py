@@ -8,7 +8,7 @@ ping and no Raft frame. Calls being served and answers waiting to be sent are bo
 not read. Pushes that become durable together are acknowledged in one frame.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Final
 
 import structlog
@@ -18,6 +18,7 @@ from mys3d import limits
 from mys3d.errors import Damaged, Rejected, Unavailable
 from mys3d.model.audit import Question
 from mys3d.model.body import BlobRef
+from mys3d.model.digest import DIGEST_BYTES, Digest
 from mys3d.model.names import NodeId
 from mys3d.model.scrub import ScrubAction
 from mys3d.peers import channel, frames, handshake, join, messages, pki
@@ -48,6 +49,8 @@ class Serving:
         self._listener: Final = listener
         self._is_plain = False
         self._durable: list[int] = []  # pushes to acknowledge with the next frame
+        self._storing: Final[dict[int, Digest]] = {}  # pushes that have arrived, by their request
+        self._received_at = trio.current_time()
         self._served_bytes = 0
         self._served_count = 0
         self._room: Final = trio.lowlevel.ParkingLot()
@@ -59,6 +62,21 @@ class Serving:
             nursery.start_soon(self._connection.write)
             while True:
                 await self._receive_some(nursery)
+
+    def close(self) -> None:
+        self._connection.close()
+
+    def sweep(self, now: float) -> None:
+        if self._connection.channel.flow.sample(now).is_receiving:
+            self._received_at = now
+
+    def incoming(self) -> Iterator[Digest]:
+        """The blobs that are being stored, and the one that is arriving, unless its sender has fallen silent."""
+        yield from self._storing.values()
+        frame = self._connection.begun
+        is_moving = trio.current_time() - self._received_at < limits.peer_silence_seconds
+        if is_moving and frame is not None and frame.kind == Kind.PUSH and len(frame.payload) >= DIGEST_BYTES:
+            yield Digest(bytes(frame.payload[:DIGEST_BYTES]))
 
     async def _receive_some(self, nursery: trio.Nursery) -> None:
         """A function of its own, so that no variable keeps a large frame until the next one arrives."""
@@ -118,6 +136,7 @@ class Serving:
 
     async def _push(self, frame: Frame) -> None:
         digest, touch, blob = messages.parse_push(frame.payload)
+        self._storing[frame.request] = digest
         try:
             await self._service.on_push(digest, [blob], touch)
         except (Unavailable, Rejected, Damaged) as error:
@@ -126,6 +145,7 @@ class Serving:
             self._durable.append(frame.request)
             if len(self._durable) == 1:
                 trio.lowlevel.current_trio_token().run_sync_soon(self._acknowledge)
+        self._storing.pop(frame.request, None)
         self._done(frame)
 
     def _acknowledge(self) -> None:
@@ -228,7 +248,7 @@ class Server:
         self._refusal: Final = refusal
         self._on_seen: Final = on_seen
         self._bulk: Final = bulk
-        self._members: Final[dict[tuple[NodeId, str], Connection]] = {}
+        self._members: Final[dict[tuple[NodeId, str], Serving]] = {}
         self._strangers: Final[Places[Visitor]] = Places(limits.peer_strangers_max)
         self._joining: Final[Places[Visitor]] = Places(limits.peer_joining_max)
 
@@ -252,9 +272,17 @@ class Server:
 
     def drop(self, node: NodeId) -> None:
         """Close the connections of a node that is not a member any more."""
-        for (member, _), connection in list(self._members.items()):
+        for (member, _), serving in list(self._members.items()):
             if member == node:
-                connection.close()
+                serving.close()
+
+    def sweep(self, now: float) -> None:
+        for serving in self._members.values():
+            serving.sweep(now)
+
+    def incoming(self) -> frozenset[Digest]:
+        """See `ports.Peers`."""
+        return frozenset(digest for serving in self._members.values() for digest in serving.incoming())
 
     async def _converse(self, stream: trio.SocketStream, visitor: Visitor) -> None:
         with trio.fail_after(limits.peer_handshake_seconds):
@@ -291,14 +319,13 @@ class Server:
             raise ValueError(f"members already have {len(self._members)} connections to this node")
         if former is not None:
             former.close()  # the peer has reconnected: frames left in the old connection are obsolete
-        self._members[known] = connection
+        serving = self._members[known] = Serving(self._me.node, node, connection, self._service, self._listener)
         self._on_seen(node, hello.address)
         try:
-            serving = Serving(self._me.node, node, connection, self._service, self._listener)
             await serving.run(is_plain=hello.lane == messages.PLAIN)
         finally:
             connection.close()
-            if self._members.get(known) is connection:
+            if self._members.get(known) is serving:
                 del self._members[known]
 
     async def _greet(self, tls: Channel, node: NodeId, visitor: Visitor) -> tuple[Connection, Hello]:

@@ -218,12 +218,18 @@ class Blobs(Protocol):
 
 
 class Peers(Protocol):
-    """The other nodes. Every call raises Unavailable when the node cannot be reached before its deadline."""
+    """The other nodes. Every call raises Unavailable when the node cannot be reached, or misses its deadline. The time
+    that a call spends on a slow link does not count, for as long as the link makes progress."""
 
     def reachable(self, node: NodeId) -> bool: ...
 
     async def push(self, node: NodeId, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
-        """Return once the blob is durable on `node`."""
+        """Return once the blob is durable on `node`. If this is cancelled, a blob that has begun to leave still
+        arrives, and one that waits for the link is not sent."""
+        ...
+
+    def incoming(self) -> frozenset[Digest]:
+        """The blobs whose push to this node has begun to arrive, and is not stored yet. A hint only."""
         ...
 
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> Bytes | None:

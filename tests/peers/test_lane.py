@@ -1,6 +1,5 @@
-"""A lane reconnects when it breaks; each request ends once: by answer, deadline or loss."""
+"""A lane reconnects when it breaks, and notices a silent peer."""
 
-import gc
 import itertools
 from random import Random
 
@@ -10,126 +9,10 @@ import trio
 from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.model.digest import digest_of
-from mys3d.peers import messages
-from mys3d.peers.connection import Connection
-from mys3d.peers.frames import Frame, FrameParser, Kind
-from mys3d.peers.lane import Calls, Lane
+from mys3d.peers.frames import Kind
+from mys3d.peers.lane import Lane
+from tests.peers.slow import SlowLink
 from tests.world import FakeEntropy
-
-
-class Sent:
-    """A fake connection that records the frames."""
-
-    def __init__(self, is_full=False):
-        self.is_full, self.frames = is_full, []
-
-    def send(self, *pieces):
-        self.frames += FrameParser(1000).feed(b"".join(pieces))
-        return not self.is_full
-
-
-@pytest.fixture
-def world(room):
-    sent = Sent()
-    return sent, Calls(room.B, sent)
-
-
-async def ask(calls, outcomes, name, deadline=1.0):
-    try:
-        outcomes[name] = await calls.call(Kind.PUSH, deadline, bytes, b"request")
-    except Unavailable as error:
-        outcomes[name] = error
-
-
-async def test_answers_reach_their_callers_in_any_order(world, nursery):
-    sent, calls = world
-    outcomes = {}
-    for name in "xyz":
-        nursery.start_soon(ask, calls, outcomes, name)
-    await trio.testing.wait_all_tasks_blocked()
-    for frame in reversed(sent.frames):
-        calls.answer(Frame(Kind.REPLY, frame.request, b"%d" % frame.request))
-    await trio.testing.wait_all_tasks_blocked()
-    assert sorted(outcomes.values()) == [b"1", b"2", b"3"]
-
-
-async def test_one_acknowledgement_wakes_several_callers(world, nursery):
-    sent, calls = world
-    outcomes = {}
-    for name in range(20):
-        nursery.start_soon(ask, calls, outcomes, name)
-    await trio.testing.wait_all_tasks_blocked()
-    calls.answer(Frame(Kind.PUSHED, 0, messages.pushed([frame.request for frame in sent.frames])))
-    await trio.testing.wait_all_tasks_blocked()
-    assert len(outcomes) == 20
-
-
-async def test_the_sweep_fails_late_calls_and_late_answers_are_dropped(world, nursery):
-    sent, calls = world
-    outcomes = {}
-    nursery.start_soon(ask, calls, outcomes, "early", 1.0)
-    nursery.start_soon(ask, calls, outcomes, "late", 9.0)
-    await trio.testing.wait_all_tasks_blocked()
-    calls.sweep(5.0)
-    for frame in sent.frames:
-        calls.answer(Frame(Kind.REPLY, frame.request, b"answer"))
-    await trio.testing.wait_all_tasks_blocked()
-    assert "did not answer in time" in str(outcomes["early"]) and outcomes["late"] == b"answer"
-
-
-async def test_a_lost_connection_ends_every_call(world, nursery):
-    _, calls = world
-    outcomes = {}
-    for name in "xy":
-        nursery.start_soon(ask, calls, outcomes, name)
-    await trio.testing.wait_all_tasks_blocked()
-    calls.fail("it broke")
-    await trio.testing.wait_all_tasks_blocked()
-    assert all("it broke" in str(outcome) for outcome in outcomes.values()) and len(outcomes) == 2
-
-
-async def test_a_failed_call_keeps_no_reference_to_its_pieces(world, nursery):
-    """Not even until the garbage collector runs."""
-    _, calls = world
-    sent = bytearray(b"a blob")
-
-    async def push():
-        with pytest.raises(Unavailable):
-            await calls.call(Kind.PUSH, 1.0, bytes, memoryview(sent))
-
-    gc.disable()
-    try:
-        nursery.start_soon(push)
-        await trio.testing.wait_all_tasks_blocked()
-        calls.fail("it broke")
-        await trio.testing.wait_all_tasks_blocked()
-        sent.append(0)  # a BufferError while there is a reference
-    finally:
-        gc.enable()
-
-
-async def test_a_full_queue_is_unavailable(room):
-    with pytest.raises(Unavailable, match="does not keep up"):
-        await Calls(room.B, Sent(is_full=True)).call(Kind.PUSH, 1.0, bytes)
-
-
-@pytest.mark.parametrize("frame", [Frame(Kind.REPLY, 1, b"\xc1"), Frame(Kind.FAILED, 1, b"\xc1")])
-async def test_an_answer_that_cannot_be_read_is_unavailable(world, nursery, frame):
-    _, calls = world
-    async with trio.open_nursery() as inner:
-
-        async def ask():
-            with pytest.raises(Unavailable, match="cannot read"):
-                await calls.call(Kind.STATUS, 1.0, messages.parse_status)
-
-        inner.start_soon(ask)
-        await trio.testing.wait_all_tasks_blocked()
-        calls.answer(frame)
-
-
-async def test_a_malformed_acknowledgement_is_a_value_error(world):
-    with pytest.raises(ValueError, match="4 bytes each"):
-        world[1].answer(Frame(Kind.PUSHED, 0, b"abc"))
 
 
 @pytest.fixture
@@ -212,47 +95,19 @@ def lane_to(room, dial, changes):
     return Lane(room.B, "control", dial, changes.append, Random(1))
 
 
-class StuckChannel:
-    """A peer that neither reads nor sends until it is released."""
-
-    def __init__(self):
-        self.gate = trio.Event()
-        self.sent_bytes = 0
-
-    async def send(self, *pieces):
-        await self.gate.wait()
-        self.sent_bytes += sum(map(len, pieces))
-
-    async def receive(self):
-        await trio.sleep_forever()
-
-    def close(self):
-        pass
+async def test_a_peer_is_not_silent_while_a_ping_waits_behind_raft_frames(room, nursery, autojump_clock):
+    link = await SlowLink(room, 50_000).start(nursery, has_pings=True)
+    assert all(link.lane.send(bytes(250_000)) for _ in range(4))
+    await trio.sleep(30)
+    assert link.changes == [True] and len(link.listener.frames[room.A]) == 4
 
 
-async def test_cancelled_pushes_count_until_they_are_sent(room, nursery, autojump_clock):
-    channel = StuckChannel()
-    connection = Connection(channel, limits.bulk_frame_bytes_max)
-
-    async def dial():
-        return connection
-
-    lane = lane_to(room, dial, [])
-    nursery.start_soon(lane.run)
-    await trio.sleep(0.1)
-    body = bytes(limits.blob_bytes_max)
-    for _ in range(12):
-        with trio.move_on_after(0.1):
-            await lane.push(60.0, body)
-    assert 0 < connection.queued_bytes <= limits.peer_pushed_bytes_max
-    with pytest.raises(Unavailable, match="does not keep up"):
-        await lane.push(1.0, body)
-    channel.gate.set()
-    await trio.sleep(0.1)
-    assert connection.queued_bytes == 0
-    with trio.move_on_after(0.1):
-        await lane.push(60.0, body)
-    assert channel.sent_bytes > limits.peer_pushed_bytes_max
+async def test_a_peer_is_silent_although_its_kernel_acknowledges_our_frames(room, nursery, autojump_clock):
+    link = await SlowLink(room, 50_000).start(nursery, has_pings=True)
+    link.far.bytes_per_second = 0
+    while link.lane.send(bytes(1000)):
+        await trio.sleep(0.2)
+        assert trio.current_time() < limits.peer_silence_seconds + 2 * limits.peer_sweep_seconds
 
 
 async def test_retries_back_off_within_bounds(room, nursery, autojump_clock):

@@ -370,6 +370,9 @@ class Link:
             len(sent[0]),
         )
 
+    def incoming(self) -> frozenset[Digest]:
+        return frozenset()
+
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> bytes | None:
         seconds = limits.fetch_deadline_seconds
         data = await self._call(node, seconds, True, lambda other: other.service.on_fetch(digest, start, stop))

@@ -1,0 +1,169 @@
+"""The requests on one connection, and their deadlines.        Floor: driver. Called by: lane.
+
+Law: every request ends: by its answer, by its deadline, or with its connection. A late answer is dropped. The deadline
+measures the peer, not the link: it does not run while the request, or what is queued before it, is being delivered, and
+it is put off while answers are arriving among which its own may be. A push is held back until the link is about to
+carry it, so one that is cancelled before costs nothing, and small pushes do not wait behind all large ones.
+Decision 50.
+"""
+
+import math
+from collections import OrderedDict
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Final, TypeVar
+
+import trio
+
+from mys3d import limits
+from mys3d.errors import Unavailable
+from mys3d.model.names import NodeId
+from mys3d.peers import frames, messages
+from mys3d.peers.connection import Connection
+from mys3d.peers.flow import Motion
+from mys3d.peers.frames import Frame, Kind
+from mys3d.ports import Buffer
+
+T = TypeVar("T")
+_REQUESTS: Final = 1 << 32  # ids wrap around; far fewer calls begin while one waits
+_Held = OrderedDict[int, Sequence[Buffer]]  # frames by their request, the oldest first
+
+
+@dataclass(slots=True, eq=False)
+class _Call:
+    task: trio.lowlevel.Task
+    seconds: float  # that the peer has for it
+    began_at: float  # of trio's clock, as all times here
+    deadline: float
+    end: float = math.inf  # the position of its last byte in the connection; inf: it is held back
+    delivered_at: float = math.inf
+    pushed_bytes: int = 0  # of a push that was queued
+    frame: Frame | None = None
+    error: Exception | None = None
+
+
+class Calls:
+    """The requests of one connection."""
+
+    def __init__(self, node: NodeId, connection: Connection) -> None:
+        self._node: Final = node
+        self._connection: Final = connection
+        self._pending: Final[dict[int, _Call]] = {}
+        self._last = 0
+        self._small: Final[_Held] = OrderedDict()
+        self._large: Final[_Held] = OrderedDict()
+        self._credit_bytes = 0  # of small pushes that may go before the next large one
+        self._pushed_bytes = 0  # queued or sent, and not acknowledged
+        self._swept_at = trio.current_time()
+        self._newest_answered = -math.inf  # when the youngest call that has its answer began
+        connection.on_written = self._release
+
+    async def call(self, kind: Kind, seconds: float, parse: Callable[[Buffer], T], *pieces: Buffer) -> T:
+        """Send a request and return its answer, parsed. Raises Unavailable, and what the other side raised."""
+        request = self._last = (self._last + 1) % _REQUESTS
+        size, now = sum(map(len, pieces)), trio.current_time()
+        head = frames.head(kind, request, size)
+        call = _Call(trio.lowlevel.current_task(), seconds, now, now + seconds)
+        if kind == Kind.PUSH and (self._small or self._large or not self._has_room(size)):
+            (self._small if size <= limits.peer_batch_bytes else self._large)[request] = (head, *pieces)
+        elif not self._send(call, (head, *pieces), size if kind == Kind.PUSH else 0):
+            raise Unavailable(f"node {self._node} does not keep up: too much waits to be sent")
+        self._pending[request] = call
+
+        def abort(_: object) -> trio.lowlevel.Abort:
+            self._remove(request)
+            self._release()
+            return trio.lowlevel.Abort.SUCCEEDED
+
+        await trio.lowlevel.wait_task_rescheduled(abort)
+        if call.frame is None:
+            assert call.error is not None, "a call is woken by its answer or by an error"
+            try:
+                raise call.error
+            finally:
+                del call  # break the reference cycle of error and frame, which would keep the pieces
+        if call.frame.kind == Kind.FAILED:
+            raise self._read(messages.error_of, call.frame)
+        return self._read(parse, call.frame)
+
+    def answer(self, frame: Frame) -> None:
+        """Wake the tasks that wait for this frame. Raises ValueError if its acknowledgements are malformed."""
+        for request in messages.parse_pushed(frame.payload) if frame.kind == Kind.PUSHED else (frame.request,):
+            call = self._remove(request)
+            if call is not None:
+                call.frame = frame
+                if call.began_at > self._newest_answered:
+                    self._newest_answered = call.began_at
+                trio.lowlevel.reschedule(call.task)
+        self._release()
+
+    def sweep(self, now: float, motion: Motion) -> None:
+        """Put off the deadlines of calls that wait for the link, and fail those that the peer has missed."""
+        delivered = self._connection.written_bytes - motion.unacknowledged_bytes
+        for request, call in list(self._pending.items()):
+            if call.delivered_at == math.inf:
+                if motion.is_sending:
+                    call.deadline = max(call.deadline, self._swept_at + call.seconds)
+                if call.end <= delivered:
+                    call.delivered_at = now
+            if motion.is_receiving:
+                call.deadline = max(call.deadline, self._swept_at + limits.peer_silence_seconds)
+            # Answers arrive in the order in which they were made: this one was not made in time.
+            is_overtaken = self._newest_answered > call.delivered_at + call.seconds
+            if is_overtaken or call.deadline <= now:
+                why = "does not keep up: it takes no data" if call.end == math.inf else "did not answer in time"
+                self._fail(request, f"node {self._node} {why}")
+        self._swept_at = now
+        self._release()
+
+    def fail(self, why: str) -> None:
+        """Fail all calls, because the connection is gone."""
+        for request in list(self._pending):
+            self._fail(request, f"node {self._node}: {why}")
+
+    def _has_room(self, size: int) -> bool:
+        """True when the queue is no longer than what the link took in the last second. The frame of a cancelled push
+        stays in the queue, and counts until it is sent."""
+        queued = self._connection.queued_bytes
+        if max(self._pushed_bytes, queued) + size > limits.peer_pushed_bytes_max:
+            return False
+        return queued <= limits.peer_batch_bytes or queued <= self._connection.channel.flow.recent_bytes
+
+    def _send(self, call: _Call, frame: Sequence[Buffer], pushed_bytes: int) -> bool:
+        if not self._connection.send(*frame):
+            return False
+        call.end, call.pushed_bytes = self._connection.written_bytes + self._connection.queued_bytes, pushed_bytes
+        self._pushed_bytes += pushed_bytes
+        return True
+
+    def _release(self) -> None:
+        """Queue pushes that were held back, while there is room. Small and large ones get equal shares of the link."""
+        while self._small or self._large:
+            held = self._small if self._small and (self._credit_bytes > 0 or not self._large) else self._large
+            request, frame = next(iter(held.items()))
+            size = sum(map(len, frame[1:]))
+            if not self._has_room(size) or not self._send(self._pending[request], frame, size):
+                return
+            del held[request]
+            self._credit_bytes = size if held is self._large else self._credit_bytes - size
+
+    def _remove(self, request: int) -> _Call | None:
+        call = self._pending.pop(request, None)
+        if call is not None:
+            self._pushed_bytes -= call.pushed_bytes
+            if call.end == math.inf:
+                del (self._small if request in self._small else self._large)[request]
+        return call
+
+    def _fail(self, request: int, why: str) -> None:
+        call = self._remove(request)
+        assert call is not None, "only a call that waits is failed"
+        call.error = Unavailable(why)
+        trio.lowlevel.reschedule(call.task)
+
+    def _read(self, parse: Callable[[Buffer], T], frame: Frame) -> T:
+        """Parse an answer. Raises Unavailable if this version does not understand it."""
+        try:
+            return parse(frame.payload)
+        except ValueError as error:
+            raise Unavailable(f"node {self._node} sent an answer that this node cannot read: {error}") from error
