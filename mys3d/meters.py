@@ -180,11 +180,14 @@ def _counted(name: str) -> dict[Labels, float]:
 
 @dataclass(slots=True)
 class Pace:
-    """How long each peer takes for one push: a running 95th percentile, and misses in a row.
+    """How long each peer takes for one push: a running 95th percentile, and misses in a row. And how fast its last
+    large fetch was.
 
     Source: Ma, Muthukrishnan & Sandler 2013, frugal streaming: one number per peer is enough for a quantile.
     """
 
+    requested_bytes: int = 0  # of blobs, to and from other nodes for requests: repair yields to these
+    _speeds: dict[str, tuple[float, float]] = field(default_factory=dict)  # bytes a second, and until when that counts
     _percentiles: dict[str, float] = field(default_factory=dict)
     _misses: dict[str, int] = field(default_factory=dict)
     _doubted: dict[str, bool] = field(default_factory=dict)  # peers that refused a push, and whether they are full
@@ -211,6 +214,14 @@ class Pace:
 
     def misses(self, peer: str) -> int:
         return self._misses.get(peer, 0)
+
+    def fetched(self, peer: str, size: int, seconds: float, valid_until: float) -> None:
+        self._speeds[peer] = size / max(seconds, _PACE_FLOOR_SECONDS), valid_until
+
+    def bytes_per_second(self, peer: str, now: float) -> float | None:
+        """What one fetch from it got lately, with its wait behind others. None: that is not known."""
+        speed, valid_until = self._speeds.get(peer, (None, now))
+        return speed if now < valid_until else None
 
     def refused(self, peer: str) -> None:
         """Note a push that was refused: the peer may be full."""

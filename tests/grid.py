@@ -7,12 +7,14 @@ from functools import cache
 import pytest
 import trio
 
+from mys3d import limits
 from mys3d.blobs.memory import MemoryBlobs
 from mys3d.consensus.memory import MemoryCluster
 from mys3d.duties.layouts import begin
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import Service
+from mys3d.engine import hashing
 from mys3d.engine.keychain import Keychain
 from mys3d.engine.put import StoredBody
 from mys3d.engine.vault import Vault
@@ -259,3 +261,10 @@ def finisher() -> Callable[..., Callable[[StoredBody], PutObject]]:
         return finish
 
     return make
+
+
+@pytest.fixture
+def without_threads(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Large blobs are hashed on the loop: a thread and a clock that jumps do not go together."""
+    monkeypatch.setattr(hashing, "INLINE_BYTES_MAX", limits.blob_bytes_max)
+    monkeypatch.setattr(limits, "hash_batch_bytes", limits.blob_bytes_max)

@@ -51,6 +51,7 @@ class Service:
         length = sum(map(len, data))
         if not 0 < length <= limits.blob_bytes_max or not await names(digest, data):
             raise Damaged(digest, self._ports.node, f"{length} bytes with another digest arrived")
+        self._ports.pace.requested_bytes += length
         try:
             await self._ports.blobs.put(digest, data, touch)
         except Unavailable:

@@ -1,7 +1,8 @@
-"""One budget for the body buffers of a node.        Floor: engine. Called by: engine.put, duties.repair.
+"""One budget for the body buffers of a node.        Floor: engine. Called by: engine.put.
 
 Law: the sum of what was taken and not given back never exceeds the capacity; waiting requests are served in order of
-arrival, and a wait ends within its deadline, with the bytes or with Unavailable.
+arrival, and a wait ends with the bytes or with Unavailable. Its deadline is put off while pushes that hold buffers make
+progress.
 """
 
 from collections import deque
@@ -11,6 +12,7 @@ import trio
 
 from mys3d import limits
 from mys3d.buffers import Buffers
+from mys3d.engine.outflow import Outflow
 from mys3d.errors import Unavailable
 
 
@@ -24,6 +26,7 @@ class BufferBudget:
         buffers: Buffers | None = None,
     ) -> None:
         assert capacity >= limits.blob_bytes_max, "a budget below one blob can never serve a large body"
+        self.outflow: Final = Outflow()  # of the blobs in these buffers
         self._capacity: Final = capacity
         self._wait_seconds: Final = wait_seconds
         self._buffers: Final = buffers or Buffers()
@@ -53,14 +56,15 @@ class BufferBudget:
             return
         place = (size, trio.Event())
         self._waiting.append(place)
+        began = trio.current_time()
         try:
-            with trio.fail_after(self._wait_seconds):
-                await place[1].wait()
-        except trio.TooSlowError as error:
-            self._leave(place)
-            raise Unavailable(
-                f"body buffers: {size} bytes were not free within {self._wait_seconds} s, {self._free} are"
-            ) from error
+            while not place[1].is_set():
+                with trio.move_on_after(self._wait_seconds):
+                    await place[1].wait()
+                is_patient = self.outflow.is_moving(began) and len(self._waiting) <= limits.buffer_waiting_max
+                if not place[1].is_set() and not is_patient:
+                    seconds = trio.current_time() - began
+                    raise Unavailable(f"body buffers: {size} bytes were not free in {seconds:.0f} s, {self._free} are")
         except BaseException:
             self._leave(place)
             raise

@@ -3,7 +3,7 @@ reaffirm.
 
 Law: no unverified byte leaves this room: a holder verifies the ranges it reads, and a blob that is fetched whole is
 verified here again before its first byte is passed on. A stream that cannot continue raises; it is never silently
-truncated.
+truncated. Over a slow link a blob is fetched in ranges, so that the client gets bytes every few seconds.
 """
 
 from collections.abc import AsyncIterator, Sequence
@@ -57,7 +57,7 @@ async def read_blob(ports: Ports, blob: BlobRef) -> Bytes:
 
 async def fetch_blob(ports: Ports, blob: BlobRef) -> Bytes:
     """Return one whole blob from another holder, verified here. Raises Unavailable when none has it."""
-    return await _Remote(ports, blob).read(0, blob.length)
+    return await RemoteBlob(ports, blob).read(0, blob.length)
 
 
 @dataclass(frozen=True, slots=True)
@@ -208,7 +208,7 @@ class _Stream:
         self._cut: Final = cut
         self._left: list[Stretch] = []  # last first
         self._whole = memoryview(b"")  # a blob that was fetched whole and is being returned
-        self._remote: _Remote | None = None  # None: the local copy of the current blob is still good
+        self._remote: RemoteBlob | None = None  # None: the local copy of the current blob is still good
         self._present: BlobRef | None = None  # the blob that is being read; None: none yet
         self._pace: Final = _Pace()
         self._epoch: GcEpoch | None = None  # of garbage collection, when it was last looked at; None: not yet
@@ -240,18 +240,24 @@ class _Stream:
             if local is not None:
                 self._go_on(stretch, stop)
                 return local
-            self._remote = _Remote(self._ports, stretch.blob)
-        if (stretch.start, stretch.stop) == (0, stretch.blob.length):
+            self._remote = RemoteBlob(self._ports, stretch.blob)
+        is_whole = (stretch.start, stretch.stop) == (0, stretch.blob.length)
+        if is_whole and stretch.stop > limits.read_piece_bytes_max and self._remote.affordable_bytes() is None:
+            await self._fetch(self._remote, stretch.blob, 0, limits.read_piece_bytes)  # to learn the speed
+        affordable = self._remote.affordable_bytes() or limits.read_piece_bytes_max
+        if is_whole and stretch.stop <= affordable:
             self._whole = memoryview(await self._fetch(self._remote, stretch.blob, 0, stretch.blob.length))
             self._remote = None
             return await self._next(size)
+        stop = min(stop, stretch.start + affordable)
         fetched = await self._fetch(self._remote, stretch.blob, stretch.start, stop)
         self._go_on(stretch, stop)
         return fetched
 
-    async def _fetch(self, remote: "_Remote", blob: BlobRef, start: int, stop: int) -> Bytes:
+    async def _fetch(self, remote: "RemoteBlob", blob: BlobRef, start: int, stop: int) -> Bytes:
         """Raises Rejected when the bytes are lost for good: otherwise the client would retry for ever."""
         began = perf_counter()
+        self._ports.pace.requested_bytes += stop - start
         try:
             return await remote.read(start, stop)
         except NoGoodCopy as error:
@@ -299,24 +305,29 @@ async def _read_local(ports: Ports, blob: BlobRef, start: int, stop: int) -> Byt
     return data
 
 
-class _Remote:
+class RemoteBlob:
     """One blob read from other nodes. Remembers the failures, so that no holder is tried twice."""
 
     def __init__(self, ports: Ports, blob: BlobRef) -> None:
         self._ports: Final = ports
         self._blob: Final = blob
-        self._left: list[NodeId] | None = None  # None: not looked up yet
+        self._left: Final = list(holders(ports, partition_of(blob.digest)))
         self._have_all_answered = True
+
+    def affordable_bytes(self) -> int | None:
+        """How much the next holder sends within `limits.fetch_piece_seconds`. None: that is not known."""
+        speed = self._ports.pace.bytes_per_second(self._left[0], trio.current_time()) if self._left else None
+        if speed is None:
+            return None
+        return max(int(speed * limits.fetch_piece_seconds / limits.read_piece_bytes), 1) * limits.read_piece_bytes
 
     async def read(self, start: int, stop: int) -> Bytes:
         """Return verified bytes [start, stop) from the first holder that has them. Raises Unavailable."""
-        if self._left is None:
-            self._left = list(holders(self._ports, partition_of(self._blob.digest)))
         failures: list[str] = []
         while self._left:
             node = self._left[0]
             try:
-                data = await self._ports.peers.fetch(node, self._blob.digest, start, stop)
+                data = await self._fetch(node, start, stop)
                 if data is not None and await self._is_sound(data, start, stop):
                     return data
                 failures.append(f"{node} does not hold it" if data is None else f"{node} sent other bytes")
@@ -328,6 +339,17 @@ class _Remote:
         raise kind(
             f"blob {self._blob.digest.hex()}: no holder answered with it: {'; '.join(failures) or 'no holder left'}"
         )
+
+    async def _fetch(self, node: NodeId, start: int, stop: int) -> Bytes | None:
+        """Notes the speed of `node`, also when it kept us waiting in vain."""
+        began, data = trio.current_time(), None
+        try:
+            data = await self._ports.peers.fetch(node, self._blob.digest, start, stop)
+            return data
+        finally:
+            now = trio.current_time()
+            if len(data or b"") >= limits.read_piece_bytes or now - began > limits.fetch_piece_seconds:
+                self._ports.pace.fetched(node, len(data or b""), now - began, now + limits.speed_lifetime_seconds)
 
     async def _is_sound(self, data: Bytes, start: int, stop: int) -> bool:
         """A whole blob must match its digest; a range was verified by its holder and must have the right length."""

@@ -4,7 +4,8 @@ Law: a missing answer counts as "does not hold it"; a node that answers yes has 
 request, so it keeps it for that epoch and the next (duties/gc.py).
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Final
 
 import trio
@@ -61,11 +62,24 @@ async def keep_unnamed(ports: Ports, blobs: Sequence[BlobRef]) -> None:
     """Touch those of `blobs` that nothing names any more, on every home that answers in time, so that a download can
     continue."""
     view = ports.registry.view()
+    await _touch(ports, [blob for blob in blobs if queries.references_count(view, blob.digest) == 0])
+
+
+async def _touch(ports: Ports, blobs: Sequence[BlobRef]) -> None:
+    """Touch `blobs` at the present epoch, on every home that has them and answers in time."""
+    view = ports.registry.view()
     layout = queries.layout(view)
-    unnamed = [blob for blob in blobs if queries.references_count(view, blob.digest) == 0]
-    if unnamed and layout is not None:
+    if blobs and layout is not None:
         with trio.move_on_after(limits.have_deadline_seconds):
-            await Holdings(ports, queries.gc_epoch(view)).ask(layout, unnamed)
+            await Holdings(ports, queries.gc_epoch(view)).ask(layout, blobs)
+
+
+async def keep_touched(ports: Ports, due: Callable[[GcEpoch], Sequence[BlobRef]]) -> None:
+    """Touch the blobs that are `due` in the present epoch, until cancelled or the registry cannot be read here."""
+    with suppress(Unavailable):
+        while True:
+            await trio.sleep(look_seconds(ports))
+            await _touch(ports, due(queries.gc_epoch(ports.registry.view())))
 
 
 def period_seconds(ports: Ports) -> float:

@@ -6,6 +6,9 @@ depends only on the partition, so that a reader looks for a substitute copy wher
 
 from collections.abc import Iterable, Sequence
 
+import trio
+
+from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.model.members import Layout, Member
 from mys3d.model.names import NodeId, Partition
@@ -55,15 +58,21 @@ def others(members: tuple[Member, ...], homes: tuple[NodeId, ...], partition: Pa
 
 
 def holders(ports: Ports, partition: Partition) -> tuple[NodeId, ...]:
-    """Every other node that may hold a blob of `partition`, most likely first; known unreachable ones last."""
+    """Every other node that may hold a blob of `partition`, most likely first: slow homes after the others, known
+    unreachable nodes last."""
     layout = present_layout(ports)
     homes = layout.readable(partition)
     members = queries.members(ports.registry.view())
     rest = others(members, homes, partition)
     known = {*homes, *rest}
-    order = [node for node in (*homes, *rest) if node != ports.node]
+    order = [node for node in (*sorted(homes, key=lambda home: _is_slow(ports, home)), *rest) if node != ports.node]
     order += [member.id for member in members if member.id not in known and member.id != ports.node]
     return tuple(sorted(order, key=lambda node: not ports.peers.reachable(node)))
+
+
+def _is_slow(ports: Ports, node: NodeId) -> bool:
+    speed = ports.pace.bytes_per_second(node, trio.current_time())
+    return speed is not None and speed * limits.fetch_piece_seconds < limits.blob_bytes_max
 
 
 def is_home(ports: Ports, layout: Layout, partition: Partition) -> bool:

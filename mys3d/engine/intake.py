@@ -3,7 +3,7 @@
 Law: every byte taken from the budget is given back once, however the body ends; the epochs returned with some blobs are
 the lowest of their pushes, or of the touches that renewed those. A slow client keeps a buffer that other requests need.
 So while others wait for buffers, a partly filled blob ends early: it is stored, its buffer is released, and the body
-continues with the next blob.
+continues with the next blob. While a blob is being pushed, the next one is read at the pace of `outflow`.
 """
 
 import math
@@ -18,7 +18,7 @@ import trio
 from mys3d import limits
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.hashing import BodyHashes
-from mys3d.engine.holdings import look_seconds
+from mys3d.engine.holdings import keep_touched, look_seconds
 from mys3d.engine.homes import present_layout
 from mys3d.engine.replicate import reaffirm, replicate
 from mys3d.errors import S3Error, Unavailable
@@ -111,6 +111,9 @@ class Intake:
         self._taken: Final[list[PendingBlob]] = []  # not returned yet
         self._reserved = 0  # bytes taken from the budget by this body and not given back
         self._rest: Buffer = b""  # read beyond the end of the last blob
+        self._pushing_count = 0  # blobs that were read and are not durable yet
+        self._pushed = trio.lowlevel.ParkingLot()  # the reader, until there is none
+        self._unpaced_bytes = 0  # read since the last pause
 
     async def next_blob(self) -> Blob | None:
         """Read and name the next blob. None: the source had no more bytes."""
@@ -142,6 +145,8 @@ class Intake:
             _append(batch, piece)
             length += len(piece)
             batch_length += len(piece)
+            if self._pushing_count:
+                await self._keep_pace(len(piece))
             if batch_length >= limits.hash_batch_bytes or length == room:
                 pieces += await self._hashes.update(batch, batch_length)
                 batch, batch_length = [], 0
@@ -173,7 +178,7 @@ class Intake:
             stop = min(hashed + limits.hash_batch_bytes, length)
             while filled < stop:
                 try:
-                    filled += await source.read_into(room[filled:stop])
+                    filled += await self._read_paced(source, room[filled:stop])
                 except Pause:
                     if self._is_wanted_elsewhere(filled):
                         length = stop = filled
@@ -191,6 +196,23 @@ class Intake:
                 self.is_complete = not self._rest
         return self._named([room[:length]], length, reserved)
 
+    async def _read_paced(self, source: KnownSource, room: memoryview) -> int:
+        if not self._pushing_count or not self.is_paced:
+            return await source.read_into(room)
+        count = await source.read_into(room[: limits.paced_step_bytes])
+        await self._keep_pace(count)
+        return count
+
+    async def _keep_pace(self, count: int) -> None:
+        """Pause for as long as pushing the bytes that were read would take, or until all earlier blobs are durable."""
+        self._unpaced_bytes += count
+        if self._unpaced_bytes < limits.paced_step_bytes:
+            return
+        seconds, self._unpaced_bytes = self._unpaced_bytes / self._budget.outflow.bytes_per_second(), 0
+        if seconds and self._pushing_count:
+            with trio.move_on_after(seconds):
+                await self._pushed.park()
+
     def _is_wanted_elsewhere(self, length: int) -> bool:
         """True when a blob has to end here, because others wait for buffers; else the client gets some more time."""
         self._pause_after(limits.buffer_look_seconds)
@@ -204,6 +226,7 @@ class Intake:
         stored = length if self._hashes.is_plain else sum(map(len, pieces))
         taken = PendingBlob(BlobRef(self._hashes.blob_digest(), stored))
         self._taken.append(taken)
+        self._pushing_count += 1
         self.size += length
         self.stored_size += stored
         if reserved > limits.lent_bytes_min:
@@ -225,12 +248,23 @@ class Intake:
         """True while the budget has no room for a whole blob."""
         return self._budget.is_tight
 
+    @property
+    def is_paced(self) -> bool:
+        """True unless pushes are known to be quick."""
+        return self._budget.outflow.bytes_per_second() < math.inf
+
     async def push(self, blob: Blob) -> None:
         """Make one blob durable under the current epochs, then release its buffers. Raises Unavailable."""
         layout, touch = self._present()
         blob.taken.epochs = layout.epoch, touch
-        await replicate(self._ports, layout, blob.taken.ref.digest, blob.pieces, touch)
+        outflow, began = self._budget.outflow, trio.current_time()
+        with outflow:
+            await replicate(self._ports, layout, blob.taken.ref.digest, blob.pieces, touch)
+        outflow.measure(blob.taken.ref.length, trio.current_time() - began)
         blob.taken.is_durable = True
+        self._pushing_count -= 1
+        if not self._pushing_count:
+            self._pushed.unpark()
         blob.pieces.clear()
         self._give(blob.reserved)
 
@@ -244,6 +278,10 @@ class Intake:
                 await trio.sleep(look_seconds(self._ports))
                 present = queries.gc_epoch(self._ports.registry.view())
                 await self._renew([taken for taken in self._taken if taken.is_durable and _is_older(taken, present)])
+
+    async def keep_copies(self) -> None:
+        """Touch all copies that exist so far, until cancelled: a push, or a renewal, may take several epochs."""
+        await keep_touched(self._ports, lambda present: [each.ref for each in self._taken if _is_older(each, present)])
 
     async def _renew(self, old: list[PendingBlob]) -> None:
         """If that fails it is tried again at the next check, and at the latest when the commit was refused."""

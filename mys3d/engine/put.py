@@ -170,9 +170,12 @@ async def _commit(ports: Ports, stored: StoredBody, finish: Finish) -> Applied:
 async def _push_some(intake: Intake) -> None:
     """Read and push what one extent holds, or less at the end of the body; return when all of it is durable."""
     first = await intake.next_blob()
-    if first is not None and intake.is_complete:
+    if first is None:
+        return
+    may_take_long = first.taken.ref.length >= limits.paced_bytes_min and intake.is_paced
+    if intake.is_complete and not may_take_long:
         await intake.push(first)
-    elif first is not None:
+    else:
         await _push_while_reading(intake, first)
 
 
@@ -180,6 +183,7 @@ async def _push_while_reading(intake: Intake, first: Blob) -> None:
     """Push each blob while the next is read, and keep from collection what was pushed. Raises S3Error, Unavailable."""
     async with trio.open_nursery() as nursery:
         nursery.start_soon(intake.keep)
+        nursery.start_soon(intake.keep_copies)
         failure = await _push_each(intake, first)
         nursery.cancel_scope.cancel()
     if failure is not None:

@@ -3,9 +3,11 @@
 Law: `replicate` returns only when at least W = R // 2 + 1 nodes (all R when the settings say so) hold the blob durably.
 It waits for all R; after the W-th copy a straggler (this node's own disk is one too) gets min(straggler_ms, 4 x its own
 95th percentile), then its copy is left to repair: a home that applies the commit and lacks the blob fetches it, so no
-hint has to be stored. It fails as soon as W can no longer be reached.
+hint has to be stored. A node that is late several times in a row, or much slower than the quorum, is not waited for.
+It fails as soon as W can no longer be reached. Each copy has its own deadline, which a slow link does not use up.
 """
 
+import math
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -13,7 +15,7 @@ import trio
 
 from mys3d import limits
 from mys3d.engine.get import read_blob
-from mys3d.engine.holdings import Holdings
+from mys3d.engine.holdings import Holdings, keep_touched
 from mys3d.engine.homes import others, present_layout, quorum_of
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import Counter
@@ -44,10 +46,8 @@ async def copy_to(
 ) -> tuple[NodeId, ...]:
     """As `replicate`, once the homes are known."""
     if homes == (ports.node,):
-        with trio.move_on_after(limits.push_deadline_seconds):
-            await ports.blobs.put(digest, data, touch)
-            return homes
-        raise Unavailable(f"blob {digest.hex()}: this node's disk took longer than {limits.push_deadline_seconds} s")
+        await _put_here(ports, digest, data, touch)
+        return homes
     pushes = _Pushes(ports, homes, digest, data, touch)
     await pushes.run()
     if len(pushes.durable) < pushes.quorum:
@@ -56,6 +56,13 @@ async def copy_to(
             f"missing {'; '.join(pushes.failures) or 'a straggler'}"
         )
     return tuple(pushes.durable)
+
+
+async def _put_here(ports: Ports, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
+    with trio.move_on_after(limits.push_deadline_seconds):
+        await ports.blobs.put(digest, data, touch)
+        return
+    raise Unavailable(f"blob {digest.hex()}: this node's disk took longer than {limits.push_deadline_seconds} s")
 
 
 class _Pushes:
@@ -74,12 +81,13 @@ class _Pushes:
         self._blob: Final = (digest, tuple(data), touch)  # the caller may release its own list
         self._open: Final[dict[NodeId, NodeId]] = {home: home for home in homes}  # home -> who takes its copy now
         self._scope: trio.CancelScope
+        self._began_at: Final = trio.current_time()
+        self._late_from = math.inf  # a copy that is durable after this has held up the write
         self._substitutes: Iterator[NodeId] | None = None  # None: none was needed yet
 
     async def run(self) -> None:
         async with trio.open_nursery() as nursery:
             self._scope = nursery.cancel_scope
-            self._scope.deadline = trio.current_time() + limits.push_deadline_seconds
             for node in self._homes:
                 if node != self._ports.node:
                     nursery.start_soon(self._copy, node)
@@ -99,7 +107,8 @@ class _Pushes:
             if await self._push(node):
                 self.durable.append(node)
                 break
-            node = self._next_substitute()
+            is_in_time = trio.current_time() - self._began_at < limits.push_deadline_seconds
+            node = self._next_substitute() if is_in_time else None
         del self._open[home]
         self._look_at_the_clock()
 
@@ -107,9 +116,10 @@ class _Pushes:
         started = trio.current_time()
         try:
             if node == self._ports.node:
-                await self._ports.blobs.put(*self._blob)
+                await _put_here(self._ports, *self._blob)
             elif self._ports.peers.reachable(node):
                 await self._ports.peers.push(node, *self._blob)
+                self._ports.pace.requested_bytes += sum(map(len, self._blob[1]))
             else:
                 self.failures.append(f"{node} is not reachable")
                 return False
@@ -119,7 +129,11 @@ class _Pushes:
             if node == self._ports.node:  # an older copy may have been found damaged meanwhile
                 self._ports.repairs.want(BlobRef(self._blob[0], sum(map(len, self._blob[1]))))
             return False
-        self._ports.pace.answered(node, trio.current_time() - started)
+        now = trio.current_time()
+        if now > self._late_from:
+            self._ports.pace.missed(node)
+        else:
+            self._ports.pace.answered(node, now - started)
         return True
 
     def _look_at_the_clock(self) -> None:
@@ -128,7 +142,9 @@ class _Pushes:
             self._scope.cancel()  # the other answers cannot make up a quorum any more
         elif len(self.durable) >= self.quorum and self._open:
             patience = max(self._patience(node) for node in self._open.values())
-            self._scope.deadline = min(self._scope.deadline, trio.current_time() + patience)
+            now = trio.current_time()
+            self._scope.deadline = min(self._scope.deadline, now + patience)
+            self._late_from = min(self._late_from, now + max(limits.straggler_min_ms / 1000, now - self._began_at))
 
     def _patience(self, node: NodeId) -> float:
         """Seconds that `node` may still take. Zero: it missed several times in a row and is not being probed."""
@@ -168,9 +184,29 @@ async def reaffirm(ports: Ports, blobs: Sequence[BlobRef]) -> tuple[Epoch, GcEpo
     touch = queries.gc_epoch(ports.registry.view())
     holdings = Holdings(ports, touch)
     await holdings.ask(layout, blobs)
-    for blob in blobs:
-        homes = layout.homes(partition_of(blob.digest))
-        if sum((node, blob) in holdings.held for node in homes) < quorum_of(ports, homes):
-            data = await read_blob(ports, blob)
-            await replicate(ports, layout, blob.digest, [data], touch)
+    lacking = [blob for blob in blobs if not _has_quorum(ports, layout, holdings, blob)]
+    if lacking:
+        await _push_again(ports, layout, lacking, blobs, touch)
     return layout.epoch, touch
+
+
+def _has_quorum(ports: Ports, layout: Layout, holdings: Holdings, blob: BlobRef) -> bool:
+    homes = layout.homes(partition_of(blob.digest))
+    return sum((node, blob) in holdings.held for node in homes) >= quorum_of(ports, homes)
+
+
+async def _push_again(
+    ports: Ports, layout: Layout, lacking: Sequence[BlobRef], kept: Sequence[BlobRef], touch: GcEpoch
+) -> None:
+    """Push one blob after the other. That may take several epochs, in which `kept` must not be collected."""
+    failure: Unavailable | None = None
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(keep_touched, ports, lambda present: kept if present > touch else ())
+        try:
+            for blob in lacking:
+                await replicate(ports, layout, blob.digest, [await read_blob(ports, blob)], touch)
+        except Unavailable as error:
+            failure = error.with_traceback(None)
+        nursery.cancel_scope.cancel()
+    if failure is not None:
+        raise failure

@@ -191,6 +191,8 @@ transfers_max: Final = (
 transfer_bytes_min: Final = 1 * MIB  # a body is large once this much of it was received
 request_wait_seconds: Final = 5.0  # waiting longer for its turn answers a request 503 SlowDown
 body_pace_bytes_per_second: Final = 500.0  # of a body, on average; Apache 2.4, mod_reqtimeout: MinRate=500
+interim_seconds: Final = 10.0  # a client that waits for its upload gets a byte this often; SDKs wait 30 to 60 s
+interim_bytes_max: Final = 4 * KIB  # of those: eleven hours, and short enough for any parser of headers
 write_stall_seconds: Final = 30.0
 admin_write_stalls: Final = 20  # times as long on the admin port: browsers can pause a zip file, but not resume it
 complaint_seconds: Final = 10.0  # log an overload at most this often

@@ -1,4 +1,4 @@
 """The clusters of fakes, for this room."""
 
 from tests.duties.town import make_town  # noqa: F401 # a fixture
-from tests.grid import finisher, make_grid, make_keychain, paper, papers_of, pieces  # noqa: F401 # fixtures
+from tests.grid import finisher, make_grid, make_keychain, paper, papers_of, pieces, without_threads  # noqa: F401 # fixtures

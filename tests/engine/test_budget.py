@@ -1,5 +1,7 @@
 """The budget of body buffers."""
 
+from contextlib import suppress
+
 import pytest
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
@@ -61,6 +63,48 @@ async def test_a_wait_that_is_too_long_ends_in_unavailable(autojump_clock: MockC
     assert trio.current_time() - started == limits.buffer_wait_seconds
     budget.give(4 * MIB)
     assert budget.take_now(4 * MIB)
+
+
+async def push(budget: BufferBudget, seconds: float, error: Exception | None = None) -> None:
+    with suppress(Unavailable), budget.outflow:
+        await trio.sleep(seconds)
+        if error is not None:
+            raise error
+        budget.give(4 * MIB)
+
+
+async def test_a_wait_lasts_while_pushes_make_progress(nursery: trio.Nursery, autojump_clock: MockClock) -> None:
+    budget = BufferBudget(4 * MIB)
+    assert budget.take_now(4 * MIB)
+    nursery.start_soon(push, budget, 100)
+    await budget.take(1)
+    assert trio.current_time() == 100
+
+
+async def test_a_wait_ends_once_a_push_has_failed(nursery: trio.Nursery, autojump_clock: MockClock) -> None:
+    budget = BufferBudget(4 * MIB)
+    assert budget.take_now(4 * MIB)
+    nursery.start_soon(push, budget, 100)
+    nursery.start_soon(push, budget, 9, Unavailable("it hangs"))
+    with pytest.raises(Unavailable, match="body buffers"):
+        await budget.take(1)
+    assert trio.current_time() == 2 * limits.buffer_wait_seconds
+
+
+async def test_only_so_many_wait_for_slow_pushes(nursery: trio.Nursery, autojump_clock: MockClock) -> None:
+    budget, served = BufferBudget(4 * MIB), []
+    assert budget.take_now(4 * MIB)
+    nursery.start_soon(push, budget, 20)
+
+    async def take() -> None:
+        with suppress(Unavailable):
+            await budget.take(1)
+            served.append(1)
+
+    async with trio.open_nursery() as takers:
+        for _ in range(limits.buffer_waiting_max + 5):
+            takers.start_soon(take)
+    assert len(served) == limits.buffer_waiting_max
 
 
 async def test_a_cancelled_waiter_leaves_the_line_and_lets_the_next_one_in(nursery: trio.Nursery) -> None:

@@ -371,8 +371,10 @@ async def test_a_blob_is_on_its_way_while_the_next_one_is_read(
         await keep(*pushed)
 
     monkeypatch.setattr(grid[1].service, "on_push", late)
+    budget = BufferBudget()
+    budget.outflow.measure(BLOB, 0.0)
     with trio.fail_after(20):
-        await put_object(grid[0].ports, BufferBudget(), source, frozenset(), finisher(grid))
+        await put_object(grid[0].ports, budget, source, frozenset(), finisher(grid))
 
 
 @pytest.mark.parametrize(("budget_blobs", "read_blobs"), [(64, limits.pushes_ahead_max + 1), (1, 1)])
@@ -388,6 +390,7 @@ async def test_reading_stops_while_too_many_blobs_are_on_their_way_or_the_budget
 
     monkeypatch.setattr(grid[1].service, "on_push", wait)
     budget = BufferBudget(budget_blobs * BLOB)
+    budget.outflow.measure(BLOB, 0.0)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(put_object, grid[0].ports, budget, source, frozenset(), finisher(grid))
         with trio.fail_after(20):

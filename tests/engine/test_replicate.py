@@ -129,6 +129,22 @@ async def test_below_the_quorum_a_slow_home_is_waited_for_to_the_deadline(
     assert trio.current_time() - started == pytest.approx(limits.push_deadline_seconds)
 
 
+async def test_below_the_quorum_a_slow_link_gets_the_time_that_it_needs(
+    make_grid: MakeGrid, autojump_clock: MockClock
+) -> None:
+    grid = await make_grid(2)
+    grid.network.throttle(grid.ids[0], grid.ids[1], 1.0)
+    assert await push(grid) == (pytest.approx(len(DATA)), {0, 1})
+
+
+async def test_a_home_that_is_in_time_but_much_slower_than_the_quorum_is_not_waited_for(
+    make_grid: MakeGrid, autojump_clock: MockClock
+) -> None:
+    grid = await make_grid(3)
+    grid.network.delay(grid.ids[0], grid.ids[2], 0.1)
+    assert [(await push(grid))[0] for _ in range(5)] == pytest.approx([0.1, 0.1, 0.1, 0.0, 0.0])
+
+
 async def test_it_fails_at_once_when_the_quorum_is_out_of_reach_whatever_the_slow_one_says(
     make_grid: MakeGrid, autojump_clock: MockClock
 ) -> None:

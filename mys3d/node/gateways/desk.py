@@ -109,7 +109,8 @@ class Desk(NodeSide, Lookups):
         budget, size = self._parts.services.budget, len(data.data)
         await budget.take(size)
         try:
-            return await copy_to(self._ports, homes, digest, data.pieces, touch)
+            with budget.outflow:
+                return await copy_to(self._ports, homes, digest, data.pieces, touch)
         finally:
             budget.give(size)
 
@@ -125,6 +126,7 @@ class Desk(NodeSide, Lookups):
 
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> Bulk | None:
         data = await self._ports.peers.fetch(node, digest, start, stop)
+        self._ports.pace.requested_bytes += len(data or b"")
         return None if data is None else Bulk([data])
 
     async def have_at(self, node: NodeId, blobs: list[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
