@@ -1,13 +1,15 @@
 """One request and its response, seen by an ASGI application.        Floor: web. Called by: connection.
 
-Law: "100 Continue" is sent by the first read of the body and never before; a body is read only on demand.
-Source: ASGI specification 3.0, HTTP; RFC 9110 section 10.1.1.
+Law: "100 Continue" is sent by the first read of the body and never before; a body is read only on demand. A client
+that asked for it, and has to wait for this node, gets a second one in slow motion, which keeps its read timeout from
+expiring. Source: ASGI specification 3.0, HTTP; RFC 9110 sections 10.1.1 and 15.2.
 """
 
 from typing import Any, Final
 
 import trio
 
+from mys3d import limits
 from mys3d.web.answer import Answer
 from mys3d.web.head import Head
 from mys3d.web.lobby import Lobby
@@ -18,6 +20,7 @@ from mys3d.web.wire import Bytes, Stalled, Wire
 EXCHANGE: Final = "mys3d.exchange"  # our extension of ASGI: the Exchange itself
 TLS_VERSION: Final = "mys3d.tls_version"  # another one: such as 1.3
 CONTINUE: Final = b"HTTP/1.1 100 Continue\r\n\r\n"
+_INTERIM: Final = b"HTTP/1.1 100 Continue\r\nx-mys3d-waiting: ."  # a dot follows for each further wait
 
 Message = dict[str, Any]
 
@@ -25,7 +28,19 @@ Message = dict[str, Any]
 class Exchange:
     """`receive` and `send` of one ASGI call."""
 
-    __slots__ = ("_answer", "_asks", "_body", "_failure", "_is_told", "_lobby", "_wire", "has_place", "origin")
+    __slots__ = (
+        "_answer",
+        "_asks",
+        "_body",
+        "_failure",
+        "_is_interim_open",
+        "_is_told",
+        "_lobby",
+        "_wire",
+        "has_place",
+        "may_wait_long",
+        "origin",
+    )
 
     def __init__(self, wire: Wire, head: Head, lobby: Lobby, origin: str = "", has_place: bool = True) -> None:
         self.origin = origin  # of the client, see `places`
@@ -34,6 +49,8 @@ class Exchange:
         self._lobby = lobby
         self._body: Framing = Chunked() if head.length is None else Counted(head.length)
         self._asks = head.expects_continue and not self._body.is_done
+        self.may_wait_long = self._asks and (head.length is None or head.length >= limits.paced_bytes_min)
+        self._is_interim_open = False
         self._is_told = False  # the application has seen the end of the body
         self._failure = ""
         self._answer = Answer(head.method, head.http_version, head.keeps_alive and has_place)
@@ -90,6 +107,20 @@ class Exchange:
             if not self._wire.unread and not self._answer.has_begun:
                 await self._wire.send(CONTINUE)
 
+    async def reassure(self) -> None:
+        """Send a byte now and then while the client waits for us; cancel it before the response. For a request that
+        `may_wait_long`. Raises trio.BrokenResourceError when the client left.
+
+        They all belong to one interim response, because the HTTP client of Go before 1.24 accepts only five.
+        """
+        sent_count = 0
+        while sent_count < limits.interim_bytes_max:
+            await trio.sleep(limits.interim_seconds)
+            if not self._asks and not self._wire.waits_for_client:
+                await self._wire.send_aside(b"." if self._is_interim_open else _INTERIM)
+                self._is_interim_open = True
+                sent_count += 1
+
     @property
     def is_known(self) -> bool:
         """True when `receive_into` may be used: the length of the body is known."""
@@ -142,6 +173,8 @@ class Exchange:
         if not answer.has_begun and (self._lobby.is_closing or not self._has_body_at_hand()):
             answer.keeps_alive = False
         before, body = answer.frame(body, has_more)
+        if self._is_interim_open:
+            before, self._is_interim_open = b"\r\n\r\n" + before, False
         if before or len(body):
             await self._wire.send(before, body, is_last=not has_more)
 

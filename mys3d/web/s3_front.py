@@ -8,6 +8,8 @@ from random import getrandbits
 from time import perf_counter
 from typing import Any, Final
 
+import trio
+
 from mys3d import limits
 from mys3d.duties.recent import Recent
 from mys3d.errors import S3Error, Unavailable
@@ -168,7 +170,13 @@ class S3Front:
         """Send what `dispatch` answers. A request that took long, not counting what its client did, is noted."""
         began, answered, read, response, is_whole = perf_counter(), 0.0, 0.0, None, False
         try:
-            response = await self._dispatch(request, body)
+            if exchange.may_wait_long:
+                async with trio.open_nursery() as nursery:
+                    nursery.start_soon(exchange.reassure)
+                    response = await self._dispatch(request, body)
+                    nursery.cancel_scope.cancel()
+            else:
+                response = await self._dispatch(request, body)
             answered, read = perf_counter(), spent.blobs
             DURATION.observe(answered - began, response.operation)
             if body.size:

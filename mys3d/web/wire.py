@@ -233,6 +233,20 @@ class Wire:
         if sent < len(data):
             await self._until_taken(memoryview(data)[sent:])
 
+    @property
+    def waits_for_client(self) -> bool:
+        return self._guest.is_busy
+
+    async def send_aside(self, data: bytes) -> None:
+        """Send a few bytes while another task reads: all of them, even if this is cancelled.
+
+        Raises trio.BrokenResourceError when the client left, or does not read.
+        """
+        with trio.move_on_after(self._deadlines.drain, shield=True):
+            await self._stream.send_all(data)
+            return
+        raise trio.BrokenResourceError("the client does not read")
+
     async def _send_large(self, head: bytes, body: memoryview, is_last: bool) -> None:
         """Write what the kernel takes at once, then wait for a little at a time, each wait with its own deadline.
 

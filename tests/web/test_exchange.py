@@ -9,6 +9,7 @@ import trio
 from structlog.testing import capture_logs
 from trio.testing import wait_all_tasks_blocked
 
+from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.s3.message import BodySource, KnownBody, Request, Response
 from mys3d.web.s3_front import S3Front
@@ -257,3 +258,34 @@ async def test_a_body_in_chunks_is_not_known(open_house: Any) -> None:
         b"PUT /b/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n3\r\nabc\r\n0\r\n\r\n"
     )
     assert (await house.talk(request)).endswith(b"False")
+
+
+@pytest.mark.parametrize("expect", [EXPECT, b""])
+async def test_a_client_that_expects_100_continue_gets_bytes_while_it_waits_for_its_upload(
+    open_house: Any, monkeypatch: pytest.MonkeyPatch, expect: bytes
+) -> None:
+    monkeypatch.setattr(limits, "interim_seconds", 0.005)
+    monkeypatch.setattr(limits, "paced_bytes_min", 3)
+    is_stored = trio.Event()
+
+    async def dispatch(request: Request, body: BodySource) -> Response:
+        data = await body.read()
+        await is_stored.wait()
+        return Response(200, [], data)
+
+    house = await open_house(dispatch)
+    async with await house.connect() as stream:
+        await stream.send_all(PUT % 3 + expect + b"Connection: close\r\n\r\n")
+        await trio.sleep(0.03)  # we wait for the client: it needs no reassurance
+        if expect:
+            assert await stream.receive_some(65536) == b"HTTP/1.1 100 Continue\r\n\r\n"
+        await stream.send_all(b"abc")
+        answer = b""
+        with trio.move_on_after(10 if expect else 0.03):
+            while not answer.endswith(b"..."):
+                answer += await stream.receive_some(65536)
+        is_stored.set()
+        answer += b"".join([piece async for piece in stream])
+    interim, _, final = answer.partition(b"HTTP/1.1 200")
+    assert interim.replace(b".", b"") == (b"HTTP/11 100 Continue\r\nx-mys3d-waiting: \r\n\r\n" if expect else b"")
+    assert final.endswith(b"\r\n\r\nabc")
