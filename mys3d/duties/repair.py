@@ -1,7 +1,8 @@
 """Copies this node should hold and does not.        Floor: duties. Called by: node, and by flows through ports.Repairs.
 
 Law: repair continues while a referenced blob is missing here. Missing blobs (found by an applied commit, a failed read,
-a scan) go into a bounded queue. If it overflows, a scan finds the rest again, so nothing is forgotten.
+a scan) go into a bounded queue. If it overflows, a scan finds the rest again, so nothing is forgotten. No byte
+is fetched twice: a blob whose push is arriving is left to it, and a fetch that broke off continues where it stopped.
 """
 
 import heapq
@@ -10,12 +11,14 @@ from collections.abc import Callable, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
+import structlog
 import trio
 
 from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty, caught_up
-from mys3d.engine.budget import BufferBudget
-from mys3d.engine.get import fetch_blob
+from mys3d.duties.throttle import Throttle
+from mys3d.engine.get import RemoteBlob, fetch_blob
+from mys3d.engine.hashing import names
 from mys3d.engine.homes import is_home, present_layout
 from mys3d.engine.survey import held_by_no_one, survey_members
 from mys3d.errors import Damaged, Unavailable
@@ -33,6 +36,12 @@ from mys3d.registry.transaction import Reader
 REPAIRED: Final = Counter("mys3d_repaired_blobs_total", "Blobs that were missing here and were fetched.")
 REPAIRED_BYTES: Final = Counter("mys3d_repaired_bytes_total", "Bytes of such blobs.")
 FAILED: Final = Counter("mys3d_repair_failures_total", "Attempts to fetch a blob that failed, and are repeated.")
+
+log = structlog.get_logger("mys3d.duties")
+
+
+class _Superseded(Exception):
+    """The blob is being pushed to this node, or has been."""
 
 
 class _Task(NamedTuple):
@@ -63,13 +72,16 @@ class MissingCopies:
         self._known: Final[set[Digest]] = set()  # queued or being fetched
         self._in_flight: Final[set[Digest]] = set()  # of those, the ones whose push may still be on its way
         self._unfound: Final[dict[Digest, Unfound]] = {}  # of those known, the ones that no node that answered had
+        self._partials: Final[dict[Digest, list[Bytes]]] = {}  # the first pieces of some whose fetch broke off
+        self._failing_since = math.inf  # of trio's clock: the first failure after the last progress
         self._order = 0
         self._changed = trio.Event()
         self._reconciling: Final = Duty(ports, "reconciling", self._reconcile, self._rest_seconds)
         self._reconciling.wake()
         grace = limits.repair_grace_seconds  # one check for many deletes
         self._giving_up: Final = Duty(ports, "giving-up", self._forget_given_up, NEVER, pace_seconds=grace)
-        self.duties: Final = (self._reconciling, self._giving_up, Duty(ports, "repair", self._repair, 0.0))
+        self._repairing: Final = Duty(ports, "repair", self._repair, 0.0)
+        self.duties: Final = (self._reconciling, self._giving_up, self._repairing)
         ports.registry.subscribe(self._on_applied)
         ports.registry.on_replaced(self.doubt)
         ports.blobs.subscribe_losses(self.doubt)
@@ -118,14 +130,12 @@ class MissingCopies:
 
     async def _repair(self) -> None:
         """Process the queue."""
-        slots = trio.Semaphore(limits.repair_fetches_max)
-        room = BufferBudget(limits.repair_bytes_max, wait_seconds=math.inf)
+        throttle = Throttle(self._ports)
         async with trio.open_nursery() as nursery:
             while True:
                 task = await self._next()
-                await slots.acquire()
-                await room.take(task.blob.length)
-                nursery.start_soon(self._attempt, task, slots, room)
+                await throttle.admit(task.blob.length)
+                nursery.start_soon(self._attempt, task, throttle)
 
     async def hold_all(self, partitions: Sequence[Partition]) -> LogIndex:
         """Wait until every referenced blob of `partitions` is held; return the log index at which that was so.
@@ -185,8 +195,14 @@ class MissingCopies:
         view = self._ports.registry.view()
         for blob in self.unfound():
             if queries.references_count(view, blob.digest) == 0:
-                self._known.discard(blob.digest)
-                self._unfound.pop(blob.digest)
+                self._forget(blob.digest)
+
+    def _forget(self, digest: Digest) -> None:
+        self._known.discard(digest)
+        self._unfound.pop(digest, None)
+        self._partials.pop(digest, None)
+        if not self._unfound and not self.blobs_missing:
+            self._note_progress()
         self._announce()
 
     def _note(self, blob: BlobRef, delay: float) -> None:
@@ -248,38 +264,63 @@ class MissingCopies:
         copies = sum(node != self._ports.node and self._ports.peers.reachable(node) for node in homes)
         return copies or limits.replicas_max * 2
 
-    async def _attempt(self, task: _Task, slots: trio.Semaphore, room: BufferBudget) -> None:
+    async def _attempt(self, task: _Task, throttle: Throttle) -> None:
+        blob = task.blob
+        pieces = self._partials.pop(blob.digest, [])
+        pieces_count = len(pieces)
         try:
-            await self._bring(task.blob)
-        except Unavailable:
+            await self._bring(blob, pieces, throttle)
+        except _Superseded:
+            self._keep_partial(blob, pieces)
+            self._queue(blob, task.attempt, limits.repair_grace_seconds)
+        except Unavailable as error:
             FAILED.add(1)
+            self._note_failure(error)
+            self._keep_partial(blob, pieces)
             # No reachable node has it, or the disk is full: both may change, and the status page shows the count.
-            delay = min(2.0**task.attempt, limits.repair_backoff_max_seconds)
-            self._queue(task.blob, task.attempt + 1, delay)
+            attempt = 0 if len(pieces) > pieces_count else task.attempt
+            self._queue(blob, attempt + 1, min(2.0 ** min(attempt, 16), limits.repair_backoff_max_seconds))
         else:
-            self._known.discard(task.blob.digest)
-            self._unfound.pop(task.blob.digest, None)
-            self._announce()
+            self._forget(blob.digest)
         finally:
-            room.give(task.blob.length)
-            slots.release()
+            throttle.release(blob.length)
 
-    async def _bring(self, blob: BlobRef) -> None:
-        """Fetch one blob and make it durable here, unless that is no longer needed. Raises Unavailable."""
+    def _keep_partial(self, blob: BlobRef, pieces: list[Bytes]) -> None:
+        if pieces and len(self._partials) < limits.repair_partials_max:
+            self._partials[blob.digest] = pieces
+
+    def _note_failure(self, error: Unavailable) -> None:
+        """Report trouble once attempts have failed for a while and none has succeeded."""
+        now, work = trio.current_time(), self._repairing.work
+        self._failing_since = min(self._failing_since, now)
+        if now - self._failing_since >= limits.duty_trouble_seconds:
+            if not work.trouble:
+                log.warning("duty.failing", duty=self._repairing.name, why=str(error))
+            work.trouble = f"none of {self.blobs_missing} missing blobs can be repaired: {error}"
+
+    def _note_progress(self) -> None:
+        work = self._repairing.work
+        if work.trouble:
+            log.info("duty.recovered", duty=self._repairing.name)
+        self._failing_since, work.trouble = math.inf, ""
+
+    async def _bring(self, blob: BlobRef, pieces: list[Bytes], throttle: Throttle) -> None:
+        """Fetch one blob and make it durable here, unless that is no longer needed. Raises Unavailable, _Superseded."""
         if self._ports.blobs.holds(blob.digest) or not self._is_needed(blob):
             return
-        data = await self._fetch(blob)
+        data = await self._fetch(blob, pieces, throttle)
         # A repair write counts as a touch at the current epoch
         # (docs/decisions/0010-garbage-collection-without-clocks.md).
-        await self._ports.blobs.put(blob.digest, [data], queries.gc_epoch(self._ports.registry.view()))
+        await self._ports.blobs.put(blob.digest, data, queries.gc_epoch(self._ports.registry.view()))
         REPAIRED.add(1)
         REPAIRED_BYTES.add(blob.length)
+        self._note_progress()
 
-    async def _fetch(self, blob: BlobRef) -> Bytes:
+    async def _fetch(self, blob: BlobRef, pieces: list[Bytes], throttle: Throttle) -> list[Bytes]:
         """Return the blob from another holder, or else from a directory of this node that is offline: that does not
         count as a copy, but may be the last one. Raises Unavailable."""
         try:
-            return await fetch_blob(self._ports, blob)
+            return await self._fetch_rest(blob, pieces, throttle)
         except Unavailable:
             try:
                 left = await self._ports.blobs.read(blob.digest, 0, blob.length)
@@ -288,7 +329,24 @@ class MissingCopies:
             if left is None or len(left) != blob.length:
                 self._unfound.setdefault(blob.digest, Unfound(blob.digest, blob.length, self._ports.clock.now()))
                 raise
-            return left
+            return [left]
+
+    async def _fetch_rest(self, blob: BlobRef, pieces: list[Bytes], throttle: Throttle) -> list[Bytes]:
+        """Add to `pieces` until the blob is complete; then move them to the result, verified."""
+        remote, start = RemoteBlob(self._ports, blob), sum(map(len, pieces))
+        while start < blob.length:
+            stop = min(start + throttle.window_bytes(), blob.length)
+            await throttle.wait(stop - start)
+            if self._ports.blobs.holds(blob.digest) or blob.digest in self._ports.peers.incoming():
+                raise _Superseded
+            began = trio.current_time()
+            pieces.append(await remote.read(start, stop))
+            throttle.fetched(stop - start, trio.current_time() - began)
+            start = stop
+        whole, pieces[:] = pieces[:], []
+        if len(whole) == 1 or await names(blob.digest, whole):
+            return whole
+        return [await fetch_blob(self._ports, blob)]  # a holder sent other bytes: only a whole blob shows which one
 
     def _is_needed(self, blob: BlobRef) -> bool:
         if not is_home(self._ports, present_layout(self._ports), partition_of(blob.digest)):

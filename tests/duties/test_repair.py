@@ -267,7 +267,7 @@ async def test_the_last_copy_is_taken_from_a_directory_that_is_offline(
     await nursery.start(run_duties, grid[0].missing.duties)
     grid[0].missing.want(blob)
     await trio.sleep(1.0)
-    assert kept == [b"bytes"]
+    assert set(kept) == {b"bytes"}  # a scan may ask again: `keep` holds nothing
 
 
 async def test_a_damaged_leftover_is_not_a_copy(
@@ -335,7 +335,9 @@ async def test_many_small_blobs_are_fetched_at_once_and_few_large_ones(
     make_grid: MakeGrid, nursery: trio.Nursery, autojump_clock: MockClock, monkeypatch: Any, length: int, together: int
 ) -> None:
     monkeypatch.setattr(limits, "blob_bytes_max", 10_000)
+    monkeypatch.setattr(limits, "repair_bytes_min", 30_000)
     monkeypatch.setattr(limits, "repair_bytes_max", 30_000)
+    monkeypatch.setattr(limits, "sub_digest_bytes", 10_000)
     grid = await make_grid(2)
     blobs = [await grid.hold(b"%05d" % number * (length // 5), [0]) for number in range(50)]
     under_way, most = 0, 0
