@@ -16,7 +16,7 @@ import trio
 from mys3d import limits
 from mys3d.duties.absences import Absences
 from mys3d.duties.duty import NEVER, Duty
-from mys3d.duties.layouts import LayoutStep, Situation, layout_step, nodes_of
+from mys3d.duties.layouts import LayoutStep, Situation, gains, layout_step, nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.voting import Electorate, HandOver, SetVoter, must_hand_over, voting_step
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
@@ -144,6 +144,7 @@ class Membership:
         self._begun_at: tuple[int, float] = (0, 0.0)  # epoch, and the trio time at which it was first seen here
         self._is_settled = False  # at the last look no member came or went
         self._reporting: tuple[Epoch, trio.CancelScope] | None = None  # None: this node checks no homes at present
+        self._is_fetching = False  # it waits for blobs before it reports
         tick = limits.membership_tick_seconds
         growth = Duty(ports, "membership", self._grow, self._rest_seconds, changes=_CHANGES, pace_seconds=tick)
         self._homes: Final = Duty(ports, "homes", self._report, NEVER)
@@ -237,7 +238,8 @@ class Membership:
 
     def _see_to_report(self, layout: Layout) -> None:
         """Check the partitions that this change gives to this node. Stop when the change is replaced."""
-        if self._reporting is not None and self._reporting[0] != layout.epoch:
+        is_stuck = self._is_fetching and self._needs_the_change(layout)
+        if self._reporting is not None and (self._reporting[0] != layout.epoch or is_stuck):
             self._reporting[1].cancel()
         if self._must_report(layout):
             self._homes.wake()
@@ -252,17 +254,29 @@ class Membership:
             try:
                 await self._check_homes(layout)
             finally:
-                self._reporting = None
+                self._reporting, self._is_fetching = None, False
 
     async def _check_homes(self, layout: Layout) -> None:
         own = [Partition(p) for p, homes in enumerate(layout.target) if self._ports.node in homes]
-        report = ReportHomes(layout.epoch, self._ports.node, await self._missing.hold_all(own))
+        checked_at, _ = queries.applied(self._ports.registry.view())
+        if not self._needs_the_change(layout):
+            self._is_fetching = True
+            checked_at = await self._missing.hold_all(own)
+            self._is_fetching = False
+        report = ReportHomes(layout.epoch, self._ports.node, checked_at)
         with contextlib.suppress(Rejected):  # decided again at the next step
             while True:
                 with contextlib.suppress(Unavailable, OutcomeUnknown):
                     await self._ports.registry.propose(report)
                     return
                 await trio.sleep(limits.membership_rest_seconds)  # the result stays true: only report it again
+
+    def _needs_the_change(self, layout: Layout) -> bool:
+        """True for a full home that only gives partitions away, while no home leaves. It gets room for what it lacks
+        only after the change, so it is not waited for. Surplus copies elsewhere stay until it has confirmed its own."""
+        if not layout.target or self._ports.blobs.usage().is_writable:
+            return False
+        return not gains(layout).get(self._ports.node) and nodes_of(layout.base) <= nodes_of(layout.target)
 
     def _must_report(self, layout: Layout) -> bool:
         if not layout.target or layout.seal_index == 0 or self._ports.node in layout.reported:

@@ -142,12 +142,10 @@ async def test_the_partitions_of_a_replaced_node_move_in_one_change(
         begun: list[Any] = []
         town.door().subscribe(lambda entries: begun.extend(each.command for each in entries))
         town.lose(3)
-        add_node(town.grid, 4)
-        town.grid.cluster.isolate(town.grid.ids[4])
         await join(town.grid, 4, is_active=False)
         await town.remove(3)
         await trio.sleep(3.0)
-        town.grid.cluster.heal(town.grid.ids[4])
+        add_node(town.grid, 4)
         await town.start(4)
         await trio.sleep(30.0)
         assert town.wrong() == []
