@@ -35,6 +35,13 @@ NO_MAJORITY: Final = Template(
     "Start the other nodes, or repair the network. If they are lost for good, stop the nodes that still run, and run "
     "`mys3d recover` on {best}.",
 )
+# The directory of the node that is asked may not be that of the other one.
+NO_MAJORITY_ELSEWHERE: Final = replace(
+    NO_MAJORITY,
+    name="no-majority-elsewhere",
+    remedy="Start the other nodes, or repair the network. If they are lost for good, stop the nodes that still run, "
+    "and run `mys3d recover --data DIR` on {best}.",
+)
 NO_LEADER: Final = Template(
     "no-leader",
     Kind.NO_LEADER,
@@ -151,6 +158,11 @@ AT_CAPACITY: Final = Template(
     _FULL_RISK,
     f"Raise node.capacity, delete objects, or {_ADD_NODE}",
 )
+# With fewer than three nodes, one more takes nothing off the others.
+DISK_FULL_OF_FEW: Final = replace(DISK_FULL, name="disk-full-of-few", remedy="Delete objects, or give it more space.")
+AT_CAPACITY_OF_FEW: Final = replace(
+    AT_CAPACITY, name="at-capacity-of-few", remedy="Raise node.capacity, or delete objects."
+)
 OFFLINE: Final = Template(
     "disk-offline",
     Kind.DISK_OFFLINE,
@@ -250,7 +262,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
         *_zones(reports),
     ]
     for node, answer in reports.answers.items():
-        problems += _of_disks(reports.named([node]), answer)
+        problems += _of_disks(reports.named([node]), answer, reports.copies_count < limits.replicas_max)
         if reports.standstill is None:  # else they all fail, for a reason that is listed
             problems += _of_duties(reports.named([node]), answer, now)
         problems += answer.warnings
@@ -275,7 +287,8 @@ def _standstill(reports: Reports) -> Iterator[Problem]:
         case Trouble.NO_MAJORITY:
             best = max(reports.answers, key=lambda node: (reports.answers[node].raft.last_index, node == reports.node))
             counts = {"up": len(reports.voters_up), "count": resources.voters_count, "needed": resources.majority}
-            yield NO_MAJORITY.problem("", 0, best=reports.named([best]), **counts)
+            template = NO_MAJORITY if best == reports.node else NO_MAJORITY_ELSEWHERE
+            yield template.problem("", 0, best=reports.named([best]), **counts)
         case Trouble.NO_LEADER:
             yield NO_LEADER.problem()
         case Trouble.STALLED if reports.leader is not None:
@@ -348,14 +361,15 @@ def _zones(reports: Reports) -> Iterator[Problem]:
             yield ZONE_QUORUM.problem(zone, needed=at_best.write_quorum)
 
 
-def _of_disks(name: str, answer: NodeStatus) -> Iterator[Problem]:
+def _of_disks(name: str, answer: NodeStatus, is_of_few: bool) -> Iterator[Problem]:
     """A directory that takes no blobs is only a warning while the node has another one that does."""
     disk = answer.disk
-    unusable = [_unusable(name, directory) for directory in disk.directories if not directory.is_writable]
+    unusable = [_unusable(name, directory, is_of_few) for directory in disk.directories if not directory.is_writable]
     if disk.is_writable:
         yield from (problem.as_warning() for problem in unusable)
     else:
-        yield from unusable or [DISK_FULL.problem(name, node=name, free=size(disk.free_bytes))]
+        full = DISK_FULL_OF_FEW if is_of_few else DISK_FULL
+        yield from unusable or [full.problem(name, node=name, free=size(disk.free_bytes))]
     for directory in disk.directories:
         subject = f"{name}:{directory.path}"
         if directory.unreadable_volumes_count:
@@ -364,12 +378,13 @@ def _of_disks(name: str, answer: NodeStatus) -> Iterator[Problem]:
             yield DAMAGES.problem(subject, node=name, count=directory.damages_count)
 
 
-def _unusable(name: str, directory: DirectoryUsage) -> Problem:
+def _unusable(name: str, directory: DirectoryUsage, is_of_few: bool) -> Problem:
     subject = f"{name}:{directory.path}"
     if directory.offline:
         return OFFLINE.problem(subject, node=name, why=directory.offline)
     is_capped = directory.spare_bytes is not None and directory.spare_bytes < directory.free_bytes
-    return (AT_CAPACITY if is_capped else DISK_FULL).problem(subject, node=name, free=size(directory.free_bytes))
+    capped, full = (AT_CAPACITY_OF_FEW, DISK_FULL_OF_FEW) if is_of_few else (AT_CAPACITY, DISK_FULL)
+    return (capped if is_capped else full).problem(subject, node=name, free=size(directory.free_bytes))
 
 
 def _of_duties(name: str, answer: NodeStatus, now: int) -> Iterator[Problem]:

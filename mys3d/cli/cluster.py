@@ -53,7 +53,7 @@ def console(data: str | None) -> None:
 def _print_status(answer: dict[str, Any]) -> None:
     from mys3d.cli.status_table import status_view
 
-    rich_console().print(status_view(answer))
+    rich_console().print(status_view(answer), crop=False)
 
 
 @click.command()

@@ -81,7 +81,9 @@ def _problems(status: dict[str, Any]) -> list[Text]:
         age = f" (for {span(time.time() - problem['since'] / 1000)})" if problem["since"] else ""
         line = rich_text(f"{mark} {problem['severity']}{age}: ", colour)
         lines.append(line.append(rich_text(f"{problem['text']} {problem['risk']}".rstrip())))
-        lines.append(rich_text(f"    {with_data(problem['remedy'])}"))
+        remedy = rich_text(f"    {with_data(problem['remedy'])}")
+        remedy.no_wrap, remedy.overflow = True, "ignore"  # a line break of ours would end a command that is copied
+        lines.append(remedy)
     return [Text(), *lines, Text()] if lines else []
 
 

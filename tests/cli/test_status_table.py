@@ -32,7 +32,9 @@ def shown(**changes: Any) -> str:
         "problems": [],
     }
     console = Console(file=io.StringIO(), width=200)
-    console.print(status_view({name: value for name, value in (status | changes).items() if value is not None}))
+    console.print(
+        status_view({name: value for name, value in (status | changes).items() if value is not None}), crop=False
+    )
     output = console.file
     assert isinstance(output, io.StringIO)
     return output.getvalue()
@@ -102,3 +104,8 @@ def test_a_line_says_how_much_garbage_there_is() -> None:
     assert shown().splitlines()[-3].rstrip() == "garbage: 7 blobs, 3.4 MB, looked at within 42 s"
     fresh = {"blobs_count": 0, "bytes_count": 0, "walked_ago_seconds": None}
     assert "not looked at by all nodes yet" in shown(garbage=fresh).splitlines()[-3]
+
+
+def test_a_remedy_is_not_broken_into_lines_so_its_commands_can_be_copied() -> None:
+    problem = msgspec.to_builtins(LOST.problem("n2", word="n" * 200))
+    assert f"    {problem['remedy']}" in shown(problems=[problem]).splitlines()

@@ -57,6 +57,7 @@ def test_a_reinstalled_machine_of_three_gets_its_name_back_from_every_refusal_on
     assert "no member is called n7" in n3.refused("join", "-", "--replace", "n7", given=token)
     assert "n2 answers" in n3.refused("join", "-", "--replace", "n2", given=token)
     refusals = [
+        n1.refusal("status"),
         n1.refusal("remove", "n3"),
         n1.refusal("replace", "n3", "--yes"),
         n1.refusal("drain", "n3", "--yes"),
@@ -79,12 +80,13 @@ def test_a_reinstalled_machine_of_three_gets_its_name_back_from_every_refusal_on
     site.verify(n3)
 
 
-def test_without_a_majority_every_refusal_names_recover_and_it_brings_the_survivor_back(site: Site) -> None:
+def test_without_a_majority_all_advice_is_recover_and_the_survivor_comes_back(site: Site) -> None:
     n1, n2 = site.form(2)
     token = n1.token()
     n2.reinstall()
     n1.wait_until_missed("n2")
     refusals = [
+        n1.refusal("status"),
         n1.refusal("remove", "n2"),
         n1.refusal("remove", "n2", "--force", "--force"),
         n1.refusal("replace", "n2", "--yes"),
@@ -100,6 +102,26 @@ def test_without_a_majority_every_refusal_names_recover_and_it_brings_the_surviv
     n1.serve(*suggested(done(*suggested(refusals[0], "recover"), "--yes"), "start"))
     n2.serve("join", "-", "--name", "n2", given=n1.token())
     n1.wait_until_whole("n1", "n2")
+    site.verify(n2)
+
+
+def test_of_two_survivors_the_one_that_status_names_is_recovered(site: Site) -> None:
+    n1, n2, *others = site.form(5)
+    n2.stop()
+    site.fill(n1, 3)
+    site.end()
+    n2.launch("start")
+    n1.launch("start")
+    n2.wait_until(lambda status: sum(node["reachable"] for node in status["nodes"]) == 2, "they see each other")
+    told = n2.refusal("status")
+    assert "`mys3d recover --data DIR` on n1" in told
+    site.end()
+    words = [str(n1.data) if word == "DIR" else word for word in suggested(told, "recover")]
+    recovered = done(*words, "--yes")
+    n1.serve(*suggested(recovered, "start"))
+    for each in (n2, *others[:2]):
+        each.serve(*suggested(recovered, "join"), given=done(*suggested(recovered, "token")))
+    n1.wait_until_whole("n1", "n2", "n3", "n4")
     site.verify(n2)
 
 

@@ -1,0 +1,310 @@
+"""Each remedy of `mys3d status` that names a command, followed in the state that shows it: the commands succeed, and
+the problem ends. Warnings are followed beside their finders."""
+
+import shlex
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, replace
+from typing import Any
+
+import msgspec
+import pytest
+import trio
+from trio.testing import MockClock
+
+from mys3d.admin import absent, problems
+from mys3d.admin.calls import Act
+from mys3d.cli import damage
+from mys3d.cli.start import join as join_command
+from mys3d.cluster_settings import WriteQuorum
+from mys3d.duties.comparison import Comparison
+from mys3d.duties.duty import run_duties
+from mys3d.duties.gc import Collector, Epochs
+from mys3d.engine.admission import admit
+from mys3d.model.digest import digest_of
+from mys3d.model.members import Intent, JoinOptions
+from mys3d.model.problems import Problem, Template
+from mys3d.ports import DirectoryUsage, DiskUsage
+from mys3d.registry import codec, keys, queries
+from mys3d.registry.cluster import GcHoldRow
+from mys3d.registry.commands import ChangeSettings, JoinMember, UpdateMember
+from mys3d.registry.levels import LEVEL
+from tests.admin.test_damage import put
+from tests.duties import town as towns
+from tests.duties.town import MakeTown, Town
+from tests.grid import add_node, addresses, join, node_id
+from tests.system import test_suggestions
+from tests.typing_in import type_in
+
+make_town = towns.make_town
+Step = Callable[[Town], Awaitable[object]]
+
+
+@dataclass(frozen=True)
+class Scenario:
+    """`besides`: what the remedy says in words, or what its command leads to."""
+
+    nodes_count: int
+    arrange: Step
+    besides: Step | None = None
+
+
+SCENARIOS: dict[str, Scenario] = {}
+ON_REAL_PROCESSES = {
+    "no-majority": test_suggestions.test_without_a_majority_all_advice_is_recover_and_the_survivor_comes_back,
+    "no-majority-elsewhere": test_suggestions.test_of_two_survivors_the_one_that_status_names_is_recovered,
+}
+
+
+def scenario(name: str, nodes_count: int, besides: Step | None = None) -> Callable[[Step], Step]:
+    def enter(arrange: Step) -> Step:
+        SCENARIOS[name] = Scenario(nodes_count, arrange, besides)
+        return arrange
+
+    return enter
+
+
+async def change(town: Town, number: int, **fields: Any) -> None:
+    await town.door().propose(UpdateMember(town.grid.ids[number], **fields))
+
+
+@scenario("node-down-too-few", 3)
+@scenario("node-down-waiting", 4)
+async def last_one_dies(town: Town) -> None:
+    town.lose(len(town.grid.nodes) - 1)
+    await trio.sleep(10.0)
+
+
+@scenario("node-down-lost", 4)
+async def dies_while_it_is_drained(town: Town) -> None:
+    town.lose(3)
+    await change(town, 3, intent=Intent.DRAIN)
+
+
+@scenario("node-down-empty", 4)
+async def is_stopped_after_a_drain(town: Town) -> None:
+    await town.depart(Act.DRAIN, 3)
+    await trio.sleep(10.0)
+    town.lose(3)
+
+
+@scenario("node-down-joining", 3)
+async def never_appears(town: Town) -> None:
+    await join(town.grid, 3, is_active=False)
+    town.grid.network.partition(node_id(3))
+
+
+async def start_the_last(town: Town) -> None:
+    town.return_(len(town.grid.nodes) - 1)
+
+
+@scenario("node-down-maintenance", 3, start_the_last)
+async def is_in_maintenance(town: Town) -> None:
+    await town.depart(Act.PAUSE, 2)
+    await last_one_dies(town)
+
+
+@scenario("node-down-due", 4)
+async def has_been_away_for_long(town: Town) -> None:
+    town.lose(3)
+    await change(town, 3, away_since=1)
+
+
+@scenario("node-down-rebuilding", 4)
+async def is_excluded(town: Town) -> None:
+    await has_been_away_for_long(town)
+    await change(town, 3, is_excluded=True)
+
+
+@scenario("node-down-rebuilt", 4)
+async def was_rebuilt(town: Town) -> None:
+    await has_been_away_for_long(town)
+    await trio.sleep(30.0)
+
+
+@scenario("node-down-switched-off", 4)
+async def is_never_rebuilt(town: Town) -> None:
+    await town.door().propose(ChangeSettings(rebuild_after_ms=0))
+    await last_one_dies(town)
+
+
+@scenario("node-down-old-software", 4)
+async def dies_before_its_upgrade(town: Town) -> None:
+    old = msgspec.structs.replace(queries.member(town.door().view(), town.grid.ids[3]), level=2)
+    for node in town.grid.nodes:
+        node.ports.registry.rows.commit([(keys.member(old.id), codec.encode(old))])
+    await last_one_dies(town)
+
+
+@scenario("node-down-many-away", 5)
+async def two_die(town: Town) -> None:
+    town.lose(len(town.grid.nodes) - 2)
+    await last_one_dies(town)
+
+
+async def lie_in(town: Town, zones: str) -> None:
+    for number, zone in enumerate(zones):
+        await change(town, number, zone=zone)
+    await trio.sleep(20.0)
+
+
+@scenario("node-down-zone-away", 6)
+async def a_zone_dies(town: Town) -> None:
+    await lie_in(town, "aabbcc")
+    await two_die(town)
+
+
+async def start_the_third(town: Town) -> None:
+    town.return_(2)
+
+
+@scenario("node-down-taker-away", 4, start_the_third)
+async def dies_while_another_is_in_maintenance(town: Town) -> None:
+    await town.depart(Act.PAUSE, 2)
+    await two_die(town)
+
+
+def fill(town: Town, number: int, *, is_capped: bool = False) -> None:
+    """The disk of a node is as large as what it holds now."""
+    blobs = town.grid[number].blobs
+    measure = blobs.usage
+    blobs.size_bytes -= measure().free_bytes
+
+    def usage() -> DiskUsage:
+        disk = measure()
+        has_room, spare_bytes = disk.free_bytes > 0, disk.free_bytes - 1 if is_capped else None
+        directory = DirectoryUsage("/d", 1, disk.size_bytes, disk.free_bytes, 0, has_room, spare_bytes=spare_bytes)
+        return replace(disk, is_writable=has_room, directories=(directory,))
+
+    blobs.usage = usage
+
+
+async def collect(town: Town) -> None:
+    await town.door().propose(ChangeSettings(gc_period_ms=5_000))
+    for node in town.grid.nodes:
+        await town.nursery.start(run_duties, [Collector(node.ports, node.missing).duty, Epochs(node.ports).duty])
+
+
+@scenario("node-down-no-room", 4)
+async def dies_beside_a_full_one(town: Town) -> None:
+    fill(town, 0)
+    await last_one_dies(town)
+
+
+@scenario("disk-full", 3)
+async def one_is_full_and_lacks_what_came_later(town: Town, is_capped: bool = False) -> None:
+    await collect(town)
+    town.blobs += [await town.put_anywhere(f"before {number}") for number in range(12, 40)]
+    fill(town, 2, is_capped=is_capped)
+    town.blobs += [await town.put_anywhere(f"after {number}") for number in range(3)]
+    await trio.sleep(5.0)
+
+
+@scenario("at-capacity", 3)
+async def one_is_at_its_capacity(town: Town) -> None:
+    await one_is_full_and_lacks_what_came_later(town, is_capped=True)
+
+
+@scenario("few-zones", 4)
+async def lie_in_two_zones(town: Town) -> None:
+    await lie_in(town, "aabb")
+
+
+@scenario("zone-quorum", 4)
+async def each_write_needs_all_zones(town: Town) -> None:
+    await town.door().propose(ChangeSettings(write_quorum=WriteQuorum.ALL))
+    await lie_in(town, "abcc")
+
+
+async def give_up(town: Town) -> None:
+    assert (
+        await type_in("mys3d lost --give-up --yes", ports=town.grid[0].ports, missing=town.grid[0].missing)
+    ).exit_code == 0
+
+
+@scenario("blobs-unfound", 3, give_up)
+async def all_copies_are_gone(town: Town) -> None:
+    await put(town.grid, "gone", await town.grid.hold(b"gone", []))
+    await trio.sleep(5.0)
+
+
+async def restart(town: Town) -> None:
+    del town.grid[2].blobs.usage
+
+
+@scenario("disk-damages", 3, restart)
+async def a_disk_has_rotted(town: Town) -> None:
+    blobs = town.grid[2].blobs
+    disk = replace(blobs.usage(), directories=(DirectoryUsage("/d", 1, 10**12, 10**11, 0, True, damages_count=1),))
+    blobs.usage = lambda: disk
+
+
+async def rebuild_rows(town: Town) -> None:
+    """A real node does this by itself; the doctor only reports it."""
+    town.grid[2].ports.registry.rows.commit([(keys.GC_HOLD, None)])
+    await Comparison(town.grid[0].ports).compare_all()
+
+
+@scenario("registry-differs", 3, rebuild_rows)
+async def rows_differ(town: Town) -> None:
+    town.grid[2].ports.registry.rows.commit([(keys.GC_HOLD, codec.encode(GcHoldRow(1, 1)))])
+    await Comparison(town.grid[0].ports).compare_all()
+
+
+async def follow(town: Town, problem: Problem, parts: dict[str, Any]) -> None:
+    """A `join` gets the output of the command before it, as through a pipe."""
+    output = ""
+    for command in problem.commands:
+        if command.startswith("mys3d join"):
+            await join_by(town, command, bytes.fromhex(output))
+            continue
+        result = await type_in(command, given="y\n", **parts)
+        is_report = command in ("mys3d lost", "mys3d doctor")  # their exit code says that they found something
+        assert result.exit_code == 0 or (is_report and result.stdout and not result.stderr), (
+            f"{command}: {result.output}"
+        )
+        output = result.stdout
+
+
+async def join_by(town: Town, command: str, secret: bytes) -> None:
+    given = join_command.make_context("join", shlex.split(command)[2:]).params
+    number, replaces = len(town.grid.nodes), given["replaces"]
+    add_node(town.grid, number)
+    zone = given["zone"] or "z"
+    joining = JoinMember(
+        digest_of(secret), node_id(number), f"n{number + 1}", b"i" * 16, addresses(number), zone, 10**12, LEVEL
+    )
+    await admit(town.grid[0].ports, joining, JoinOptions(replaces, bool(replaces), bool(replaces)))
+    for gone in town.gone:
+        town.lose(gone)
+    await town.start(number)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", SCENARIOS)
+async def test_the_commands_succeed_and_the_problem_ends(
+    name: str, make_town: MakeTown, make_keychain: Any, papers_of: Any, autojump_clock: MockClock, monkeypatch: Any
+) -> None:
+    monkeypatch.setattr(damage, "read_node", lambda _: "the node that runs here")
+    chosen = SCENARIOS[name]
+    async with make_town(chosen.nodes_count) as town:
+        first = town.grid[0]
+        parts = {"ports": first.ports, "missing": first.missing, "scrub": first.scrub, "advice": tuple}
+        parts |= {"keys": make_keychain(first.ports), "new_authority": lambda: papers_of(0).authority}
+        await chosen.arrange(town)
+        shown = (await town.status()).problems
+        problem = next((each for each in shown if each.template == name), None)
+        assert problem is not None, shown
+        await follow(town, problem, parts | {"join_token": bytes.hex})
+        if chosen.besides is not None:
+            await chosen.besides(town)
+        await trio.sleep(90.0)
+        status = await town.status()
+        assert [each for each in status.problems if (each.kind, each.subject) == (problem.kind, problem.subject)] == []
+        assert not status.layout.in_transition and "leaving" not in [node.state for node in status.nodes]
+        assert all(town.grid.holders(blob) - town.gone for blob in town.blobs)
+
+
+def test_every_remedy_that_names_a_command_has_a_scenario() -> None:
+    declared = [*vars(problems).values(), *vars(absent).values(), *absent._BY_STAGE.values()]
+    with_commands = {each.name for each in declared if isinstance(each, Template) and "`" in each.remedy}
+    assert with_commands == SCENARIOS.keys() | ON_REAL_PROCESSES.keys()
