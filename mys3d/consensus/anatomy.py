@@ -13,6 +13,7 @@ import pysyncobj.syncobj
 from pysyncobj import SyncObj, SyncObjConf
 from pysyncobj.node import Node
 
+from mys3d.consensus.disk_speeds import DiskSpeeds
 from mys3d.consensus.journal import Journal
 from mys3d.consensus.transport import RaftTransport
 
@@ -132,6 +133,8 @@ class Anatomy(SyncObj):  # type: ignore[misc] # PySyncObj ships no types
         self.transport = transport
         self._now = monotonic
         self._dice = dice
+        self.disk_speeds = DiskSpeeds(monotonic)
+        transport.sync_ms = self.disk_speeds.slowest_ms
         self.enter()
         super().__init__(Peer(node), [], configuration(), nodeClass=Peer, transport=transport)
         self._poller = _NullPoller()
@@ -159,8 +162,9 @@ class Anatomy(SyncObj):  # type: ignore[misc] # PySyncObj ships no types
         self._SyncObj__setState(FOLLOWER)
 
     def election_timeout(self) -> float:
-        """A random number of seconds until this node would ask for votes."""
-        return election_seconds_min + (election_seconds_max - election_seconds_min) * self._dice.random()
+        """A random number of seconds until this node would ask for votes. Others may sync as slowly as it does."""
+        seconds = election_seconds_min + (election_seconds_max - election_seconds_min) * self._dice.random()
+        return seconds * (1 + self.disk_speeds.delay_seconds() / election_seconds_min)
 
     def _SyncObj__generateRaftTimeout(self) -> float:  # noqa: N802 # stock name
         return self.election_timeout()

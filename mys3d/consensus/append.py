@@ -36,6 +36,7 @@ class Replication(Anatomy):
     is_send_due: bool = False
     needs_snapshot: bool = False  # the leader does not hold the entry that follows our log any more
     leader_seen_at: float = -1e9
+    is_stalled: bool
     incarnation: bytes
     clocks: Clocks
     _clock: Clock
@@ -121,6 +122,7 @@ class Replication(Anatomy):
         if self.state != LEADER or message.term != self.term or node not in self.match_index:
             return  # an acknowledgement of another term proves nothing about this one
         self.clocks.note(node, message.now)
+        self.disk_speeds.note(node, message.sync_ms, message.is_stalled)
         if not self.note_incarnation(node, message.incarnation):
             return
         self.last_response[node] = self._now()
@@ -168,7 +170,9 @@ class Replication(Anatomy):
         self.is_send_due = True
 
     def _reply(self, node: Node, wanted: int, rejected: int | None) -> None:
-        self.transport.send(node, AppendReply(self.term, wanted, rejected, self.incarnation, self._clock.now()))
+        now = self._clock.now()
+        reply = AppendReply(self.term, wanted, rejected, self.incarnation, now, is_stalled=self.is_stalled)
+        self.transport.send(node, reply)
 
     def on_reconnected(self, node: Node) -> None:
         """A broken lane lost what was in flight: send again from the first entry that was not acknowledged."""

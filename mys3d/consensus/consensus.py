@@ -371,7 +371,8 @@ class Consensus:
         self._look_after_clock()
 
     def _on_hang(self) -> None:
-        self.read_index.give_up()
+        self.read_index.pump()
+        self._transport.flush_now()
         self.proposer.expire()
 
     def _is_quiet(self) -> bool:
@@ -388,13 +389,14 @@ class Consensus:
             log.info("leader", node=self.node, term=raft.term, leader=raft.leader.id, last_index=raft.log.last_index)
 
     def _look_after_store(self) -> None:
-        """Check for damage that any reader, in any thread, has found. A leader that cannot write rows hands over."""
+        """Check for damage that any reader, in any thread, has found. A leader that cannot write rows hands over
+        to a voter that can."""
         if self._damage is None and self._store.damage is not None:
             self._stand_down(self._store.damage)
         now = self._clock.monotonic()
         if self.raft.is_stalled and self.raft.is_leader() and now - self._handed_over_at >= hand_over_seconds:
             self._handed_over_at = now
-            self.raft.hand_over()
+            self.raft.hand_over(self.raft.disk_speeds.writable(self.raft.voters))
 
     def _look_after_clock(self) -> None:
         """A leader with a wrong clock takes no proposals, so it hands over to a voter that can."""

@@ -34,6 +34,11 @@ class Work:
     void_min: int | None = None  # the lowest index from which `body` voids entries, None when it voids none
     floor: int = 0  # entries up to here are on disk as rows: whole segments of them may go
 
+    @property
+    def syncs_count(self) -> int:
+        """About how many syncs it takes: two copies of the term, a batch, a new segment and the removal of one."""
+        return 2 * (self.term is not None) + bool(self.body) + 3 * bool(self.floor)
+
 
 @dataclass(frozen=True, slots=True)
 class Loaded:

@@ -10,7 +10,7 @@ from typing import Final
 
 from pysyncobj.node import Node
 
-from mys3d.consensus.anatomy import CANDIDATE, FOLLOWER, LEADER, election_seconds_min
+from mys3d.consensus.anatomy import CANDIDATE, FOLLOWER, LEADER, election_seconds_min, fallback_seconds
 from mys3d.consensus.append import Replication
 from mys3d.consensus.messages import AppendEntries, HigherTerm, PreVote, PreVoteGranted, RequestVote, TimeoutNow, Vote
 from mys3d.model.names import NodeId
@@ -26,10 +26,14 @@ class Election(Replication):
     _pre_votes: set[Node] | None = None  # None: no pre-vote is running
     _pre_vote_id: int = 0
     _is_elected_to_stand: bool = False
+    _hand_over_at: float = 0.0  # until then, a successor has time to become a candidate
     _counted: set[Node]
 
     def tick_election(self) -> None:
         """Called before each stock tick: an expired deadline starts a pre-vote instead of a candidacy."""
+        if self.state == LEADER:
+            delay = self.disk_speeds.delay_seconds(self.voters & self.connected)
+            self.conf.leaderFallbackTimeout = fallback_seconds + delay
         if self.state == LEADER or self.self_node is None or not self.voters or self.transfer_pending:
             return
         now = self._now()
@@ -42,6 +46,13 @@ class Election(Replication):
         for node in sorted(self.voters, key=_id):
             addressee = self.addressee(NodeId(node.id))
             self.transport.send(node, PreVote(self._pre_vote_id, self.term + 1, last[1], last[2], *addressee))
+
+    def wrote(self, seconds: float, syncs_count: int) -> None:
+        """The journal has written a cycle's work. No message was sent or read meanwhile, so that time does not count
+        against the leader, or against a candidacy, and those who answer may need as long."""
+        self.disk_speeds.synced(seconds / syncs_count)
+        if self.state != LEADER:
+            self.election_deadline += seconds + self.disk_speeds.delay_seconds()
 
     def after_stock_tick(self) -> None:
         """Reset the permission to become a candidate: the stock code has used it."""
@@ -137,6 +148,14 @@ class Election(Replication):
             return False
         self.transport.send(min(ready, key=_id), TimeoutNow(self.term))
         return True
+
+    def hand_over_when_slow(self) -> None:
+        """Hand over to a voter with a clearly faster disk, if this node's is slow."""
+        if self.state != LEADER or self._now() < self._hand_over_at:
+            return
+        faster = self.disk_speeds.faster(self.voters)
+        if faster and self.hand_over(faster):
+            self._hand_over_at = self._now() + election_seconds_min
 
     def addressee(self, node: NodeId) -> tuple[bytes, bool]:
         raise NotImplementedError

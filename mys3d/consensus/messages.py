@@ -34,6 +34,8 @@ class AppendReply(msgspec.Struct, frozen=True, array_like=True, tag="ar"):
     rejected: int | None
     incarnation: bytes = b""  # of the sender: what it acknowledged in another one may be lost
     now: int = 0  # the sender's wall clock in milliseconds; 0: earlier releases do not send it
+    sync_ms: int = 0  # the slowest recent sync of the sender's journal; as above
+    is_stalled: bool = False  # the sender cannot write rows
 
 
 class RequestVote(msgspec.Struct, frozen=True, array_like=True, tag="rv"):

@@ -261,6 +261,7 @@ class Raft(Identity):
             self.incarnations.pop(node, None)
             self.probing.discard(node)
             self.clocks.forget(node)
+            self.disk_speeds.forget(node)
         self.voters, self.learners = voters, learners
         self.connected = {node for node in voters | learners if self.transport.connected(node.id)}
         self.self_node = Peer(self.node_id) if self.is_voter() and not self.is_stale else None
@@ -351,7 +352,8 @@ class Raft(Identity):
         self._replies = {}
 
     def _on_forward(self, node: Node, message: Forward) -> None:
-        is_skewed = abs(message.now - self._clock.now()) > limits.clock_skew_max_ms
+        ahead_ms, waited_ms = message.now - self._clock.now(), 1000 * self.disk_speeds.delay_seconds()
+        is_skewed = not -limits.clock_skew_max_ms - waited_ms <= ahead_ms <= limits.clock_skew_max_ms
         for request, command in message.commands:
             if is_skewed:
                 self._answer((node, request), Answer.CLOCK_SKEW)

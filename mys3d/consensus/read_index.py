@@ -110,18 +110,14 @@ class ReadIndex:
         await trio.lowlevel.wait_task_rescheduled(waiter.leave)
         return waiter.index
 
-    def give_up(self) -> None:
-        """End all rounds with None: there are no ticks for now, so they cannot end by themselves."""
+    def close(self) -> None:
+        """End all rounds with None: there will be no more ticks, so they cannot end by themselves."""
+        self._is_closed = True
         if self._round is not None:
             self._end(self._round, None)
         waiting, self._waiting = self._waiting, []
         for callback in waiting:
             callback(None)
-
-    def close(self) -> None:
-        """There will be no more ticks."""
-        self._is_closed = True
-        self.give_up()
 
     @property
     def is_idle(self) -> bool:
@@ -129,7 +125,7 @@ class ReadIndex:
         return self._round is None and self._clock.monotonic() - self._began_at >= patience_seconds
 
     def pump(self) -> None:
-        """End a round that has failed, begin the next one. Called after each tick."""
+        """End a round that has failed, begin the next one. Called after each tick, and while a cycle hangs."""
         current, raft = self._round, self._raft
         if current is not None:
             is_same = current.term == raft.term and current.leader == raft.leader

@@ -3,7 +3,7 @@
 A cycle is started by a frame, a proposal or an apply, or after 50 ms (200 ms when no task waits for one): deliver the
 inbox -> tick -> send the messages that promise nothing -> one journal sync in a thread -> send those that rely on it.
 Law: only messages of barriers are handled while a sync runs, so our own entry is on disk before anything counts it;
-replication to the followers overlaps the sync. A leader whose disk is slow hands over, and sends heartbeats meanwhile.
+replication to the followers overlaps the sync. A leader sends heartbeats during a slow sync, and may hand over after.
 """
 
 from collections import deque
@@ -24,8 +24,7 @@ from mys3d.ports import Clock
 
 busy_seconds: Final = 0.05  # a cycle begins at least this often while a task waits for one,
 quiet_seconds: Final = 0.2  # ... or for the next heartbeat
-sync_seconds_max: Final = 0.5  # a leader whose sync takes longer hands over
-hang_seconds: Final = 1.0  # readers stop waiting for a cycle that does not begin for longer
+hang_seconds: Final = 0.25  # readers and proposals are looked after without a cycle when none begins for longer
 beats_seconds_max: Final = 2.0  # a sync may hang for this long before the followers are left to elect another leader
 OPENED: Final = b"opened"  # lane events share the inbox, so that they keep their order among the frames
 CLOSED: Final = b"closed"
@@ -62,7 +61,6 @@ class Ticker:
     cycles: int = 0
     frames_dropped: int = 0  # inbox full, unknown sender, or not a message
     longest_tick: float = 0.0
-    is_disk_slow: bool = False  # the last sync took longer than a leader's should
     _inbox: deque[tuple[NodeId, bytes]] = field(default_factory=deque)
     _inbox_bytes: int = 0
     _wake: trio.Event = field(default_factory=trio.Event)
@@ -161,8 +159,7 @@ class Ticker:
         """The first half of a cycle. Returns what must be written before `finish`, None when nothing."""
         started = self._began_at = self.clock.monotonic()
         self._deliver()
-        if self.is_disk_slow and self.raft.hand_over():  # now that the acknowledgements of the slow sync are in
-            self.is_disk_slow = False
+        self.raft.hand_over_when_slow()  # now that the acknowledgements of the slow sync are in
         self.raft.tick()
         self.after_tick()
         self.raft.transport.flush_now()
@@ -183,7 +180,7 @@ class Ticker:
         started = self._writing_since = self.clock.monotonic()
         await self.sync(lambda: self.raft.log.disk.write(work))
         self._writing_since = None
-        self.is_disk_slow = self.clock.monotonic() - started > sync_seconds_max
+        self.raft.wrote(self.clock.monotonic() - started, work.syncs_count)
 
     def _deliver(self) -> None:
         """Handle the frames that are in the inbox now."""

@@ -6,6 +6,7 @@ their order per queue."""
 
 from collections.abc import Callable
 
+from msgspec.structs import replace
 from pysyncobj.node import Node
 from pysyncobj.transport import Transport as StockTransport
 
@@ -24,10 +25,11 @@ class RaftTransport(StockTransport):  # type: ignore[misc] # PySyncObj ships no 
         self.members: frozenset[NodeId] = frozenset()
         self.frames_refused = 0  # by the wire: not connected, or its queue was full
         self.addressee: Callable[[NodeId], tuple[bytes, bool]] = lambda node: (b"", False)
+        self.sync_ms: Callable[[], int] = lambda: 0
         self._wire = wire
         self._voters: set[NodeId] = set()
         self._now: list[tuple[NodeId, bytes]] = []
-        self._gated: list[tuple[NodeId, bytes]] = []
+        self._gated: list[tuple[NodeId, Message]] = []
 
     @property
     def ready(self) -> bool:
@@ -54,8 +56,10 @@ class RaftTransport(StockTransport):  # type: ignore[misc] # PySyncObj ships no 
         name: NodeId = node.id
         if not self.knows(name):
             return False
-        queue = self._gated if isinstance(ours, messages.GATED) else self._now
-        queue.append((name, messages.encode(ours)))
+        if isinstance(ours, messages.GATED):
+            self._gated.append((name, ours))
+        else:
+            self._now.append((name, messages.encode(ours)))
         return True
 
     def _translate(self, node: Node, message: dict[str, int | str]) -> Message:
@@ -80,7 +84,13 @@ class RaftTransport(StockTransport):  # type: ignore[misc] # PySyncObj ships no 
 
     def flush_gated(self) -> None:
         if self._gated:
-            self._flush(self._gated)
+            gated, self._gated = self._gated, []
+            self._flush([(node, messages.encode(self._stamped(message))) for node, message in gated])
+
+    def _stamped(self, message: Message) -> Message:
+        """A reply reports the disk as it is after the sync that the reply has waited for."""
+        sync_ms = self.sync_ms() if isinstance(message, messages.AppendReply) else 0
+        return replace(message, sync_ms=sync_ms) if sync_ms else message
 
     def _flush(self, queue: list[tuple[NodeId, bytes]]) -> None:
         frames, queue[:] = queue[:], []  # a wire in memory may deliver an answer before `send` returns

@@ -39,13 +39,14 @@ def test_a_frame_over_the_bound_is_refused_unread():
 
 
 def test_the_wire_format_is_fixed():
-    assert messages.encode(AppendReply(3, 9, None, b"i", 7)).hex() == "96a261720309c0c4016907"
+    assert messages.encode(AppendReply(3, 9, None, b"i", 7, 5, True)).hex() == "98a261720309c0c401690705c3"
     assert messages.encode(Vote(4)).hex() == "92a2766f04"
 
 
 @pytest.mark.parametrize(
     ("frame", "meaning"),
     [
+        ("96a261720309c0c4016907", AppendReply(3, 9, None, b"i", 7)),
         ("95a261720309c0c40169", AppendReply(3, 9, None, b"i")),
         ("94a261720309c0", AppendReply(3, 9, None)),
         ("94a27276030902", RequestVote(3, 9, 2)),
