@@ -3,10 +3,10 @@
 Law: a follower removes an entry only when it conflicts with one of the current leader's, and never a committed one; an
 acknowledgement counts in its own term only; a commit index moves only after a log match.
 Sender: each follower is *replicating* (pipelined, nothing in flight is sent again) or *probing* (after a reject: one
-entry at a time until one matches). Source: Ongaro 2014, chapter 3; etcd-io/raft progress states.
+entry at a time until one matches; a probe without a reply is repeated without its entry).
+Source: Ongaro 2014, chapter 3; etcd-io/raft progress states.
 """
 
-from collections import deque
 from typing import Final
 
 from pysyncobj.node import Node
@@ -16,23 +16,24 @@ from mys3d.consensus.anatomy import LEADER, Anatomy, append_entries_seconds, bat
 from mys3d.consensus.clocks import Clocks
 from mys3d.consensus.membership import is_sound
 from mys3d.consensus.messages import AppendEntries, AppendReply, Entry, HigherTerm
+from mys3d.consensus.window import Window
 from mys3d.ports import Clock
 
 batches_max: Final = 4  # frames sent to one node in one pass
-window_frames: Final = 16  # frames with entries that one node has not acknowledged: at most 6 MiB in the lane
 entries_max: Final = 2000  # entries in one frame
 _OVERHEAD: Final = 16  # bytes of an entry beside its command
 
 
-# Encoded once for all nodes: (following, last, is_probe, is_heartbeat) -> (entries in the frame, the frame)
-_Frames = dict[tuple[int, int, bool, bool], tuple[int, bytes]]
+# Encoded once for all nodes: (following, last, is_probe, is_heartbeat, bytes) -> (entries in the frame, the frame)
+_Frames = dict[tuple[int, int, bool, bool, int], tuple[int, bytes]]
 
 
 class Replication(Anatomy):
     """SyncObj with our own append-entries sender and handlers."""
 
     probing: set[Node]
-    in_flight: dict[Node, deque[int]]  # the last index of each frame that was sent and not acknowledged
+    windows: dict[Node, Window]
+    full: set[Node]  # nodes whose log takes no entries now
     is_send_due: bool = False
     needs_snapshot: bool = False  # the leader does not hold the entry that follows our log any more
     leader_seen_at: float = -1e9
@@ -68,7 +69,7 @@ class Replication(Anatomy):
             self._reply(node, self._before_term_of(previous), previous)
             return
         if entries and self.is_log_full():
-            return  # as if it had been lost: the leader sends it again, one entry at a time
+            return  # as if it had been lost: the leader sends it again when a reply says that there is room
         self._accept(entries)
         matched = previous + len(entries)
         self.commit_index = max(self.commit_index, min(message.commit_index, matched))
@@ -123,6 +124,7 @@ class Replication(Anatomy):
             return  # an acknowledgement of another term proves nothing about this one
         self.clocks.note(node, message.now)
         self.disk_speeds.note(node, message.sync_ms, message.is_stalled)
+        self._note_room(node, message.is_full)
         if not self.note_incarnation(node, message.incarnation):
             return
         self.last_response[node] = self._now()
@@ -155,29 +157,34 @@ class Replication(Anatomy):
             self.next_index[node] = wanted
 
     def _open_window(self, node: Node, match: int) -> None:
-        flight = self.in_flight.get(node)
-        if not flight:
-            return
-        if len(flight) >= window_frames:
+        window = self.windows[node]
+        if window.is_full():
             self.is_send_due = True
-        while flight and flight[0] <= match:
-            flight.popleft()
+        window.answered(match, self._now(), self.disk_speeds.delay_seconds((node,)))
+
+    def _note_room(self, node: Node, is_full: bool) -> None:
+        if is_full:
+            self.full.add(node)
+        elif node in self.full:
+            self.full.discard(node)
+            self.is_send_due = True
 
     def probe(self, node: Node) -> None:
         """Treat everything sent to `node` so far as lost."""
         self.probing.add(node)
-        self.in_flight[node] = deque()
+        self.windows[node] = Window()
         self.is_send_due = True
 
     def _reply(self, node: Node, wanted: int, rejected: int | None) -> None:
-        now = self._clock.now()
-        reply = AppendReply(self.term, wanted, rejected, self.incarnation, now, is_stalled=self.is_stalled)
+        now, is_full = self._clock.now(), self.is_log_full()
+        reply = AppendReply(self.term, wanted, rejected, self.incarnation, now, 0, self.is_stalled, is_full)
         self.transport.send(node, reply)
 
     def on_reconnected(self, node: Node) -> None:
         """A broken lane lost what was in flight: send again from the first entry that was not acknowledged."""
         if self.state == LEADER and node in self.match_index:
             self.probe(node)
+            self._probed.pop(node, None)
             if self.match_index[node] > 0:
                 self.next_index[node] = self.match_index[node] + 1
 
@@ -199,18 +206,19 @@ class Replication(Anatomy):
         following = self.next_index[node]
         if following <= self.log.first_index and not is_heartbeat:
             return  # it needs a snapshot, and a heartbeat says so
-        if is_probe and not is_heartbeat and self._probed.get(node) == (self.term, following):
+        is_repeated = is_probe and self._probed.get(node) == (self.term, following)
+        if is_repeated and not is_heartbeat:
             return  # the reply to this probe is under way; a heartbeat repeats it
         last = self.sendable_to(node)
-        flight = self.in_flight[node]
-        if len(flight) >= window_frames and following <= last:
+        window = self.windows[node]
+        if (window.is_full() or is_repeated or node in self.full) and following <= last:
             if not is_heartbeat:
                 return
-            last = following - 1  # the window is full: send only a heartbeat
+            last = following - 1  # send only a heartbeat: entries would wait in a queue, or be dropped
         for _ in range(batches_max):
-            key = (following, last, is_probe, is_heartbeat)
+            key = (following, last, is_probe, is_heartbeat, window.frame_bytes(batch_bytes))
             if key not in frames:
-                frames[key] = self._frame(following, last, is_probe, is_heartbeat)
+                frames[key] = self._frame(*key)
             count, frame = frames[key]
             self.transport.send_frame(node, frame)
             if is_probe:
@@ -220,8 +228,8 @@ class Replication(Anatomy):
             following += count
             self.next_index[node] = following
             if count:
-                flight.append(following - 1)
-            if following > last or len(flight) >= window_frames:
+                window.sent(following - 1, len(frame), self._now())
+            if following > last or window.is_full():
                 return
         self.is_send_due = True
 
@@ -235,13 +243,13 @@ class Replication(Anatomy):
                 beat = AppendEntries(self.term, self.commit_index, match, self.term_at(match), ())
                 self.transport.send(node, beat)
 
-    def _frame(self, following: int, last: int, is_probe: bool, is_heartbeat: bool) -> tuple[int, bytes]:
+    def _frame(self, following: int, last: int, is_probe: bool, is_heartbeat: bool, most: int) -> tuple[int, bytes]:
         """Return how many entries from `following` to `last` go into one frame, and the frame."""
         log = self.log
         if following <= log.first_index:
             return 0, messages.encode(AppendEntries(self.term, self.commit_index, 0, 0, ()))
         count = 1 if is_probe else entries_max
-        entries = _fitting(log.between(following, min(following + count, last + 1)))
+        entries = _fitting(log.between(following, min(following + count, last + 1)), most)
         previous = following - 1
         is_quiet = not entries and not is_heartbeat and not is_probe
         message = AppendEntries(
@@ -294,10 +302,10 @@ def _is_run(message: AppendEntries) -> bool:
     return True
 
 
-def _fitting(entries: list[Entry]) -> list[Entry]:
+def _fitting(entries: list[Entry], most: int) -> list[Entry]:
     size = 0
     for count, entry in enumerate(entries):
         size += len(entry[0]) + _OVERHEAD
-        if size >= batch_bytes:
+        if size >= most:
             return entries[: count + 1]
     return entries

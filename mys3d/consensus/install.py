@@ -87,7 +87,7 @@ class Installer:
 
     async def _bring(self, source: NodeId, wire: Wire, ticker: Ticker, sync: Sync) -> None:
         began = trio.current_time()
-        received = await fetch(wire, source, self._store, sync, self._first_usable())
+        received = await fetch(wire, source, self._store, sync, self._first_usable(), self._is_outdated)
         done = list[Plan]()
 
         async def install() -> None:
@@ -170,6 +170,10 @@ class Installer:
 
     def _is_needed(self) -> bool:
         return not self._raft.is_leader() and (self._raft.is_stale or self._raft.needs_snapshot)
+
+    def _is_outdated(self, index: LogIndex) -> bool:
+        """On a slow link, heartbeats from before an install still arrive after it, and begin another fetch."""
+        return not self._is_needed() and index <= self._raft.last_applied
 
     def _first_usable(self) -> LogIndex:
         """The lowest useful index: an earlier copy would lose rows, or leave a gap before the log."""

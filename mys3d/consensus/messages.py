@@ -36,6 +36,7 @@ class AppendReply(msgspec.Struct, frozen=True, array_like=True, tag="ar"):
     now: int = 0  # the sender's wall clock in milliseconds; 0: earlier releases do not send it
     sync_ms: int = 0  # the slowest recent sync of the sender's journal; as above
     is_stalled: bool = False  # the sender cannot write rows
+    is_full: bool = False  # the sender's log takes no entries until it has applied some
 
 
 class RequestVote(msgspec.Struct, frozen=True, array_like=True, tag="rv"):

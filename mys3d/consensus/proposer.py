@@ -28,7 +28,6 @@ from mys3d.registry.outcomes import Applied, Outcome
 FORMAT: Final = 1
 OPERATION_ID_BYTES: Final = 16
 retry_seconds: Final = 0.05  # after a refusal, unless the leader changes first
-resend_seconds: Final = 1.0  # a forwarded command without outcome is sent again: its frame may have been lost
 _REFUSALS: Final = {
     Answer.QUEUE_FULL: "the queue of proposals is full",
     Answer.CLOCK_SKEW: f"this node's clock differs from the leader's by more than {limits.clock_skew_max_ms} ms",
@@ -203,7 +202,7 @@ class Proposer:
                 self._submit(slot)
 
     def _submit(self, slot: _Slot) -> None:
-        slot.due = self._clock.monotonic() + resend_seconds
+        slot.due = math.inf  # until its answer
         slot.open_count += 1
         self._raft.submit(slot.command, lambda answer: self._on_answer(slot, answer))
         self._wake()
@@ -212,8 +211,7 @@ class Proposer:
         if slot.done.is_set() or slot.is_given_up:
             return
         if answer is Answer.APPENDED:
-            slot.due = math.inf  # only a change of leader can lose it now
-            return
+            return  # only a change of leader can lose it now
         slot.due = self._clock.monotonic() + retry_seconds
         if answer is Answer.LOST:
             return

@@ -6,7 +6,6 @@ override PySyncObj's private methods by their mangled names, so any other source
 stop calling our safety fixes. The node refuses to start instead.
 """
 
-import enum
 import hashlib
 from collections import deque
 from collections.abc import Callable, Iterable
@@ -21,9 +20,11 @@ from pysyncobj.node import Node
 
 from mys3d import limits
 from mys3d.consensus import membership, messages
-from mys3d.consensus.anatomy import Peer, batch_bytes, queue_commands_max
+from mys3d.consensus.anatomy import Peer, queue_commands_max
 from mys3d.consensus.clocks import Clocks, time_of
 from mys3d.consensus.disk import BASE
+from mys3d.consensus.forwarding import Answer as Answer
+from mys3d.consensus.forwarding import Callback, Forwarding
 from mys3d.consensus.identity import Identity, Life
 from mys3d.consensus.journal import Journal
 from mys3d.consensus.membership import Voters
@@ -37,7 +38,6 @@ PROVED_SHA256: Final = (
     "e8bdf06797085d734df86e24ab4802fe87893dff77268565ec036f7ad4a1cfe4"  # syncobj.py of the 0.3.17 release
 )
 drain_commands_max: Final = 1000  # appended in one tick
-awaiting_max: Final = queue_commands_max  # forwarded commands that the leader has not answered
 caught_up_entries: Final = 64  # a learner this close to the end of the log may vote
 
 
@@ -56,21 +56,7 @@ def prove(source: Path | None = None, version: str | None = None) -> None:
         raise UnprovedEngine(f"pysyncobj: expected {source} with sha256 {PROVED_SHA256}, found {found}")
 
 
-class Answer(enum.IntEnum):
-    """What became of a submitted command. APPENDED and LOST decide nothing; the others: certainly not in the log."""
-
-    APPENDED = 0
-    LOST = 1  # the leader it was sent to is gone
-    QUEUE_FULL = 2
-    NO_LEADER = 3
-    NOT_LEADER = 4
-    DENIED = 5
-    CLOCK_SKEW = 6
-
-
-_answers: Final = {int(each): each for each in Answer}
 _peer: Final = lru_cache(maxsize=limits.members_max)(Peer)
-Callback = Callable[[Answer], None]
 Origin = Callback | tuple[Node, int]  # a caller on this node, or the node that forwarded and its request number
 
 
@@ -91,13 +77,12 @@ class Raft(Identity):
         self.incarnations = {}
         transport.addressee = self.addressee
         self.probing = set()
-        self.in_flight = {}
+        self.windows = {}
+        self.full = set()
         self._probed = {}
         self._counted = set()
         self._queue: deque[tuple[bytes, Origin]] = deque()
         self._queue_bytes = 0
-        self._awaiting: dict[int, Callback] = {}
-        self._forwards: list[tuple[int, bytes]] = []  # of this tick, for the leader
         self._replies: dict[Node, list[tuple[int, int]]] = {}  # of this tick, for those who forwarded
         self._clock = clock
         self.clocks = Clocks(clock)
@@ -108,6 +93,7 @@ class Raft(Identity):
         self.on_voters_changed: Callable[[], None] = lambda: None
         self.voters_row = voters
         super().__init__(node, journal, transport, clock.monotonic, dice)
+        self._forwarding = Forwarding(self.request_counter)
         self.routes: dict[type, Callable[[Node, Any], None]] = {
             messages.AppendEntries: self.on_append_entries,
             messages.AppendReply: self.on_append_reply,
@@ -257,9 +243,10 @@ class Raft(Identity):
             self.match_index[node] = 0
             self.probe(node)
         for node in self.match_index.keys() - (voters | learners):
-            del self.match_index[node], self.next_index[node], self.in_flight[node]
+            del self.match_index[node], self.next_index[node], self.windows[node]
             self.incarnations.pop(node, None)
             self.probing.discard(node)
+            self.full.discard(node)
             self.clocks.forget(node)
             self.disk_speeds.forget(node)
         self.voters, self.learners = voters, learners
@@ -294,15 +281,15 @@ class Raft(Identity):
             elif self.leader_in_reach() is None:
                 origin(Answer.NO_LEADER)
             else:
-                self._forward(command, origin)
+                self._forwarding.add(command, origin)
         self._send_forwards()
         self._send_replies()
         if self.is_leader() and (appended or self.is_send_due):
             self._SyncObj__sendAppendEntries()
 
     def _is_queue_full(self, command: bytes) -> bool:
-        is_heavy = self._queue_bytes + len(command) > limits.proposals_bytes_max
-        return self.is_stalled or is_heavy or len(self._queue) >= queue_commands_max
+        is_heavy = self._queue_bytes + self._forwarding.held_bytes + len(command) > limits.proposals_bytes_max
+        return self.is_stalled or is_heavy or len(self._queue) + len(self._forwarding) >= queue_commands_max
 
     def _enqueue(self, command: bytes, origin: Origin) -> None:
         self._queue.append((command, origin))
@@ -322,23 +309,15 @@ class Raft(Identity):
         self.membership_added(entry)
         return Answer.APPENDED
 
-    def _forward(self, command: bytes, callback: Callback) -> None:
-        self.request_counter += 1
-        self._awaiting[self.request_counter] = callback
-        if len(self._awaiting) > awaiting_max:  # the oldest answers were lost on their way
-            self._awaiting.pop(next(iter(self._awaiting)))(Answer.LOST)
-        self._forwards.append((self.request_counter, command))
-
     def _send_forwards(self) -> None:
         """One frame for the commands of this tick, more when they would not fit."""
-        forwards, self._forwards = self._forwards, []
-        while forwards and self.leader is not None:
-            count, size = 0, 0
-            while count < len(forwards) and size < batch_bytes:
-                size += len(forwards[count][1])
-                count += 1
-            self.transport.send(self.leader, Forward(self._clock.now(), tuple(forwards[:count])))
-            del forwards[:count]
+        if not self._forwarding:
+            return
+        if self.leader is None or self.is_leader():
+            self._forwarding.give_up()
+            return
+        for commands in self._forwarding.frames(self._now(), self.disk_speeds.delay_seconds()):
+            self.transport.send(self.leader, Forward(self._clock.now(), commands))
 
     def _answer(self, origin: Origin, answer: Answer) -> None:
         if isinstance(origin, tuple):
@@ -365,15 +344,10 @@ class Raft(Identity):
                 self._enqueue(command, (node, request))
 
     def _on_forward_reply(self, node: Node, message: ForwardReply) -> None:
-        for request, error in message.answers:
-            callback = self._awaiting.pop(request, None)
-            if callback is not None:
-                callback(_answers.get(error, Answer.LOST))
+        self._forwarding.answered(message.answers, self._now(), self.disk_speeds.delay_seconds())
 
     def _SyncObj__onLeaderChanged(self) -> None:  # noqa: N802 # stock name
-        awaiting, self._awaiting = self._awaiting, {}
-        for callback in awaiting.values():
-            callback(Answer.LOST)
+        self._forwarding.give_up()
 
     # --- stock duties that are done elsewhere
 

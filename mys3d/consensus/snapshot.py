@@ -5,7 +5,7 @@ longer read is removed. The log keeps the entries that follow a copy in use, wit
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Final, Protocol
@@ -217,11 +217,19 @@ class Snapshots:
                     await self._remove(kept)
 
 
-async def fetch(wire: Wire, source: NodeId, store: SnapshotStore, sync: Sync, since: LogIndex) -> Received:
+async def fetch(
+    wire: Wire,
+    source: NodeId,
+    store: SnapshotStore,
+    sync: Sync,
+    since: LogIndex,
+    is_outdated: Callable[[LogIndex], bool] = lambda index: False,
+) -> Received:
     """Fetch a copy of the registry of `source`, of entry `since` or later, complete and on disk.
 
     Raises Unavailable, Damaged, SnapshotUnusable, OSError: then nothing of it is left. A piece whose connection broke
-    is requested again. When `source` has removed the copy, this fails and the caller starts again.
+    is requested again. When `source` has removed the copy, this fails and the caller starts again. It also fails as
+    soon as a copy of that entry `is_outdated`.
     """
     offer = await wire.open_snapshot(source, since)
     check_files(offer.files)
@@ -229,6 +237,8 @@ async def fetch(wire: Wire, source: NodeId, store: SnapshotStore, sync: Sync, si
     try:
         for number, file in enumerate(offer.files):
             for start in range(0, file.length, limits.snapshot_piece_bytes):
+                if is_outdated(offer.index):
+                    raise SnapshotUnusable(f"the log has brought entry {offer.index} meanwhile")
                 stop = min(start + limits.snapshot_piece_bytes, file.length)
                 data = await _piece(wire, source, offer, number, start, stop)
                 await sync(partial(incoming.write, number, start, data))

@@ -173,6 +173,8 @@ class Network:
 class Cluster:
     """Nodes in one event loop, on files or simulated disks, that can be killed and started again."""
 
+    lanes = Lanes
+
     def __init__(self, nursery, directory=None, machine=MACHINE, clock=None, sync=None, keep=None):
         self.nursery, self.directory, self.machine = nursery, directory, machine
         self.clock = clock or FakeClock()
@@ -190,9 +192,8 @@ class Cluster:
         seams = {"sync": self.sync} if self.sync else {}
         if self.keep is not None:
             seams["log_keep_entries"] = self.keep
-        consensus = Consensus(
-            node, disk, rows, self.machine, Lanes(self.network, node), self.clock, FakeEntropy(node), initial, **seams
-        )
+        lanes = self.lanes(self.network, node)
+        consensus = Consensus(node, disk, rows, self.machine, lanes, self.clock, FakeEntropy(node), initial, **seams)
         consensus.set_members(members)
         self.nodes[node] = consensus
         self.network.attach(node, consensus)

@@ -6,7 +6,6 @@ from pysyncobj.node import Node
 
 from mys3d import limits
 from mys3d.consensus import messages
-from mys3d.consensus.append import window_frames
 from mys3d.consensus.messages import AppendEntries, AppendReply, HigherTerm
 
 A, B, C = (letter * 32 for letter in "abc")
@@ -135,7 +134,7 @@ def test_a_node_that_acknowledges_nothing_is_sent_a_bounded_number_of_frames(wor
         world.cycle(C)
         world.deliver(C, A)
     sent = [message for message in world.peek(A, B) if message.entries]
-    assert len(sent) == window_frames
+    assert limits.raft_window_bytes_min <= len(sent) * 60_000 < limits.raft_window_bytes_min + 60_000
     assert raft.is_leader()
     world.pump(40)
     assert len(world.names(B)) == 200
@@ -143,6 +142,7 @@ def test_a_node_that_acknowledges_nothing_is_sent_a_bounded_number_of_frames(wor
 
 def test_a_pass_sends_at_most_four_frames_and_goes_on_in_the_next(world):
     world.drop(A, B)
+    world.nodes[A].raft.windows[B].size = limits.raft_window_bytes_max
     for number in range(40):
         world.submit(A, f"{number:02}" + "x" * 60_000)
     world.cycle(A)

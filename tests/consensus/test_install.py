@@ -103,6 +103,7 @@ def test_a_node_without_its_rows_is_no_candidate_and_acknowledges_what_it_stores
     raft = world.nodes[B].raft
     assert raft.is_stale and raft.self_node is None
     world.kill(C)
+    world.pump(2)
     count = len(world.acknowledged)
     write(world, 1)
     assert len(world.acknowledged) == count + 1, "A and B hold it"

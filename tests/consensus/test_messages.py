@@ -39,7 +39,7 @@ def test_a_frame_over_the_bound_is_refused_unread():
 
 
 def test_the_wire_format_is_fixed():
-    assert messages.encode(AppendReply(3, 9, None, b"i", 7, 5, True)).hex() == "98a261720309c0c401690705c3"
+    assert messages.encode(AppendReply(3, 9, None, b"i", 7, 5, True)).hex() == "99a261720309c0c401690705c3c2"
     assert messages.encode(Vote(4)).hex() == "92a2766f04"
 
 

@@ -87,7 +87,7 @@ def test_commands_of_one_tick_travel_in_one_frame_and_large_ones_in_several(worl
     assert [len(found.commands) for found in world.peek(B, A) if isinstance(found, Forward)] == [5]
     world.drop(A, B)
     for number in range(5):
-        world.submit(B, f"{number}" + "x" * 100_000)
+        world.submit(B, f"{number}" + "x" * 6_000)
     world.cycle(B)
     assert [len(found.commands) for found in world.peek(B, A) if isinstance(found, Forward)] == [3, 2]
 
@@ -205,7 +205,7 @@ def test_lag_counts_the_entries_that_a_peer_lacks(world):
 
 
 def test_forwards_without_a_reply_do_not_pile_up(hand, monkeypatch):
-    monkeypatch.setattr("mys3d.consensus.raft.awaiting_max", 3)
+    monkeypatch.setattr("mys3d.consensus.raft.queue_commands_max", 3)
     world = hand.Hand()
     for node in (A, B, C):
         world.start(node, initial=(A, B, C))
@@ -213,8 +213,8 @@ def test_forwards_without_a_reply_do_not_pile_up(hand, monkeypatch):
     heard = []
     for number in range(5):
         world.nodes[B].raft.submit(b"\0x%d" % number, lambda answer, number=number: heard.append((number, answer)))
-    world.cycle(B)
-    assert heard == [(0, Answer.LOST), (1, Answer.LOST)]
+        world.cycle(B)
+    assert heard == [(3, Answer.QUEUE_FULL), (4, Answer.QUEUE_FULL)]
 
 
 def test_the_queue_is_bounded_by_its_bytes(world, monkeypatch):

@@ -3,6 +3,7 @@
 import pytest
 from pysyncobj.node import Node
 
+from mys3d import limits
 from mys3d.consensus import messages
 from mys3d.consensus.messages import AppendEntries, AppendReply
 
@@ -28,6 +29,7 @@ def test_a_repeated_append_removes_nothing_that_was_acknowledged(hand):
     world.elect(A)
     world.cut(A, C)
     world.pump(2, 0.01, only=(A, B))
+    world.nodes[A].raft.windows[B].size = limits.raft_window_bytes_max
     for start in (0, 100, 200):  # three rounds, each sent before the acknowledgement of the one before was read
         submit(world, A, start, start + 100)
         world.cycle(A)
