@@ -241,6 +241,7 @@ async def a_disk_has_rotted(town: Town) -> None:
 async def rebuild_rows(town: Town) -> None:
     """A real node does this by itself; the doctor only reports it."""
     town.grid[2].ports.registry.rows.commit([(keys.GC_HOLD, None)])
+    town.grid[2].ports.registry._compared.clear()  # it starts again
     await Comparison(town.grid[0].ports).compare_all()
 
 

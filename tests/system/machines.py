@@ -159,7 +159,7 @@ class Machine:
                 and not status["layout"]["in_transition"]
                 and sorted(node["name"] for node in status["nodes"]) == sorted(names)
                 and all(node["state"] == "active" for node in status["nodes"])
-                and voters_count >= min(len(names), 3)
+                and voters_count >= status["copies"]["target"] == min(len(names), 3)
             )
 
         for _ in range(2):  # a change of the layout begins a moment after a member became active

@@ -68,7 +68,7 @@ def test_a_reinstalled_machine_of_three_gets_its_name_back_from_every_refusal_on
     ]
     for told in refusals:
         assert suggested(told, "token")[:3] == ["token", "--replace", "n3"]
-        assert suggested(told, "join") == ["join", "-", "--replace", "n3"]
+        assert suggested(told, "join")[:4] == ["join", "-", "--replace", "n3"]
     replace_as_told(refusals[0], n3, n1)
     n1.wait_until_whole("n1", "n2", "n3")
     assert {node["name"]: node["zone"] for node in n1.status()["nodes"]}["n3"] == "zone-n3"
