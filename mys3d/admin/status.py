@@ -17,6 +17,7 @@ from mys3d.admin.space import Space, space_of
 from mys3d.admin.targets import Waiting, all_waiting
 from mys3d.admin.tolerance import losses_survived
 from mys3d.admin.troubles import Trouble
+from mys3d.admin.warnings import cluster_warnings
 from mys3d.duties.membership import holds_nothing
 from mys3d.duties.rebuilds import Outlook, Rebuild, rebuilds
 from mys3d.duties.repair import MissingCopies
@@ -127,7 +128,7 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
     view, now, layout = ports.registry.view(), ports.clock.now(), reports.layout
     cluster, to_upgrade = queries.cluster(view), levels.behind(view)
     assert cluster is not None, "there are no reports without a cluster"
-    problems = problems_of(reports, now, prospects, away_count)
+    problems = problems_of(reports, now, prospects, away_count) + cluster_warnings(ports)
     troubles, tolerance = troubles_of(reports, problems), tolerance_of(reports)
     if to_upgrade:
         problems.append(UPGRADE.problem(nodes=", ".join(sorted(to_upgrade))))

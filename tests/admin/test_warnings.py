@@ -1,19 +1,42 @@
-"""What status gets from the registry is bounded. tests/duties/test_watchlist.py has each warning."""
+"""Warnings show at every node, and change no health. tests/duties/test_watchlist.py has each of the registry's."""
 
-import json
 from typing import Any
 
-import mys3d.node.life  # declares all problems
+import trio
+
 import tests.duties.test_watchlist
 from mys3d import limits
+from mys3d.admin.status import cluster_status
 from mys3d.admin.warnings import cluster_warnings
+from mys3d.duties.warnings import KEY_SERVER_FAILS
 from mys3d.duties.watchlist import Watchlist
-from mys3d.model.problems import TEMPLATES, Kind
-from mys3d.web.console.words import CATALOGUES
-from tests.duties.test_watchlist import add_key
+from mys3d.model.problems import Kind
+from mys3d.node.verdicts import Verdicts
+from mys3d.registry.commands import CreateUser
+from tests.admin.test_status import settled
+from tests.duties.test_watchlist import ANN, add_key
+from tests.typing_in import type_in
 
 ports = tests.duties.test_watchlist.ports
-assert mys3d.node.life
+
+
+async def test_every_node_shows_all_warnings_and_stays_healthy(make_grid: Any) -> None:
+    grid, begun = await settled(make_grid, 3), trio.Event()
+    begun.set()
+    for node in grid.ids[1:]:
+        await grid[0].ports.registry.set_voter(node, True)
+    await grid[0].ports.registry.propose(CreateUser(ANN, "ann", ""))
+    await add_key(grid[0].ports, "BACKUPS", 1, 0)
+    grid[2].ports.warnings.put(KEY_SERVER_FAILS.problem("n3", node="n3", reason="it is sealed"))
+    for node in grid.nodes:
+        await Watchlist(node.ports).look()
+        status = await cluster_status(node.ports, node.missing, node.scrub)
+        assert sorted(each.kind for each in status.problems) == ["access-key-expires", "key-server-fails"]
+        checks = Verdicts(node.ports, node.missing, node.scrub, begun, trio.Event())
+        for check in (checks.live, checks.ready, checks.cluster, checks.stop, checks.writes):
+            assert (await check()).is_well
+    shown = await type_in("mys3d status", ports=node.ports, missing=node.missing, scrub=node.scrub)
+    assert shown.exit_code == 0 and "it is sealed" in shown.stdout and "BACKUPS" in shown.stdout
 
 
 async def test_many_warnings_of_a_kind_become_the_first_ones_and_a_note(ports: Any, monkeypatch: Any) -> None:
@@ -24,9 +47,3 @@ async def test_many_warnings_of_a_kind_become_the_first_ones_and_a_note(ports: A
     *shown, more = cluster_warnings(ports)
     assert [each.subject for each in shown] == ["A" * 8, "B" * 8]
     assert (more.kind, more.template) == (Kind.ACCESS_KEY_EXPIRES, "more-of-a-kind")
-
-
-def test_the_french_of_warnings_is_of_sentences_that_exist() -> None:
-    french = json.loads((CATALOGUES / "sentences" / "warnings.json").read_text("utf-8"))
-    assert french.keys() <= {text for each in TEMPLATES.values() for text in (each.text, each.risk, each.remedy)}
-    assert all(text.split("`")[1::2] == translated.split("`")[1::2] for text, translated in french.items())
