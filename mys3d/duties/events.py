@@ -55,9 +55,7 @@ class Webhook:
         self._http: Final = ports.http
 
     async def publish(self, target: Target, secret: str, messages: Sequence[Message]) -> None:
-        headers = {"content-type": "application/json"}
-        if secret:
-            headers["authorization"] = secret if " " in secret else f"Bearer {secret}"
+        headers = {"content-type": "application/json", **authorization_of(secret)}
         for _, body in messages:
             post = HttpRequest("POST", target.address, headers, body, limits.event_seconds, authority=target.authority)
             answer = await self._http.send(post)
@@ -66,6 +64,11 @@ class Webhook:
 
     async def aclose(self) -> None:
         """The connections belong to the HTTP client."""
+
+
+def authorization_of(secret: str) -> dict[str, str]:
+    """The header for a bearer token, or for a secret that names its own scheme. None without a secret."""
+    return {"authorization": secret if " " in secret else f"Bearer {secret}"} if secret else {}
 
 
 def publisher_for(ports: Ports, target: Target) -> Publisher:

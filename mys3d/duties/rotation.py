@@ -153,7 +153,7 @@ async def _reseal_targets(ports: Ports, vault: Vault, generation: int) -> None:
     keyring = queries.keyring(ports.registry.view())
     if keyring is None or not keyring.former:
         return
-    for each in await ports.registry.scan(targets.targets):
+    for each in await ports.registry.scan(targets.rows):
         name = target_secrets.sealed_as(each.name)
         if each.sealed_secret and (again := _resealed(ports, vault, name, each.sealed_secret)) is not None:
             await ports.registry.propose(ResealTarget(generation, each.name, each.sealed_secret, again))

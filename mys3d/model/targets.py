@@ -16,6 +16,7 @@ import msgspec
 
 from mys3d.model.names import Instant
 
+ALERTS: Final = ":alerts"  # the row of the webhook for problems: no operator can give this name, and no ARN has it
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}")  # it is part of ARNs
 _ADDRESS: Final = re.compile(r"[!-~]+")
 

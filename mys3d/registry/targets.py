@@ -12,7 +12,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
-from mys3d.model.targets import Target
+from mys3d.model.targets import ALERTS, Target
 from mys3d.registry import faults, keyring, keys
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.outcomes import Applied, Moment, Outcome
@@ -26,8 +26,17 @@ def target(reader: Reader, name: str) -> Target | None:
     return None if row is None else decode_target(row)
 
 
+def alerts_webhook(reader: Reader) -> Target | None:
+    return target(reader, ALERTS)
+
+
 def targets(reader: Reader) -> list[Target]:
-    """All of them, by name: at most `limits.targets_max`."""
+    """Those of events and replication, by name."""
+    return [each for each in rows(reader) if each.name != ALERTS]
+
+
+def rows(reader: Reader) -> list[Target]:
+    """All of them, with the webhook for problems: at most `limits.targets_max`."""
     return [decode_target(row) for _, row in reader.scan(*keys.stretch(keys.TARGETS))]
 
 
@@ -50,7 +59,7 @@ class PutTarget(msgspec.Struct, frozen=True, array_like=True, tag="target"):
         found = target(tx, self.target.name)
         if found is not None and not (self.replaces and found.kind is self.target.kind):
             return Rejected(Reason.NAME_TAKEN, f"there is a target {found.name} of kind {found.kind} already")
-        if found is None and len(targets(tx)) >= limits.targets_max:
+        if found is None and len(rows(tx)) >= limits.targets_max:
             return Rejected(Reason.TOO_MANY, f"a cluster has at most {limits.targets_max} targets")
         row = msgspec.structs.replace(self.target, id=at.index if found is None else found.id)
         tx.put(keys.target(row.name), encode(row))

@@ -1,0 +1,135 @@
+"""Messages about problems, for chat and push services.        Floor: model (pure). Called by: duties, admin.
+
+Law: what users chose (names of buckets, answers of their servers) stays text. It is never in a header, mentions no one,
+and is not read as markup. A message fits the limit of its service.
+Source: ntfy, "Publishing"; Slack, "Formatting text" and "Incoming webhooks"; Discord, "Execute Webhook"; Mattermost,
+"Incoming webhooks"; Gotify, "Push messages".
+"""
+
+import enum
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple, assert_never
+from urllib.parse import urlsplit
+
+import msgspec
+
+from mys3d.model.alerts import Alert, plain
+from mys3d.model.problems import Severity
+
+LABEL: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9 .-]{0,39}")  # it is in a header, and outside of code blocks
+
+
+class Format(enum.StrEnum):
+    """What a webhook understands. The words are stored."""
+
+    JSON = "json"
+    NTFY = "ntfy"
+    SLACK = "slack"
+    DISCORD = "discord"
+    MATTERMOST = "mattermost"
+    GOTIFY = "gotify"
+
+
+_OF_HOSTS: Final = {
+    "ntfy.sh": Format.NTFY,
+    "hooks.slack.com": Format.SLACK,
+    "discord.com": Format.DISCORD,
+    "discordapp.com": Format.DISCORD,
+}
+# Of the text below the title. Discord takes 2,000 characters; ntfy turns more than 4,096 bytes into an attachment, and
+# Slack and Mattermost may cut or split after 4,000 characters.
+_TEXT_BYTES_MAX: Final[Mapping[Format, int]] = dict.fromkeys(Format, 3800) | {Format.DISCORD: 1800, Format.JSON: 60_000}
+_NTFY_PRIORITIES: Final = {Severity.CRITICAL: "5", Severity.DEGRADED: "4", Severity.WARNING: "3", None: "2"}
+_GOTIFY_PRIORITIES: Final = {Severity.CRITICAL: 9, Severity.DEGRADED: 7, Severity.WARNING: 5, None: 2}
+_DISCORD_NO_EMBEDS: Final = 4
+_TRIAL: Final = "This is a test. Problems of the cluster, and their end, will be sent here."
+
+
+def format_of(url: str) -> Format:
+    """By the host of a public service. Raises ValueError."""
+    return _OF_HOSTS.get(urlsplit(url).hostname or "", Format.JSON)
+
+
+@dataclass(frozen=True, slots=True)
+class Sender:
+    """Who a message is from."""
+
+    cluster: str  # its id
+    label: str  # what the operator calls it; matches `LABEL`
+    node: str
+
+
+class Message(NamedTuple):
+    headers: dict[str, str]
+    body: bytes
+    alerts: Sequence[Alert]  # that it tells of
+
+
+def message_of(form: Format, sender: Sender, alerts: Sequence[Alert]) -> Message:
+    """As many of `alerts` as fit, at least one: with risk and remedy if all fit so. Without alerts it is a test."""
+    footer = f"Reported by {plain(sender.node, 64)}."
+    room = _TEXT_BYTES_MAX[form] - len(footer.encode())
+    paragraphs = [_paragraph(alert, is_whole=True) for alert in alerts]
+    if _count_within(paragraphs, room) < len(alerts):
+        paragraphs = [_paragraph(alert, is_whole=False) for alert in alerts]
+    told = alerts[: _count_within(paragraphs, room)]
+    text = "\n\n".join([*(paragraphs[: len(told)] or [_TRIAL]), footer])
+    title = f"mys3d {sender.label}: {_summary(told)}"
+    worst = next(
+        (each for each in Severity if any(a.problem.severity is each and not a.is_resolved for a in told)), None
+    )
+    if form is Format.NTFY:
+        tag = "white_check_mark" if worst is None else "rotating_light" if worst is Severity.CRITICAL else "warning"
+        headers = {"title": title, "priority": _NTFY_PRIORITIES[worst if told else Severity.WARNING], "tags": tag}
+        return Message({"content-type": "text/plain; charset=utf-8", **headers}, text.encode(), told)
+    document = _document(form, sender, title, text, told, worst if told else Severity.WARNING)
+    return Message({"content-type": "application/json"}, msgspec.json.encode(document), told)
+
+
+def _paragraph(alert: Alert, *, is_whole: bool) -> str:
+    problem = alert.problem
+    if alert.is_resolved:
+        return f"RESOLVED: {problem.text}"
+    details = (problem.risk, problem.remedy) if is_whole else ()
+    return "\n".join(filter(None, (f"{problem.severity.upper()}: {problem.text}", *details)))
+
+
+def _count_within(paragraphs: Sequence[str], room: int) -> int:
+    for count, paragraph in enumerate(paragraphs):
+        room -= len(paragraph.encode()) + 2
+        if room < 0:
+            return count
+    return len(paragraphs)
+
+
+def _summary(alerts: Sequence[Alert]) -> str:
+    words = ["resolved" if alert.is_resolved else alert.problem.severity.value for alert in alerts]
+    return ", ".join(f"{words.count(word)} {word}" for word in dict.fromkeys(words)) or "test"
+
+
+def _document(
+    form: Format, sender: Sender, title: str, text: str, alerts: Sequence[Alert], worst: Severity | None
+) -> dict[str, object]:
+    fenced = "**{}**\n```\n{}\n```".format(title, text.replace("`", "'"))  # nothing in it can end the block
+    match form:
+        case Format.SLACK:
+            escaped = f"{title}\n{text}".replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
+            return {"text": escaped, "mrkdwn": False, "unfurl_links": False, "unfurl_media": False}
+        case Format.DISCORD:
+            return {"content": fenced, "allowed_mentions": {"parse": []}, "flags": _DISCORD_NO_EMBEDS}
+        case Format.MATTERMOST:  # it turns Slack's <!channel> into a mention before it reads the Markdown
+            return {"text": fenced.replace("<", "(").replace(">", ")")}
+        case Format.GOTIFY:
+            return {"title": title, "message": text, "priority": _GOTIFY_PRIORITIES[worst]}
+        case Format.JSON | Format.NTFY:
+            whose = {"cluster": sender.cluster, "label": sender.label, "node": sender.node}
+            return {"format": 1, **whose, "title": title, "message": text, "alerts": list(map(_record, alerts))}
+    assert_never(form)
+
+
+def _record(alert: Alert) -> dict[str, object]:
+    names = ("kind", "severity", "subject", "text", "risk", "remedy", "since")
+    state = {"status": "resolved" if alert.is_resolved else "firing", "changed_at": alert.changed_at}
+    return state | {name: getattr(alert.problem, name) for name in names}
