@@ -36,6 +36,7 @@ async def type_in(command: str, given: str = "", **parts: Any) -> Result:
             patch.setattr(admin_client, "ask_any", ask_any)
             patch.setattr("click.testing._NamedTextIOWrapper.isatty", lambda _: True)
             patch.setattr(calling, "ask_yes", lambda *_, **__: True)
+            patch.setattr("mys3d.cli.alerts.ask", lambda *_, **__: given)
             result = CliRunner().invoke(root, shlex.split(command)[1:], given, prog_name="mys3d")
         if not isinstance(result.exception, _Unanswered):
             assert result.exception is None or isinstance(result.exception, SystemExit), repr(result.exception)

@@ -14,7 +14,7 @@ from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.changes import Stream
-from mys3d.model.targets import Kind, Target, mistake
+from mys3d.model.targets import ALERTS, Kind, Target, mistake
 from mys3d.ports import Ports
 from mys3d.registry import outbox, targets
 from mys3d.registry.codec import FORMAT
@@ -88,6 +88,8 @@ async def list_all(ports: Ports, request: calls.ListTargets) -> list[Shown]:
 
 async def remove(ports: Ports, request: calls.RemoveTarget) -> Named:
     """Raises Rejected NO_SUCH_TARGET, Unavailable, OutcomeUnknown."""
+    if request.name == ALERTS:
+        raise Rejected(Reason.NO_SUCH_TARGET, request.name)
     await ports.registry.propose(RemoveTarget(request.name))
     return {"name": request.name}
 
@@ -96,7 +98,7 @@ async def _receiver(ports: Ports, name: str) -> Target:
     """Raises Rejected (NO_SUCH_TARGET, INVALID_COMMAND), Unavailable."""
     await ports.registry.barrier()
     target = targets.target(ports.registry.view(), name)
-    if target is None:
+    if target is None or name == ALERTS:
         raise Rejected(Reason.NO_SUCH_TARGET, name)
     if target.kind is Kind.S3:
         raise Rejected(Reason.INVALID_COMMAND, f"{target.name} receives replicas, and no events")
@@ -154,11 +156,16 @@ def _mistake_in_trust(request: calls.AddTarget) -> str:
         return "a target of kind s3 needs the secret of its access key"
     if not request.secret.isprintable():
         return "a secret is one line without control characters"
-    if "PRIVATE KEY" in request.authority:
+    return mistake_in_authority(request.authority)
+
+
+def mistake_in_authority(authority: str) -> str:
+    """What is wrong with the certificates to trust. Empty: nothing."""
+    if "PRIVATE KEY" in authority:
         return "the authority contains a private key: give only certificates"
-    if request.authority:
+    if authority:
         try:
-            ssl.create_default_context(cadata=request.authority)
+            ssl.create_default_context(cadata=authority)
         except (ssl.SSLError, TypeError):  # the latter for text that is not ASCII
             return "expected certificates in PEM format as the authority"
     return ""

@@ -15,6 +15,7 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.admin.alerts import ProblemMetrics, survey
 from mys3d.admin.console import Links
 from mys3d.admin.live import own_part
 from mys3d.admin.services import Services as AdminServices
@@ -30,6 +31,7 @@ from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.identity import Life
 from mys3d.consensus.machine import MACHINE
 from mys3d.duties.access_logs import AccessLogs
+from mys3d.duties.alerts import QUESTION, Alerts
 from mys3d.duties.carrier import CarriedBodies
 from mys3d.duties.comparison import Comparison
 from mys3d.duties.counting import counting
@@ -72,7 +74,7 @@ from mys3d.node.acquaintances import Acquaintances
 from mys3d.node.bootstrap import become_ready
 from mys3d.node.declaring import add_declared, add_webhooks, sources_of, without_declared
 from mys3d.node.doctor import advice
-from mys3d.node.files import FILLING_FILE, SCRUB_FILE, NoteFile, announced
+from mys3d.node.files import ALERTS_FILE, FILLING_FILE, SCRUB_FILE, NoteFile, announced
 from mys3d.node.gateways import machine
 from mys3d.node.gateways.desk import Parts
 from mys3d.node.gateways.pool import Pool
@@ -178,20 +180,28 @@ class Node:
         self.recent = Recent(clock, config.slow_request_ms)
         self.listeners = Listeners()
         self.duties = self._background()
-        service = Service(ports, self.missing, self.scrub, partial(own_part, ports, self.history, self.recent))
+        service = Service(ports, self.missing, self.scrub, self._tell)
         inbound.attach(service, self.consensus, self.network.address_of)
 
     def _watch(self) -> None:
-        """Make what finds warnings."""
+        """Make what finds warnings, and what sends problems."""
         ports, data = self.ports, self.config.data
-        disks = NoteFile(data / FILLING_FILE)
+        disks, alerts = NoteFile(data / FILLING_FILE), NoteFile(data / ALERTS_FILE)
         self.filling = Filling(ports, disks.load, disks.save)
+        problems = partial(survey, ports, self.missing, self.scrub)
+        self.alerts = Alerts(ports, self.keys.vault, problems, alerts.load, alerts.save)
         self.certificates: dict[str, Certificate | None] = {}  # by port, once the ports are open
         has_any = bool(self.config.certificate or self.config.admin_certificate)
         self.expiry = certificates(ports, self._served, has_any=has_any)
 
     def _served(self) -> list[Served]:
         return [each.served(port) for port, each in self.certificates.items() if each is not None]
+
+    async def _tell(self, question: bytes) -> bytes:
+        """Answer what another node asks this one."""
+        if question.startswith(QUESTION):
+            return await self.alerts.answer(question)
+        return await own_part(self.ports, self.history, self.recent, question)
 
     def _background(self) -> list[Duty]:
         """The work that goes on beside requests."""
@@ -220,6 +230,7 @@ class Node:
             self.expiry,
             KeyServerProbe(self.ports).duty,
             Watchlist(self.ports).duty,
+            self.alerts.duty,
         ]
 
     async def run(self, on_ready: Ready | None) -> None:
@@ -313,6 +324,7 @@ class Node:
             config.admin_endpoint or "",
             config.openid,
         )
+        measures = (self.usage.measure, ProblemMetrics(self.ports, self.missing, self.scrub).measure)
         await self._load_certificates()
         await serve_front(
             s3_app(
@@ -330,7 +342,7 @@ class Node:
                 parts.answer,
                 guard,
                 health,
-                Scrape(status, config.metrics_token, config.metrics_open, (self.usage.measure,)),
+                Scrape(status, config.metrics_token, config.metrics_open, measures),
                 note=self.audit.note,
                 pages=console_routes(console),
                 proxies=proxies,

@@ -22,3 +22,4 @@ from mys3d.admin.calls.targets import *
 from mys3d.admin.calls.replication import *
 from mys3d.admin.calls.encryption import *
 from mys3d.admin.calls.activity import *
+from mys3d.admin.calls.alerts import *

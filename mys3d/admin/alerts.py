@@ -1,0 +1,160 @@
+"""The webhook for problems, and the problems as alerts and metrics read them.        Floor: admin. Called by: services,
+node.
+
+Law: the URL of the webhook is never shown again. Metrics only count problems: who may scrape them learns no names.
+"""
+
+import collections
+import math
+from typing import Final, TypedDict
+
+import trio
+
+from mys3d import limits
+from mys3d.admin import calls
+from mys3d.admin.status import cluster_status
+from mys3d.admin.targets import mistake_in_authority
+from mys3d.duties import webhook
+from mys3d.duties.alerts import Survey
+from mys3d.duties.repair import MissingCopies
+from mys3d.duties.scrub import Scrub
+from mys3d.duties.warnings import own_name
+from mys3d.engine.vault import Vault
+from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.meters import Gauge
+from mys3d.model.problems import TEMPLATES, Kind, Severity, Template
+from mys3d.model.targets import ALERTS, Target, mistake
+from mys3d.model.targets import Kind as TargetKind
+from mys3d.model.webhooks import LABEL, format_of, message_of
+from mys3d.ports import Ports
+from mys3d.registry import members, queries, targets
+from mys3d.registry.commands import PutTarget, RemoveTarget
+
+PROBLEMS: Final = Gauge("mys3d_problems", "Problems that need a person, as this node sees them.", "kind", "severity")
+
+NO_STATUS: Final = Template(
+    "no-status",
+    Kind.NO_LEADER,
+    Severity.CRITICAL,
+    "{name} has no status of the cluster: {reason}.",
+    "Requests to it fail.",
+    "Start the other nodes, and check the network. If they run, read the log of {name}.",
+)
+
+
+class Shown(TypedDict):
+    """The webhook. All is empty when there is none."""
+
+    server: str  # scheme, host and port
+    format: str
+    label: str
+    trouble: str  # why messages are not delivered; empty: none is known to fail
+
+
+class Tried(TypedDict):
+    node: str  # that sent the message
+    trouble: str  # empty: it was accepted
+
+
+async def set_webhook(ports: Ports, vault: Vault, request: calls.SetAlerts) -> Shown:
+    """Raises Rejected (INVALID_COMMAND, TOO_MANY, KEYS_ROTATED), Unavailable, OutcomeUnknown."""
+    if wrong := _mistake(request):
+        raise Rejected(Reason.INVALID_COMMAND, wrong)
+    await ports.registry.barrier()
+    view = ports.registry.view()
+    if old := members.below(view, members.ALERTS):
+        raise Unavailable(f"upgrade {', '.join(old)} first: the software there sends no alerts")
+    cluster = queries.cluster(view)
+    assert cluster is not None, "a node that passed a barrier knows its cluster"
+    form, label = request.format or format_of(request.url), request.label or cluster.cluster_id.hex()[:8]
+    row = webhook.row_of(ports, vault, request.url, request.token, form, label, request.authority)
+    await ports.registry.propose(PutTarget(row, vault.generation, replaces=True))
+    return _shown(row, "")
+
+
+def _mistake(request: calls.SetAlerts) -> str:
+    """It never quotes the URL."""
+    if mistake("alerts", TargetKind.WEBHOOK, request.url, {}):
+        return "expected a URL such as https://HOST/PATH, without spaces; a user and password go into the token"
+    if not (request.token.isascii() and request.token.isprintable()):
+        return "a token is one line of ASCII characters"
+    if request.label and not LABEL.fullmatch(request.label):
+        return "a label has up to 40 letters, digits, spaces, dots and hyphens"
+    return mistake_in_authority(request.authority)
+
+
+async def show(ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.ShowAlerts) -> Shown:
+    """Raises as `_last_known`."""
+    row = await _last_known(ports)
+    problems = (await survey(ports, missing, scrub)).problems
+    trouble = next((each.text for each in problems if each.kind == Kind.WEBHOOK_FAILS), "")
+    return Shown(server="", format="", label="", trouble="") if row is None else _shown(row, trouble)
+
+
+def _shown(row: Target, trouble: str) -> Shown:
+    return Shown(server=row.address, format=row.option("format"), label=row.option("label"), trouble=trouble)
+
+
+async def try_out(ports: Ports, vault: Vault, request: calls.TryAlerts) -> Tried:
+    """Raises Rejected NO_SUCH_TARGET, and as `_last_known`."""
+    row = _required(await _last_known(ports))
+    try:
+        await webhook.post(ports, vault, row, message_of(webhook.format_in(row), webhook.sender_of(ports, row), ()))
+    except Unavailable as error:
+        return Tried(node=own_name(ports), trouble=str(error))
+    return Tried(node=own_name(ports), trouble="")
+
+
+async def remove(ports: Ports, request: calls.RemoveAlerts) -> Shown:
+    """Returns what was removed. Raises Rejected NO_SUCH_TARGET, Unavailable, OutcomeUnknown."""
+    await ports.registry.barrier()
+    row = _required(targets.alerts_webhook(ports.registry.view()))
+    await ports.registry.propose(RemoveTarget(ALERTS))
+    return _shown(row, "")
+
+
+async def _last_known(ports: Ports) -> Target | None:
+    """The webhook, also without a majority. Raises Unavailable: this node has none, and its rows may be incomplete."""
+    try:
+        await ports.registry.barrier()
+    except Unavailable:
+        if targets.alerts_webhook(ports.registry.view()) is None:
+            raise
+    return targets.alerts_webhook(ports.registry.view())
+
+
+def _required(row: Target | None) -> Target:
+    if row is None:
+        raise Rejected(Reason.NO_SUCH_TARGET, "there is no webhook for problems: mys3d alerts set")
+    return row
+
+
+async def survey(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Survey:
+    """The problems of the cluster. That this node has no status is one too."""
+    try:
+        status = await cluster_status(ports, missing, scrub)
+    except Unavailable as error:
+        return Survey([NO_STATUS.problem(name=own_name(ports), reason=error)])
+    return Survey(status.problems, {node.name for node in status.nodes if not node.reachable})
+
+
+class ProblemMetrics:
+    """Sets `mys3d_problems` for a scrape. A status asks every member, so scrapes that follow each other share one."""
+
+    def __init__(self, ports: Ports, missing: MissingCopies, scrub: Scrub) -> None:
+        self._parts: Final = (ports, missing, scrub)
+        self._ports: Final = ports
+        self._turn: Final = trio.Lock()
+        self._fresh_until = -math.inf
+
+    async def measure(self) -> None:
+        async with self._turn:
+            if trio.current_time() < self._fresh_until:
+                return
+            problems = (await survey(*self._parts)).problems
+            members_count = len(queries.members(self._ports.registry.view()))
+            self._fresh_until = trio.current_time() + max(limits.problems_metric_seconds, members_count)
+        counts = collections.Counter((each.kind, each.severity) for each in problems)
+        PROBLEMS.clear()
+        for kind, severity in dict.fromkeys([*((each.kind, each.severity) for each in TEMPLATES.values()), *counts]):
+            PROBLEMS.set(counts[kind, severity], str(kind), severity.value)

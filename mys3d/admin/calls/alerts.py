@@ -1,0 +1,35 @@
+"""Calls about the webhook that receives problems.        Floor: admin (pure). Called by: web, cli."""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from mys3d.admin.calls.table import Request, Right, call
+from mys3d.model.declarations import hidden
+from mys3d.model.webhooks import Format
+
+
+@call("alerts-set", "alerts.set_webhook", Right.ACCESS, secrets=hidden("url", "token"))
+class SetAlerts(Request, frozen=True):
+    """Send all problems, and their end, to this webhook from now on."""
+
+    url: Annotated[str, Meta(max_length=2048, description="Its URL.")]
+    format: Annotated[Format | None, Meta(description="What it understands. Without it: by its host, or json.")] = None
+    token: Annotated[str, Meta(max_length=4096, description="A bearer token, or a whole Authorization header.")] = ""
+    label: Annotated[str, Meta(description="What messages call the cluster. Without it: the start of its id.")] = ""
+    authority: Annotated[str, Meta(description="PEM certificates to trust. Without it: those of the system.")] = ""
+
+
+@call("alerts-show", "alerts.show", Right.READ, needs_majority=False)
+class ShowAlerts(Request, frozen=True):
+    """Show the webhook for problems, without its secrets, and whether it fails."""
+
+
+@call("alerts-test", "alerts.try_out", Right.CHANGE)
+class TryAlerts(Request, frozen=True):
+    """Send a test message to the webhook for problems, from the node that answers."""
+
+
+@call("alerts-remove", "alerts.remove", Right.CHANGE)
+class RemoveAlerts(Request, frozen=True):
+    """Remove the webhook for problems."""

@@ -1,0 +1,92 @@
+"""`alerts`: the webhook that receives the problems of the cluster.        Floor: top. Called by: root.
+
+Law: its URL is a secret, so it is typed or read from a file: every account can see the arguments of a process.
+"""
+
+import json
+import sys
+from typing import IO, Any, Final
+
+import click
+
+from mys3d.admin import calls
+from mys3d.cli.calling import call_node, confirm, data_option
+from mys3d.cli.configuration import data_directory
+from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import ask, echo
+from mys3d.cli.rights import json_option
+from mys3d.model.webhooks import Format
+
+_TEXT: Final = click.File(errors="replace")
+
+
+@click.group()
+def alerts() -> None:
+    """Send all problems to a webhook: ntfy, Slack, Discord and others."""
+
+
+@alerts.command("set")
+@click.option("--url-file", type=_TEXT, metavar="FILE", help="Its URL; -: standard input [a prompt].")
+@click.option(
+    "--format",
+    "form",
+    type=click.Choice([each.value for each in Format]),
+    help="What it understands [by its host for ntfy.sh, Slack and Discord; else json].",
+)
+@click.option("--token-file", type=_TEXT, metavar="FILE", help="A bearer token, or a whole Authorization header.")
+@click.option("--ca-file", type=_TEXT, metavar="FILE", help="PEM certificates to trust [those of the system].")
+@click.option("--label", default="", metavar="TEXT", help="What messages call the cluster [the start of its id].")
+@data_option
+@json_option
+def alerts_set(
+    url_file: IO[str] | None,
+    form: str | None,
+    token_file: IO[str] | None,
+    ca_file: IO[str] | None,
+    label: str,
+    data: str | None,
+    as_json: bool,
+) -> None:
+    """Set the webhook, or replace it. It is told the present problems too."""
+    if url_file is None and not sys.stdin.isatty():
+        raise Failure("there is no terminal to type the URL", "mys3d alerts set --url-file FILE", Exit.USAGE)
+    url = (url_file.read() if url_file else ask("URL of the webhook", is_secret=True)).strip()
+    token, authority = token_file.read().strip() if token_file else "", ca_file.read() if ca_file else ""
+    request = calls.SetAlerts(url, None if form is None else Format(form), token, label, authority)
+    made = call_node(data_directory(data), request)
+    echo(*[json.dumps(made)] if as_json else [_line(made), "to try it: mys3d alerts test"])
+
+
+@alerts.command("show")
+@data_option
+@json_option
+def alerts_show(data: str | None, as_json: bool) -> None:
+    """Show the webhook, without its secrets, and whether it fails."""
+    found = call_node(data_directory(data), calls.ShowAlerts())
+    echo(*[json.dumps(found)] if as_json else filter(None, [_line(found), found["trouble"]]))
+
+
+@alerts.command("test")
+@data_option
+def alerts_test(data: str | None) -> None:
+    """Send a test message."""
+    tried = call_node(data_directory(data), calls.TryAlerts())
+    if tried["trouble"]:
+        failed = f"the webhook did not accept the message of {tried['node']}: {tried['trouble']}"
+        raise Failure(failed, "mys3d alerts show", Exit.UNREACHABLE)
+    echo(f"the webhook accepted the message of {tried['node']}")
+
+
+@alerts.command("remove")
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@data_option
+def alerts_remove(yes: bool, data: str | None) -> None:
+    """Remove the webhook. Messages that wait for it are discarded."""
+    confirm("Stop sending problems to the webhook?", yes)
+    echo(f"problems are no longer sent to {call_node(data_directory(data), calls.RemoveAlerts())['server']}")
+
+
+def _line(shown: dict[str, Any]) -> str:
+    if not shown["server"]:
+        return "problems are sent to no webhook; to set one: mys3d alerts set"
+    return f"problems are sent to {shown['server']} in the format {shown['format']}, labelled {shown['label']}"
