@@ -99,14 +99,12 @@ groups:
             It is full. Other disks and nodes take the copies while they have space: add one, or delete objects.
 
       - alert: Mys3dDiskFullSoon
-        expr: >-
-          predict_linear(mys3d_disk_free_bytes[1d], 7 * 86400) < 0
-          and mys3d_disk_free_bytes / (mys3d_disk_size_bytes > 0) < 0.4
+        expr: max by (job) (mys3d_problems{kind="disk-filling"}) > 0
         for: 2h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.directory }} on {{ $labels.instance }} will be full within a week."
-          description: Add a disk or join a node before it is.
+          summary: "A disk of {{ $labels.job }} will be full within 14 days."
+          description: "`mys3d status` says which and when. Add a disk or join a node before it is."
 
       - alert: Mys3dRequestsFail
         expr: >-
@@ -205,3 +203,72 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has nearly as many files open as it may."
           description: "Raise its limit: LimitNOFILE= in systemd, `ulimit -Hn` elsewhere."
+
+      - alert: Mys3dReplicationFails
+        expr: max by (job) (mys3d_problems{kind="replication-fails"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A bucket of {{ $labels.job }} cannot be replicated."
+          description: "`mys3d replicate status` shows the bucket and the reason."
+
+      - alert: Mys3dEventsFail
+        expr: max by (job) (mys3d_problems{kind="events-fail"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} cannot deliver events to a target."
+          description: "`mys3d target list` shows the target and the reason."
+
+      - alert: Mys3dKeyServerFails
+        expr: max by (job) (mys3d_problems{kind="key-server-fails"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "A node of {{ $labels.job }} gets no key from the key server."
+          description: "Requests for encrypted objects fail. `mys3d status` gives the node and the reason."
+
+      - alert: Mys3dCertificateExpires
+        expr: max by (job) (mys3d_problems{kind="certificate-expires"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.job }} expires within 14 days, or has expired."
+          description: "`mys3d status` names the file. Renew it; the node loads it without a restart."
+
+      - alert: Mys3dAccessKeyExpires
+        expr: max by (job) (mys3d_problems{kind="access-key-expires"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "An access key in use on {{ $labels.job }} expires within 14 days, or just has."
+          description: "`mys3d status` names the key, and the commands that extend or delete it."
+
+      # All other kinds of problems, also those of later releases. The kinds that are left out have an alert above.
+      - alert: Mys3dUnavailable
+        expr: max by (job, kind) (mys3d_problems{severity="critical"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Requests to {{ $labels.job }} fail: {{ $labels.kind }}."
+          description: "`mys3d status` says what is wrong, what is at risk, and what to do."
+
+      - alert: Mys3dDegraded
+        expr: max by (job, kind) (mys3d_problems{severity="degraded"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} is degraded: {{ $labels.kind }}."
+          description: "`mys3d status` says what is wrong, what is at risk, and what to do."
+
+      - alert: Mys3dWarning
+        expr: >-
+          max by (job, kind) (mys3d_problems{
+            severity="warning",
+            kind!~"disk-filling|replication-fails|events-fail|key-server-fails|certificate-expires|access-key-expires",
+          }) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} needs attention: {{ $labels.kind }}."
+          description: "`mys3d status` says what is wrong, what is at risk, and what to do."

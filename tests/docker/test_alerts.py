@@ -8,6 +8,11 @@ from typing import Any
 import pytest
 import yaml
 
+import mys3d.node.life  # declares all problems
+from mys3d.model.problems import TEMPLATES
+
+assert mys3d.node.life
+
 ROOT = Path(__file__).resolve().parents[2]
 RULES = yaml.safe_load((ROOT / "docker" / "prometheus" / "alerts.yml").read_text())["groups"][0]["rules"]
 EXPRESSIONS = {rule["alert"]: rule["expr"] for rule in RULES}
@@ -44,6 +49,23 @@ WELL: dict[str, list[str]] = {
     "process_open_fds": ["100", "100", "100"],
     "process_max_fds": ["1000", "1000", "1000"],
 }
+PROBLEMS = {
+    (each.kind.value, each.severity.value): f'mys3d_problems{{kind="{each.kind}", severity="{each.severity}"}}'
+    for each in TEMPLATES.values()
+}
+OTHERS = dict(WELL)
+OF_PROBLEMS = {
+    "Mys3dDiskFullSoon": ("disk-filling", "warning"),
+    "Mys3dReplicationFails": ("replication-fails", "warning"),
+    "Mys3dEventsFail": ("events-fail", "warning"),
+    "Mys3dKeyServerFails": ("key-server-fails", "warning"),
+    "Mys3dCertificateExpires": ("certificate-expires", "warning"),
+    "Mys3dAccessKeyExpires": ("access-key-expires", "warning"),
+    "Mys3dUnavailable": ("no-leader", "critical"),
+    "Mys3dDegraded": ("node-down", "degraded"),
+    "Mys3dWarning": ("webhook-fails", "warning"),
+}
+WELL |= {PROBLEMS[problem]: ["0"] for problem in OF_PROBLEMS.values()}
 
 # What differs from that, and how many series then fire.
 ILL: dict[str, tuple[dict[str, list[str]], int]] = {
@@ -57,7 +79,6 @@ ILL: dict[str, tuple[dict[str, list[str]], int]] = {
     "Mys3dDiskDamages": ({'mys3d_disk_damaged_blobs_total{directory="/a"}': ["0+1", "0", "0"]}, 1),
     "Mys3dDiskFull": ({'mys3d_disk_free_bytes{directory="/a"}': ["500", "99", "100"]}, 1),
     "Mys3dDiskTakesNothing": ({'mys3d_disk_writable{directory="/a"}': ["1", "1", "0"]}, 1),
-    "Mys3dDiskFullSoon": ({'mys3d_disk_free_bytes{directory="/a"}': ["900-0.1", "450-0.1", "300"]}, 1),
     "Mys3dRequestsFail": ({'mys3d_s3_requests_total{operation="GetObject", status="503"}': ["0+20", "0", "0"]}, 1),
     "Mys3dCommitsSlow": ({'mys3d_raft_commit_seconds_bucket{le="0.1"}': ["0+90", "0+90", "0+90"]}, 1),
     "Mys3dNodeBehind": ({"mys3d_raft_applied_index": ["5000", "3999", "4990"]}, 1),
@@ -69,7 +90,7 @@ ILL: dict[str, tuple[dict[str, list[str]], int]] = {
     "Mys3dQuotaNearlyFull": ({'mys3d_quota_used_ratio{of="user"}': ["1", "1", "1"]}, 1),
     "Mys3dReplicationBehind": ({'mys3d_replication_lag_seconds{target="b"}': ["1000", "0", "0"]}, 1),
     "Mys3dFewFilesLeft": ({"process_open_fds": ["100", "950", "100"]}, 1),
-}
+} | {alert: ({PROBLEMS[problem]: ["0", "2"]}, 1) for alert, problem in OF_PROBLEMS.items()}
 
 
 def series(metrics: dict[str, list[str]]) -> list[dict[str, str]]:
@@ -112,7 +133,20 @@ def test_each_alert_has_a_case() -> None:
 @pytest.mark.skipif(shutil.which("promtool") is None, reason="promtool is in Debian's package prometheus")
 def test_alerts_fire_when_something_is_wrong_and_only_then(tmp_path: Path) -> None:
     cases = [case(WELL, dict.fromkeys(EXPRESSIONS, 0))]
-    cases += [case(WELL | metrics, {alert: count}) for alert, (metrics, count) in ILL.items()]
+    cases += [case(OTHERS | metrics, {alert: count}) for alert, (metrics, count) in ILL.items()]
+    evaluate(cases, tmp_path)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(shutil.which("promtool") is None, reason="promtool is in Debian's package prometheus")
+def test_each_kind_of_problem_fires_one_alert(tmp_path: Path) -> None:
+    fired = " + ".join(f"(count({EXPRESSIONS[alert]}) or vector(0))" for alert in OF_PROBLEMS)
+    wanted = [{"expr": fired, "eval_time": "1m", "exp_samples": [{"labels": "{}", "value": 1}]}]
+    given = ([{"series": metric, "values": "1 1"}] for metric in PROBLEMS.values())
+    evaluate([{"interval": "1m", "input_series": each, "promql_expr_test": wanted} for each in given], tmp_path)
+
+
+def evaluate(cases: list[dict[str, Any]], tmp_path: Path) -> None:
     (tmp_path / "cases.yml").write_text(yaml.safe_dump({"evaluation_interval": "1m", "tests": cases}))
     done = subprocess.run(["promtool", "test", "rules", tmp_path / "cases.yml"], capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
