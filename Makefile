@@ -120,6 +120,9 @@ races: setup ## Race conditional writes while leaders are killed
 .PHONY: encryption
 encryption: setup ## Read encrypted objects after rotation, restore and recovery
 	@$(BIN)/python -m pytest -q -rs -m campaign tests/system/test_encryption.py
+.PHONY: alerts
+alerts: setup ## Raise warnings on real nodes, and send problems to a real ntfy
+	@$(BIN)/python -m pytest -q -rs -m campaign tests/system/test_alerts.py
 # 100,000 objects are backed up while clients write; backups become clusters, and are compared with their moment.
 .PHONY: backups
 backups: setup ## Back up 100,000 objects under load, and restore them
