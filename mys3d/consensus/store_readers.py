@@ -109,7 +109,7 @@ class SnapshotReader:
     def __init__(self, cursor: RdictIter, faults: Faults) -> None:
         self._cursor: Final = cursor
         self._faults: Final = faults
-        self._owner = object()  # the scan or lookup that moved the cursor last
+        self._owner: object = None  # the scan that moved the cursor last; None: a lookup did
 
     def get(self, key: bytes, /) -> bytes | None:
         try:
@@ -131,7 +131,7 @@ class SnapshotReader:
             raise self._faults.explain(error) from error
 
     def _looked_up(self, key: bytes) -> bytes | None:
-        self._owner = self
+        self._owner = None  # not `self`: a cycle would keep the cursor, and with it files that were replaced
         self._cursor.seek(key)
         found: bytes | None = self._cursor.key()
         if found == key:

@@ -1,6 +1,7 @@
 """Rows read one by one, together, in order, and those that are kept."""
 
 import threading
+import weakref
 
 import pytest
 
@@ -104,6 +105,15 @@ def test_a_write_that_failed_leaves_the_rows_that_are_kept(store):
         store.write([(keys.SETTINGS, b"2")])
     store._rows = rows
     assert store.reader().get(keys.SETTINGS) == b"1"
+
+
+def test_a_snapshot_is_released_without_the_garbage_collector(store):
+    """It keeps files on the disk that RocksDB has replaced."""
+    with store.snapshot() as reader:
+        reader.get(b"ka")
+    released = weakref.ref(reader)
+    del reader
+    assert released() is None
 
 
 def test_only_so_many_rows_are_kept(store):
