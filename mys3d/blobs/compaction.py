@@ -1,8 +1,10 @@
-"""Empty and remove volumes that are mostly dead.        Floor: blobs (driver). Called by: blobs.depot.
+"""Empty and remove volumes with dead records.        Floor: blobs (driver). Called by: blobs.depot.
 
 Law: a volume is never compacted in place. A live record is appended to the current volume and synced. Then its index
 row is changed to the copy, unless the blob was forgotten or rewritten meanwhile. The old file is removed only when no
-row names it and the index is flushed without it. A crash at any step leaves every blob in at least one known volume.
+row names it. A crash at any step leaves every blob in at least one known volume. A volume is begun only if all its live
+records fit above the floor of the disk.
+Source: docs/decisions/0048-space-always-comes-back.md.
 """
 
 from dataclasses import dataclass, field
@@ -14,12 +16,32 @@ from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.index import Place
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.scan import headers
+from mys3d.blobs.space import Space
 from mys3d.blobs.verify import Bad
 from mys3d.blobs.volume import Volume
 from mys3d.errors import Damaged
 
 _EVERYTHING: Final = 2**63  # beyond any offset
-_DEAD_SHARE: Final = 2  # a volume is worth compacting when it takes more than twice the space of its live records
+
+
+@dataclass(frozen=True, slots=True)
+class Goal:
+    """Which volumes are worth compacting, and how fast."""
+
+    dead_percent: float  # of the space that a volume takes; 0: any remains of a deleted blob
+    seal_bytes_min: int = 0  # dead bytes for which the current volume is sealed although it has live ones
+    rest_factor: float = 0.0  # 1: `limits.compaction_bytes_per_second`; 0: as fast as the disk
+
+
+RECLAIM: Final = Goal(limits.compaction_dead_percent_reclaim)
+PURGE: Final = Goal(0)
+
+
+def background_goal(space: Space) -> Goal:
+    """The fuller the disk, the fewer dead bytes are tolerated, and the faster they go."""
+    calm = 1 - space.pressure
+    least, most = limits.compaction_dead_percent_full, limits.compaction_dead_percent
+    return Goal(least + calm * (most - least), limits.seal_early_bytes_min, calm)
 
 
 @dataclass(slots=True)
@@ -31,34 +53,73 @@ class Copied:
     bad: list[Bad] = field(default_factory=list)  # not copied: to be quarantined, and repaired first
 
 
-def choose(directory: Directory) -> int | None:
-    """Return the volume that frees the most space. None: no volume is worth compacting now.
+def choose(directory: Directory, goal: Goal, last: int = _EVERYTHING) -> int | None:
+    """Return the sealed volume up to number `last` that frees the most for each copied byte, of those that fit.
 
-    A volume with damaged records waits until they are repaired or collected: they may be the last copies.
+    None: there is none to copy now. A volume with damaged records waits until they are repaired or collected: they may
+    be the last copies.
     """
-    best, best_gain = None, 0
-    for number in directory.sealed_numbers():
-        allocated = directory.allocated_bytes(number)
-        gain = allocated - directory.index.use_of(number).held_bytes
-        if gain > best_gain and _is_worth_it(directory, number, allocated):
-            best, best_gain = number, gain
-    return best
+    room_bytes = directory.space().compaction_room_bytes
+    gains = {
+        number: directory.dead_bytes(number) / use.held_bytes
+        for number in directory.sealed_numbers()
+        if number <= last
+        and 0 < (use := directory.index.use_of(number)).held_bytes <= room_bytes
+        and not use.quarantined_count
+        and _is_worth_it(directory, number, goal)
+    }
+    return max(gains, key=gains.__getitem__, default=None)
 
 
-def seal_early(directory: Directory) -> bool:
+def seal_early(directory: Directory, goal: Goal) -> bool:
     """Begin the next volume if the current one is worth compacting: on a large disk it may never become full.
 
     Waits for the disk: runs in a thread. Raises Unavailable.
     """
-    return directory.seal(
-        lambda number, taken: taken > limits.seal_early_bytes_min and _is_worth_it(directory, number, taken)
-    )
+
+    def is_due(number: int) -> bool:
+        use = directory.index.use_of(number)
+        if use.quarantined_count or not _is_worth_it(directory, number, goal):
+            return False
+        if not use.held_bytes:
+            return True
+        is_enough = directory.dead_bytes(number) >= goal.seal_bytes_min
+        return is_enough and use.held_bytes <= directory.space().compaction_room_bytes
+
+    return directory.seal(is_due)
 
 
-def _is_worth_it(directory: Directory, number: int, taken_bytes: int) -> bool:
-    use = directory.index.use_of(number)
-    is_mostly_dead = taken_bytes > _DEAD_SHARE * use.held_bytes and not use.quarantined_count
-    return is_mostly_dead and directory.space().disk_room_bytes >= use.held_bytes
+def remove_empty(directory: Directory) -> int:
+    """Remove all sealed volumes that hold nothing, and return their number. Runs in a thread. Raises Unavailable."""
+    sealed = directory.sealed_numbers()  # first: a volume gets no more rows once it is sealed
+    numbers = sorted(set(sealed) - directory.index.volumes)
+    try:
+        if numbers:
+            directory.remove_volumes(numbers)
+    finally:
+        directory.copied_bytes = 0
+    return len(numbers)
+
+
+def obstacle(directory: Directory, goal: Goal, last: int) -> str:
+    """Why volumes up to number `last` are still worth compacting after a compaction. Empty: there are none."""
+    numbers = [number for number in directory.volume_numbers() if number <= last]
+    left = [directory.index.use_of(number) for number in numbers if _is_worth_it(directory, number, goal)]
+    sound = [use.held_bytes for use in left if not use.quarantined_count]
+    lacking_bytes = min(sound, default=0) - directory.space().compaction_room_bytes
+    if sound and lacking_bytes > 0:
+        lacking = -(-lacking_bytes // limits.MIB)
+        return f"{directory.folder} needs {lacking} MiB more to compact a volume: remove other files from its disk"
+    if len(sound) < len(left):
+        return f"{directory.folder} has damaged blobs, and their volumes stay until they are repaired or given up"
+    return ""
+
+
+def _is_worth_it(directory: Directory, number: int, goal: Goal) -> bool:
+    if not directory.has_dead_records(number):
+        return False
+    dead_bytes = directory.dead_bytes(number)
+    return 100 * dead_bytes >= goal.dead_percent * (dead_bytes + directory.index.use_of(number).held_bytes)
 
 
 def copy_step(directory: Directory, reader: Reader, number: int, offset: int, bytes_max: int) -> Copied:
@@ -76,14 +137,9 @@ def copy_step(directory: Directory, reader: Reader, number: int, offset: int, by
     return copied
 
 
-def finish(directory: Directory, reader: Reader, number: int) -> list[Bad]:
-    """Remove a volume that was copied. If live records remain, which have no readable header, return the damaged ones.
-
-    Raises Unavailable.
-    """
+def left_behind(directory: Directory, reader: Reader, number: int) -> list[Bad]:
+    """The live records that remain in a volume that was copied: they have no readable header. Raises Unavailable."""
     if directory.index.use_of(number).held_bytes == 0:
-        if directory.index.use_of(number).quarantined_count == 0:
-            directory.remove_volume(number)
         return []
     bad: list[Bad] = []
     for digest, place in directory.index.within(number, [(0, _EVERYTHING)]):

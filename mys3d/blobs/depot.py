@@ -6,6 +6,7 @@ again as a new depot.
 """
 
 import contextlib
+import math
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -18,6 +19,7 @@ import trio
 from mys3d import limits
 from mys3d.blobs import compaction
 from mys3d.blobs.committer import Committer
+from mys3d.blobs.compaction import Goal
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.freshness import Verified
 from mys3d.blobs.index import QUARANTINED, IndexLost, NoRoom, Place
@@ -65,6 +67,7 @@ class Depot:
         self._committer = Committer(directory.commit)
         self._damaged_at: deque[float] = deque(maxlen=limits.damages_per_minute_max)
         self._is_closed = False
+        self._freeing = trio.Lock()  # holes are punched, and volumes removed, in turn
         self._users_count = 0  # calls under way that a close has to wait for
         self._unused = trio.lowlevel.ParkingLot()
         directory.on_offline = world.on_loss
@@ -190,36 +193,69 @@ class Depot:
             return False
         return is_held
 
-    async def compact(self) -> None:
-        """Slowly empty and remove the volume that frees the most space, if one is worth it."""
-        directory = self.directory
-        if directory.offline is not None:
-            return
+    async def compact(self, goal: Goal | None = None, seconds: float = math.inf) -> str:
+        """Empty and remove the volumes that are worth it. Return why some are left; empty: none is.
+
+        `goal`: None: as the free space demands. No further volume is begun after `seconds`. One call at a time on
+        each file system: they would share one reserve.
+        """
+        directory, until, obstacle = self.directory, trio.current_time() + seconds, ""
         try:
-            await self._in_thread(compaction.seal_early, directory)
-            number = await self._in_thread(compaction.choose, directory)
-            if number is not None and await self._copy(number):
-                bad = await self._in_thread(compaction.finish, directory, self._reader, number)
-                self._lose(bad)
-                log.info("blobs.compacted", folder=str(directory.folder), volume=number, is_removed=not bad)
+            if directory.offline is None:
+                last = max(directory.volume_numbers(), default=0)  # so that it ends although more is deleted meanwhile
+                while await self._compact_some(goal, last, until):
+                    pass
+                obstacle = await self._in_thread(compaction.obstacle, directory, self._present(goal), last)
         except IndexLost as error:
             directory.lose_index(error)
         except Unavailable as error:  # no space, or offline: a later call tries again
             log.info("blobs.not_compacted", folder=str(directory.folder), why=str(error))
+            obstacle = str(error)
+        finally:
+            directory.copied_bytes = 0
+        return directory.offline or obstacle
 
-    async def _copy(self, number: int) -> bool:
-        """Copy the live records of a volume. False: some are damaged and have to be repaired first."""
-        offset: int | None = 0
-        while offset is not None:
-            step = await self._in_thread(
-                compaction.copy_step, self.directory, self._reader, number, offset, limits.compaction_step_bytes
-            )
-            if step.bad:
-                self._lose(step.bad)
-                return False
-            offset = step.next_offset
-            await trio.sleep(step.bytes_count / limits.compaction_bytes_per_second)
+    def _present(self, goal: Goal | None) -> Goal:
+        return goal or compaction.background_goal(self.directory.space())
+
+    async def _compact_some(self, goal: Goal | None, last: int, until: float) -> bool:
+        """Remove what is empty, then empty some volumes; only one if that uses the reserve. False: none was chosen."""
+        directory = self.directory
+        await self._remove_empty()  # first, since all other steps need some room
+        await self.punch_dead()  # what a hole frees is not worth any copying
+        is_written = last >= max(directory.volume_numbers(), default=0)
+        if is_written and await self._in_thread(compaction.seal_early, directory, self._present(goal)):
+            return True
+        for count in range(limits.compaction_volumes_max):
+            number = await self._in_thread(compaction.choose, directory, self._present(goal), last)
+            if number is None or directory.offline is not None or trio.current_time() > until:
+                return count > 0 and directory.offline is None
+            held_bytes = directory.index.use_of(number).held_bytes
+            if count and directory.copied_bytes + held_bytes > directory.space().disk_room_bytes:
+                break
+            await self._copy(number, goal)
         return True
+
+    async def _remove_empty(self) -> None:
+        async with self._freeing:
+            count = await self._in_thread(compaction.remove_empty, self.directory)
+        if count:
+            log.info("blobs.compacted", folder=str(self.directory.folder), volumes=count)
+
+    async def _copy(self, number: int, goal: Goal | None) -> None:
+        """Copy the live records of a volume, until one is found damaged. Raises Unavailable."""
+        directory, bad = self.directory, list[Bad]()
+        offset: int | None = 0
+        while offset is not None and not bad:
+            step = await self._in_thread(
+                compaction.copy_step, directory, self._reader, number, offset, limits.compaction_step_bytes
+            )
+            offset, bad = step.next_offset, step.bad
+            await trio.sleep(self._present(goal).rest_factor * step.bytes_count / limits.compaction_bytes_per_second)
+        self._lose(bad or await self._in_thread(compaction.left_behind, directory, self._reader, number))
+        use = directory.index.use_of(number)
+        if use.held_bytes and not use.quarantined_count:  # it would be chosen again and again
+            raise Unavailable(directory.offline or f"volume {number} in {directory.folder} could not be emptied")
 
     def _lose(self, bad: Sequence[Bad]) -> None:
         """Quarantine damaged records and report the loss, so that repair starts: no read found them."""
@@ -244,11 +280,12 @@ class Depot:
             if not self._users_count:
                 self._unused.unpark_all()
 
-    async def reclaim(self) -> None:
-        """Free the space of forgotten blobs."""
+    async def punch_dead(self) -> None:
+        """Free the space of large forgotten blobs, where the file system can."""
         try:
-            if self.directory.offline is None:
-                await self._in_thread(self.directory.reclaim)
+            async with self._freeing:
+                if self.directory.offline is None:
+                    await self._in_thread(self.directory.punch_dead)
         except IndexLost as error:
             self.directory.lose_index(error)
         except Unavailable as error:  # no space or no file descriptor: a later call, or compaction
@@ -269,6 +306,7 @@ class Depot:
             unreadable_volumes_count=directory.unreadable_count,
             spare_bytes=space.spare_bytes,
             room_bytes=0 if directory.offline is not None else max(0, space.room_bytes),
+            reclaimable_bytes=0 if directory.offline is not None else directory.reclaimable_bytes,
         )
 
     async def verify(self, volume: int, offset: int, bytes_max: int) -> Step:

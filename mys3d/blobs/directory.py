@@ -2,7 +2,8 @@
 
 Law: data and header are durable before the index has a row for a blob. At open, records that the index may lack are
 read again from the volumes. One thread writes at a time; after a failed sync nothing more is written. To forget a blob,
-its row is deleted first; its data is punched out only after the index is flushed.
+its row is deleted first; its data is punched out only after the index is flushed. Removing a volume without live
+records needs no free space.
 """
 
 import contextlib
@@ -19,8 +20,9 @@ import structlog
 
 from mys3d import limits
 from mys3d.blobs import opening, record, volume
+from mys3d.blobs.footprint import Footprint, Holes
 from mys3d.blobs.identity import Identity, claim
-from mys3d.blobs.index import IndexLost, IndexStuck, Place, Position
+from mys3d.blobs.index import IndexLost, IndexStuck, NoRoom, Place, Position
 from mys3d.blobs.record import RecordHeader, VolumeHeader
 from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.space import Space, volume_bytes
@@ -70,7 +72,10 @@ class Directory:
         self.pin_open = self._volumes.pin_open
         self.unpin = self._volumes.unpin
         self._dead: deque[Place] = deque()  # forgotten, and not punched out yet
-        self._can_punch = True
+        self._holes = calls.holes(folder)
+        self._can_punch = self._holes is not Holes.USELESS
+        self._footprint = Footprint()
+        self.copied_bytes = 0  # by the running compaction, whose old volumes are still there
         self._writing = threading.Lock()  # the committer and a compaction write in turn
         self.identity: Identity = claim(folder, cluster_id, expected)
         with contextlib.ExitStack() as undo:
@@ -86,8 +91,18 @@ class Directory:
             # The volume being written, pinned. None: the first record creates one.
             self._active = self._volumes.pin(numbers[-1]) if numbers else None
             if self._active is not None:
-                self._active.cut(self._volume_bytes())
+                self._active.cut()
+            for number in numbers:
+                self._footprint.add(number, self._taken_at_open(self._volumes[number]))
+            self._volume_bytes_max = volume_bytes(space(folder).size_bytes)
             undo.pop_all()
+
+    def _taken_at_open(self, found: Volume) -> int:
+        """Holes of earlier runs are not recorded: where they are free, the file system says how large they are."""
+        taken = found.end
+        if self._holes is Holes.FREE:
+            taken = min(taken, os.stat(found.path).st_blocks * 512)
+        return max(taken - record.RECORDS_START, self.index.use_of(found.header.number).held_bytes)
 
     def pin(self, number: int) -> Volume | None:
         """Return a volume to read from. Its file stays open until `unpin`. None: there is no such volume.
@@ -106,29 +121,72 @@ class Directory:
         last = self.index.position.volume
         return [number for number in self.volume_numbers() if number < last]
 
-    def allocated_bytes(self, number: int) -> int:
-        """The disk space of a volume, without its holes."""
-        try:
-            return os.stat(volume.path_of(self.folder, number)).st_blocks * 512
-        except OSError as error:
-            if not isinstance(error, FileNotFoundError):
-                self.take_offline(f"reading the size of volume {number}: {error}")
-            return 0
+    def dead_bytes(self, number: int) -> int:
+        """The disk space that a volume takes beyond its live records."""
+        return max(0, self._footprint.of(number) - self.index.use_of(number).held_bytes)
 
-    def remove_volume(self, number: int) -> None:
-        """Remove a sealed volume that no row names. Reads under way can finish. Raises Unavailable."""
-        assert number in self.sealed_numbers(), f"volume {number} is still written"
-        self.index.drop_volume(number)
-        self.index.flush()
-        path = self._volumes[number].path
-        self._volumes.retire(number)
+    def has_dead_records(self, number: int) -> bool:
+        """True if a volume holds any remains of deleted blobs: a hole leaves the first and last bytes of one."""
+        return self._volumes[number].end - record.RECORDS_START > self.index.use_of(number).held_bytes
+
+    @property
+    def reclaimable_bytes(self) -> int:
+        """The dead bytes of all volumes."""
+        return max(0, self._footprint.total_bytes - self.index.held_bytes)
+
+    def remove_volumes(self, numbers: Sequence[int]) -> None:
+        """Remove sealed volumes that no row names. Reads under way can finish. Raises Unavailable.
+
+        Without room for a flush the files go first. If a crash follows, the index on the disk names a volume that is
+        gone, and is rebuilt: every live record was synced in another volume before.
+        """
+        assert set(numbers) <= set(self.sealed_numbers()), f"one of the volumes {numbers} is still written"
+        self.index.check_unused(numbers)
+        is_flushed = self._flush_without(numbers)
         try:
-            self._calls.unlink(path)
+            for number in numbers:
+                self._unlink(self._volumes[number])
+                self._volumes.retire(number)
+                self._footprint.drop(number)
             sync_folder(self.folder)
+        except OSError as error:  # a power cut may bring a file back: no row names it then
+            if error.errno not in (*volume.SCARCE, *volume.FULL):
+                self.take_offline(f"removing a volume: {error}")
+            raise Unavailable(f"a volume in {self.folder} cannot be removed now: {error}") from error
+        finally:
+            self._volumes.close_retired()
+        if not is_flushed:
+            self._flush_without(numbers)
+
+    def _flush_without(self, numbers: Sequence[int]) -> bool:
+        """Flush the index without the rows of these volumes. False: the disk has no room for it."""
+        if not self._has_room_to_flush():
+            return False
+        try:
+            self.index.drop_volumes(numbers)
+            self.index.flush()
+        except NoRoom:
+            return False
+        return True
+
+    def _has_room_to_flush(self) -> bool:
+        """After a failed flush RocksDB takes no writes until there is room, so no further blob could be forgotten."""
+        return self._measure().free_bytes >= limits.index_buffer_bytes
+
+    def _unlink(self, dead: Volume) -> None:
+        """Raises OSError. A copy-on-write file system may lack the room to delete a file, and still shorten it."""
+        try:
+            self._calls.unlink(dead.path)
+        except FileNotFoundError:
+            return
         except OSError as error:
-            if error.errno not in volume.SCARCE:  # a power cut may bring the file back: no row names it then
-                self.take_offline(f"removing {path}: {error}")
-        self._volumes.close_retired()
+            if error.errno not in volume.FULL:
+                raise
+            with self._volumes.pinned(dead.header.number):
+                dead.end = record.RECORDS_START
+                dead.drop_tail()
+            self._footprint.drop(dead.header.number)
+            self._calls.unlink(dead.path)
 
     def volume_numbers(self) -> list[int]:
         return self._volumes.numbers()
@@ -138,7 +196,7 @@ class Directory:
 
         Called by one thread. A batch that does not fit into the volume continues in the next one.
         """
-        self._check_room(blobs)
+        self._check_room(blobs, are_new=True)
         with self._alone():
             rest = list(blobs)
             while rest:
@@ -158,23 +216,23 @@ class Directory:
                 rows = self._append([blob for blob, _ in rest])
                 swaps = [(digest, old, new) for (digest, new), (_, old) in zip(rows, rest, strict=False)]
                 self.index.swap(swaps, self._position())
+                self.copied_bytes += sum(record.record_bytes(place.length) for _, place in rows)
                 rest = rest[len(rows) :]
 
-    def seal(self, is_worth_it: Callable[[int, int], bool]) -> bool:
-        """Begin the next volume early if `is_worth_it(number, bytes)` is true for the current one.
+    def seal(self, is_worth_it: Callable[[int], bool]) -> bool:
+        """Begin the next volume early if `is_worth_it(number)` is true for the current one.
 
         Once the index has the new position, the old volume counts as sealed. Raises Unavailable.
         """
         if self.offline is not None:
             raise Unavailable(self.offline)
         with self._alone():
-            current = self._active
-            if current is None:
+            if self._active is None:
                 return False
-            allocated = self.allocated_bytes(current.header.number)
-            if not is_worth_it(current.header.number, allocated - current.set_aside_bytes()):
-                return False
-            self._begin_volume()
+            if self._active.header.number == self.index.position.volume:  # else a full index cut the last seal short
+                if not is_worth_it(self._active.header.number):
+                    return False
+                self._begin_volume()
             self.index.add([], self._position())
             return True
 
@@ -190,49 +248,65 @@ class Directory:
                 self.lose_index(error)
                 raise
 
-    def _check_room(self, blobs: Sequence[NewBlob], *, are_new: bool = True) -> None:
+    def _check_room(self, blobs: Sequence[NewBlob], *, are_new: bool) -> None:
         if self.offline is not None:
             raise Unavailable(self.offline)
         total = sum(record.record_bytes(blob.length) for blob in blobs)
         space = self.space()
-        if space.disk_room_bytes < total:
+        if (space.disk_room_bytes if are_new else space.compaction_room_bytes) < total:
             raise Unavailable(f"{self.folder} has too little free space")
         if are_new and space.room_bytes < total:
             raise Unavailable(f"{self.folder} holds as much as its configured capacity allows")
 
     def forget(self, digest: Digest) -> None:
-        """Delete the row of a blob; `reclaim` frees its space later. A crash before that undoes this."""
+        """Delete the row of a blob; `punch_dead` or compaction frees its space. A crash before that undoes this."""
         place = self.index.forget(digest)
         self._bury([] if place is None else [place])
 
     def _bury(self, dead: Sequence[Place]) -> None:
-        """Queue records that no row names any more for `reclaim`."""
-        for place in dead:
+        """Queue records that no row names any more for `punch_dead`."""
+        for place in dead if self._can_punch else ():
             if place.length >= limits.punch_bytes_min and len(self._dead) < limits.punches_waiting_max:
                 self._dead.append(place)
 
-    def reclaim(self) -> int:
-        """Punch out the data of forgotten blobs and return their number. Waits for the disk: runs in a thread."""
+    def punch_dead(self) -> int:
+        """Punch out the data of forgotten blobs and return their number. Waits for the disk: runs in a thread.
+
+        Not at the same time as itself or `remove_volumes`. Raises Unavailable: the rest waits for a later call.
+        """
         self._volumes.close_retired()
         count = len(self._dead)  # those whose rows were deleted before the flush
         if count == 0 or self.offline is not None:
             return 0
+        if not self._has_room_to_flush():
+            self._release_preallocated()
+        if not self._has_room_to_flush():
+            return 0
         self.index.flush()
-        dead = [self._dead.popleft() for _ in range(count)]
         try:
-            for place in dead:
-                self._punch(place)
+            for _ in range(count):
+                self._punch(self._dead[0])
+                self._dead.popleft()
         except OSError as error:
+            if error.errno in volume.FULL:  # a hole splits an extent, which may need a block
+                raise Unavailable(f"{self.folder} is too full to punch a hole: {error}") from error
             self.take_offline(f"punching a hole: {error}")
         return count
+
+    def _release_preallocated(self) -> None:
+        with self._alone():
+            if self._active is not None:
+                self._active.drop_tail()
 
     def _punch(self, place: Place) -> None:
         target = self.pin(place.volume)
         if target is None:
             return
         try:
-            if self._can_punch:
-                target.punch(place.offset, place.length)
+            if self._can_punch and place.offset < target.end:
+                freed_bytes = target.punch(place.offset, place.length)
+                if self._holes is Holes.FREE:
+                    self._footprint.add(place.volume, -freed_bytes)
         except OSError as error:
             if error.errno not in UNSUPPORTED:
                 raise
@@ -243,13 +317,18 @@ class Directory:
 
     def space(self) -> Space:
         """The free space, including what is preallocated in the current volume."""
+        found, current = self._measure(), self._active
+        if not found.size_bytes:
+            return found
+        set_aside_bytes = 0 if current is None else current.set_aside_bytes()
+        return replace(found, free_bytes=found.free_bytes + set_aside_bytes, copied_bytes=self.copied_bytes)
+
+    def _measure(self) -> Space:
         try:
-            found = self._space(self.folder)
+            return self._space(self.folder)
         except OSError as error:
             self.take_offline(f"reading its free space: {error}")
             return Space(0, 0)
-        current = self._active
-        return replace(found, free_bytes=found.free_bytes + (0 if current is None else current.set_aside_bytes()))
 
     def take_offline(self, why: str, until: str = "its disk is repaired or replaced and this node restarted") -> None:
         if self.offline is None:
@@ -275,7 +354,7 @@ class Directory:
     def _append(self, blobs: Sequence[NewBlob]) -> list[tuple[Digest, Place]]:
         """Append and sync the first of `blobs`, as many as fit into the current volume. Return their places."""
         target = self._with_room(record.record_bytes(blobs[0].length))
-        room = target.size - target.end
+        room = self._volume_bytes_max - target.end
         offset = target.end
         buffers: list[Buffer] = []
         rows: list[tuple[Digest, Place]] = []
@@ -286,7 +365,10 @@ class Directory:
             buffers += _encode(blob, offset, target)
             rows.append((blob.digest, Place(target.header.number, offset, blob.length, 0, blob.touch)))
             offset += size
-        target.append(buffers, offset - target.end)
+        written_bytes = offset - target.end
+        target.preallocate(written_bytes, self._volume_bytes_max)
+        target.append(buffers, written_bytes)
+        self._footprint.add(target.header.number, written_bytes)
         return rows
 
     def _position(self) -> Position:
@@ -294,26 +376,24 @@ class Directory:
         return Position(self._active.header.number, self._active.end)
 
     def _with_room(self, size: int) -> Volume:
-        if self._active is not None and self._active.end + size <= self._active.size:
+        if self._active is not None and self._active.end + size <= self._volume_bytes_max:
             return self._active
         return self._begin_volume()
 
     def _begin_volume(self) -> Volume:
         if self._active is not None:
-            self.index.flush()  # so that a restart scans at most one volume
-            self._active.cut(0)  # a sealed volume ends where its records end
+            self._active.cut()  # a sealed volume ends where its records end
+            if self._has_room_to_flush():
+                self.index.flush()  # so that a restart scans at most one volume
         number = volume.next_number(self.folder)
         header = VolumeHeader(number, self.identity.cluster_id, self.identity.directory_id, secrets.token_bytes(32))
-        made = volume.create(self.folder, header, self._volume_bytes(), self._calls)
+        made = volume.create(self.folder, header, record.RECORDS_START, self._calls)
         made.pins_count = 1  # until the next volume begins
         self._volumes.add(made)
         sealed, self._active = self._active, made
         if sealed is not None:
             self.unpin(sealed)
         return made
-
-    def _volume_bytes(self) -> int:
-        return volume_bytes(self._space(self.folder).size_bytes)
 
     def _failed(self, error: OSError) -> Unavailable:
         """Restore the volume to its state before a failed batch, and return the error to raise.

@@ -98,8 +98,9 @@ class Index:
 
     @property
     def volumes(self) -> set[int]:
-        """The volumes that rows name, or did until `drop_volume`."""
-        return set(self._uses)
+        """The volumes that rows of blobs name."""
+        with self._lock:
+            return {number for number, use in self._uses.items() if use != _UNUSED}
 
     def use_of(self, volume: int) -> Use:
         return self._uses.get(volume, _UNUSED)
@@ -139,21 +140,26 @@ class Index:
                     change.put(digest, new)
             self._write(change, position)
 
-    def drop_volume(self, volume: int) -> None:
-        """Delete the row of a volume that no blob is in. Scans the whole index to be sure.
+    def check_unused(self, volumes: Sequence[int]) -> None:
+        """Scan the whole index, to be sure that no blob is in these volumes before they are removed.
 
         Raises IndexLost if the rows disagree with their counts.
         """
-        assert self.use_of(volume) == _UNUSED, f"volume {volume} is in use: {self.use_of(volume)}"
-        number = volume.to_bytes(4, "little")
-        if any(row[:4] == number for _, row in self._scan(BLOB, bytes([BLOB[0] + 1]))):
-            raise _fault(self._path, Exception(f"rows name volume {volume}, which counts as empty"))
+        assert self.volumes.isdisjoint(volumes), f"one of the volumes {volumes} is in use"
+        numbers = {volume.to_bytes(4, "little") for volume in volumes}
+        if any(row[:4] in numbers for _, row in self._scan(BLOB, bytes([BLOB[0] + 1]))):
+            raise _fault(self._path, Exception(f"rows name one of the volumes {volumes}, which count as empty"))
+
+    def drop_volumes(self, volumes: Sequence[int]) -> None:
+        """Delete the rows of volumes that no blob is in."""
         with self._lock:
             batch = WriteBatch(raw_mode=True)
-            batch.delete(_VOLUME + volume.to_bytes(4, "big"))
+            for volume in volumes:
+                batch.delete(_VOLUME + volume.to_bytes(4, "big"))
             with translated(self._path):
                 self._rows.write(batch, self._unlogged)
-            self._uses.pop(volume, None)
+            for volume in volumes:
+                self._uses.pop(volume, None)
 
     def quarantine(self, digest: Digest, place: Place) -> bool:
         """Mark the damaged record at `place`. False: the blob was rewritten meanwhile, or is already marked."""

@@ -75,6 +75,10 @@ class MemoryBlobs:
         self.touches.pop(digest, None)
         return True
 
+    async def reclaim(self, *, purges: bool) -> list[str]:
+        await trio.lowlevel.checkpoint()
+        return ["the directory is offline"] if self.is_offline else []
+
     async def verify(self, after: str, bytes_max: int) -> Verification:
         await trio.lowlevel.checkpoint()
         damaged: list[BlobRef] = []

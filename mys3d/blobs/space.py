@@ -1,7 +1,8 @@
 """How full a disk may get.        Floor: blobs (pure but for one statvfs). Called by: blobs.directory.
 
 Law: no blob is written when less than the reserve is free, so the journal, the registry and deletes always have space.
-Writing continues as soon as there is space again.
+Writing continues as soon as there is space again. Compaction alone may use the reserve, down to a floor: the part above
+the floor is larger than a volume, so a disk that blobs have filled can always be compacted.
 """
 
 import os
@@ -21,11 +22,24 @@ class Space:
     device: int = 0  # number of the file system
     is_shared: bool = False  # True: the journal or the registry is here too
     spare_bytes: int | None = None  # what the configured capacity leaves; None: there is none
+    copied_bytes: int = 0  # that a running compaction has written; as many are freed when it ends
+
+    @property
+    def compaction_room_bytes(self) -> int:
+        """Bytes that compaction may still write. Negative: less than the floor is free."""
+        return self.free_bytes - reserve_bytes(self.size_bytes, self.is_shared) // limits.disk_floor_divisor
 
     @property
     def disk_room_bytes(self) -> int:
-        """Bytes that may still be written, including copies of held blobs. Negative: the reserve is in use."""
-        return self.free_bytes - reserve_bytes(self.size_bytes, self.is_shared)
+        """Bytes that the disk still takes of new blobs. Negative: the reserve is in use."""
+        room = self.free_bytes + self.copied_bytes - reserve_bytes(self.size_bytes, self.is_shared)
+        return min(room, self.compaction_room_bytes)
+
+    @property
+    def pressure(self) -> float:
+        """0 while the disk has ample room, rising to 1 when it takes no more blobs."""
+        ample = self.size_bytes * limits.compaction_ample_percent / 100
+        return 1.0 if self.disk_room_bytes <= 0 else max(0.0, 1 - self.disk_room_bytes / max(1, ample))
 
     @property
     def room_bytes(self) -> int:
@@ -47,7 +61,7 @@ def reserve_bytes(size_bytes: int, is_shared: bool) -> int:
 
 
 def volume_bytes(size_bytes: int) -> int:
-    """Size of a new volume on a disk of `size_bytes`."""
+    """The size up to which a volume grows on a disk of `size_bytes`."""
     return max(limits.volume_bytes_min, min(limits.volume_bytes_max, size_bytes // 64))
 
 

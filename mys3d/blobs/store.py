@@ -17,6 +17,7 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.blobs import compaction
 from mys3d.blobs.depot import Depot, World
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.freshness import Touches
@@ -92,6 +93,8 @@ class BlobStore:
             self._on_damage,
         )
         self._touches = Touches()
+        self._compacting = trio.Lock()  # one volume at a time: directories may share a disk, and so its reserve
+        self._background = trio.CancelScope()  # around the compaction that no one has asked for
         self._newest_touch = GcEpoch(0)
         self._listeners: list[Callable[[], None]] = []
 
@@ -160,7 +163,7 @@ class BlobStore:
             await self.maintain()
 
     async def maintain(self) -> None:
-        """Free the space of forgotten blobs, until cancelled: of large ones soon, of small ones slowly."""
+        """Free the space of forgotten blobs, until cancelled: by holes at once, by compaction in time."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._sweep)
             nursery.start_soon(self._compact)
@@ -170,7 +173,7 @@ class BlobStore:
         while True:
             await trio.sleep(limits.reclaim_seconds)
             for depot in self.depots:
-                await depot.reclaim()
+                await depot.punch_dead()
                 if self._may_revive(depot):
                     with trio.CancelScope(shield=True):
                         await self._revive(depot)
@@ -186,10 +189,32 @@ class BlobStore:
         return depot.directory.is_index_stuck
 
     async def _compact(self) -> None:
+        looked_at = trio.current_time()
         while True:
-            await trio.sleep(limits.compaction_pause_seconds)
-            for depot in self.depots:
-                await depot.compact()
+            await trio.sleep(limits.reclaim_seconds)
+            pressures = {depot: depot.directory.space().pressure for depot in self.depots if depot.offline is None}
+            pause_seconds = (1 - max(pressures.values(), default=0)) * limits.compaction_pause_seconds
+            if trio.current_time() - looked_at >= pause_seconds:
+                looked_at = trio.current_time()
+                await self._compact_each(sorted(pressures, key=pressures.__getitem__, reverse=True))
+
+    async def _compact_each(self, depots: Sequence[Depot]) -> None:
+        """Each directory gets a limited turn, so that one with much to do does not keep a full one waiting."""
+        async with self._compacting:
+            with trio.CancelScope() as self._background:
+                for depot in depots:
+                    await depot.compact(seconds=limits.compaction_pause_seconds)
+
+    async def reclaim(self, *, purges: bool) -> list[str]:
+        self._background.cancel()  # it is slow on purpose; what it has copied stays copied
+        async with self._compacting:
+            goal = compaction.PURGE if purges else compaction.RECLAIM
+            obstacles = [await depot.compact(goal) for depot in self.depots]
+        obstacles += [f"{folder} is out of service" for folder in self._absent]
+        if purges:
+            unreadable = [depot.directory.folder for depot in self.depots if depot.directory.unreadable_count]
+            obstacles += [f"{folder} has unreadable volumes, which are kept for a rescue" for folder in unreadable]
+        return [obstacle for obstacle in obstacles if obstacle]
 
     async def _thin_out(self) -> None:
         """Remove duplicates once, slowly: a disk that returned at this start may hold blobs that others fetched."""

@@ -16,7 +16,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from mys3d import limits
 from mys3d.blobs import record
+from mys3d.blobs.footprint import Holes, holes_at
 from mys3d.blobs.record import VolumeHeader
 from mys3d.durable import reserve, sync_data, sync_folder
 from mys3d.ports import Buffer
@@ -25,7 +27,8 @@ UNSUPPORTED: Final = (errno.EOPNOTSUPP, errno.ENOSYS, errno.ENODEV)  # this syst
 _KEEP_SIZE: Final = 1  # linux/falloc.h
 _PUNCH_HOLE: Final = 2
 _libc = ctypes.CDLL(None, use_errno=True)
-_fallocate = getattr(_libc, "fallocate64", None)  # None: not Linux with glibc or musl
+# musl has only the plain name, always with 64-bit offsets; in a 32-bit glibc only the other name has them.
+_fallocate = getattr(_libc, "fallocate64", None) or getattr(_libc, "fallocate", None)  # None: not Linux
 SUFFIX: Final = ".volume"
 UNFINISHED: Final = ".new"
 FULL: Final = (errno.ENOSPC, errno.EDQUOT)  # the disk is full, which may change
@@ -57,6 +60,7 @@ class DiskCalls:
     allocate: Callable[[int, int, int], None] = reserve
     punch: Callable[[int, int, int], None] = punch_hole
     unlink: Callable[[Path], None] = os.unlink
+    holes: Callable[[Path], Holes] = holes_at
 
 
 @dataclass(slots=True)
@@ -85,6 +89,22 @@ class Volume:
                 raise
             return 0
 
+    def preallocate(self, wanted_bytes: int, size_max: int) -> None:
+        """Make sure that `wanted_bytes` after `end` are allocated. The next sync covers it. Raises OSError.
+
+        The file doubles, in limited steps, so that it has few extents and an almost empty volume takes almost nothing.
+        """
+        size, needed = self.size, self.end + wanted_bytes
+        if needed <= size:
+            return
+        step = min(max(size, limits.preallocation_bytes_min), limits.preallocation_bytes_max)
+        try:
+            self.calls.allocate(self.fd, size, max(needed, min(size + step, size_max)) - size)
+        except OSError as error:
+            if error.errno not in FULL:
+                raise
+            self.calls.allocate(self.fd, size, needed - size)
+
     def append(self, buffers: Sequence[Buffer], size: int) -> None:
         """Write `size` bytes at the end and sync them. If this raises OSError, nothing was appended."""
         write_all(self.calls, self.fd, buffers, self.end)
@@ -95,23 +115,19 @@ class Volume:
         """Cut the file at `end`, in the page cache too, where pages may look clean after a failed sync."""
         os.ftruncate(self.fd, self.end)
 
-    def cut(self, size: int) -> None:
-        """Cut the file at `end`, preallocate up to `size` bytes if the disk has the space, and sync. Raises OSError."""
+    def cut(self) -> None:
+        """Cut the file at `end`, and sync. Raises OSError."""
         self.drop_tail()
-        if size > self.end:
-            try:
-                self.calls.allocate(self.fd, self.end, size - self.end)
-            except OSError as error:
-                if error.errno not in FULL:
-                    raise
         self.calls.sync(self.fd)
 
-    def punch(self, offset: int, length: int) -> None:
-        """Punch out the data of the record at `offset`; its header stays. Raises OSError."""
+    def punch(self, offset: int, length: int) -> int:
+        """Punch out the data of the record at `offset`; its header stays. Return the hole's size. Raises OSError."""
         start, stop = record.punched_range(offset, length)
         assert stop <= self.size, f"bytes up to {stop} of {self.path} are to be punched, it ends at {self.size}"
-        if start < stop:
-            self.calls.punch(self.fd, start, stop - start)
+        if start >= stop:
+            return 0
+        self.calls.punch(self.fd, start, stop - start)
+        return stop - start
 
     def open_again(self) -> int:
         """Open the file and return its descriptor, for `take_file`. Raises OSError."""

@@ -44,6 +44,8 @@ lent_bytes_min: Final = 16 * KIB  # less is kept: this way all connections toget
 # --- Volumes ----------------------------------------------------------------------------------------------------
 volume_bytes_max: Final = 1 * GIB  # one file of blobs; also at most 1/64 of the disk
 volume_bytes_min: Final = 8 * MIB  # room for one blob of the largest size on any disk
+preallocation_bytes_min: Final = 1 * MIB  # the file of a volume doubles when it grows, by at least this ...
+preallocation_bytes_max: Final = 64 * MIB  # ... and at most this
 volumes_open_max: Final = 4096  # files of volumes that a node keeps open: a read from another one costs 0.2 ms more
 volumes_open_min: Final = 8  # of each directory, however few files the node may open
 commit_blobs_max: Final = 256  # blobs that share one fdatasync; more gain little
@@ -57,10 +59,15 @@ verified_blobs_max: Final = 40_000  # verified blobs remembered, 100 bytes each;
 touched_blobs_max: Final = 200_000  # touches remembered one by one; above it everything counts as touched
 punch_bytes_min: Final = 64 * KIB  # dead data from this size on is punched out; smaller is left to compaction
 headers_step_max: Final = 4096  # records that one step of a walk over a volume checks: 20 ms of CPU in its thread
-compaction_pause_seconds: Final = 60.0  # how often a directory looks for a volume that is mostly dead
-seal_early_bytes_min: Final = 32 * MIB  # a larger volume that is mostly dead is sealed before it is full
+compaction_pause_seconds: Final = 60.0  # between two looks for volumes to compact; shorter as the disk fills
+compaction_ample_percent: Final = 20  # with less of the disk left for blobs, compaction starts sooner and runs faster
+compaction_dead_percent: Final = 25  # of a volume that is worth compacting: three bytes are copied to free one ...
+compaction_dead_percent_full: Final = 5  # ... and on a full disk
+compaction_dead_percent_reclaim: Final = 1  # ... and for `mys3d reclaim`
+compaction_volumes_max: Final = 16  # emptied, if there is room, before one scan of the index lets them all go
+seal_early_bytes_min: Final = 4 * MIB  # dead bytes for which a volume with live ones is sealed before it is full
 compaction_step_bytes: Final = 1 * MIB  # live records copied at once; puts wait for one such write at most
-compaction_bytes_per_second: Final = 16 * MIB  # of live records copied
+compaction_bytes_per_second: Final = 16 * MIB  # of live records copied; without a limit on a full disk
 reclaim_seconds: Final = 5.0  # the space of deleted blobs is freed this often: one index flush each time
 punches_waiting_max: Final = 10_000  # dead records remembered for punching; the rest is left to compaction
 index_buffer_bytes: Final = 4 * MIB  # index rows in memory: lost in a crash, read again from the volumes
@@ -71,6 +78,7 @@ disk_reserve_bytes_min: Final = 64 * MIB  # ... but at least this
 disk_reserve_percent: Final = 5
 journal_reserve_bytes_max: Final = 256 * MIB  # ... and this much earlier where the journal or registry is on that disk
 journal_reserve_divisor: Final = 16  # of a small disk no more than this part of it
+disk_floor_divisor: Final = 4  # compaction leaves this part of the whole reserve to journal, registry and index
 
 # --- Placement --------------------------------------------------------------------------------------------------
 partitions_count: Final = 1024
@@ -174,6 +182,15 @@ buckets_listed_max: Final = 1_000  # by one call of the admin API
 gc_deletes_at_once: Final = 32  # index rows deleted before the loop runs again: about 1 ms
 gc_questions_max: Final = 16  # surplus copies that homes confirm at once: they may have to read all of them
 gc_lag_entries_max: Final = 1_000  # a node that lags further deletes nothing
+
+# --- mys3d reclaim ----------------------------------------------------------------------------------------------
+reclaim_poll_seconds: Final = 0.5  # between two questions to each node
+reclaim_silence_seconds: Final = 10.0  # a node that does not answer for this long is left out
+reclaim_wait_seconds_max: Final = 3600.0  # for one walk of all nodes, or for their requests
+reclaim_bodies_max: Final = 10_000  # dead bodies that one round releases ...
+reclaim_rounds_max: Final = 1_000  # ... and such rounds
+reclaim_runs_kept: Final = 8  # results that a node remembers for those who lead runs
+reclaim_shown_seconds: Final = 2.0  # between two lines of progress
 
 # --- Scrub ------------------------------------------------------------------------------------------------------
 scrub_cycle_ms: Final = 14 * 24 * 3600 * 1000  # every blob is read again this often; Garage: 25 to 35 days

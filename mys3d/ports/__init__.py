@@ -185,6 +185,12 @@ class Blobs(Protocol):
         is garbage once more."""
         ...
 
+    async def reclaim(self, *, purges: bool) -> list[str]:
+        """Free the space of forgotten blobs now, at full speed. `purges`: leave no byte of any of them in a file.
+
+        Returns what stood in the way, as sentences; empty: nothing did."""
+        ...
+
     async def verify(self, after: str, bytes_max: int) -> Verification:
         """Read blobs again, in the order in which they lie on disk, and compare each with its name.
 

@@ -36,6 +36,9 @@ COMMITTED = Gauge("mys3d_raft_commit_index", "The last log entry that this node 
 STALLED = Gauge("mys3d_registry_stalled", "1 while the rows of the registry cannot be written on this node.")
 DISK_SIZE = Gauge("mys3d_disk_size_bytes", "Size of the file system of a directory for blobs.", "directory")
 DISK_FREE = Gauge("mys3d_disk_free_bytes", "Free bytes of the file system of a directory for blobs.", "directory")
+DISK_RECLAIMABLE = Gauge(
+    "mys3d_disk_reclaimable_bytes", "Bytes of deleted blobs that still take space in volumes.", "directory"
+)
 DISK_BLOBS = Gauge("mys3d_disk_blobs", "Blobs in a directory.", "directory")
 DISK_OFFLINE = Gauge("mys3d_disk_offline", "1 for a directory for blobs that is out of service.", "directory")
 DISK_WRITABLE = Gauge("mys3d_disk_writable", "1 for a directory that takes new blobs.", "directory")
@@ -111,6 +114,7 @@ def _read(status: NodeStatus) -> None:
     for each in status.disk.directories:
         DISK_SIZE.set(each.size_bytes, each.path)
         DISK_FREE.set(each.free_bytes, each.path)
+        DISK_RECLAIMABLE.set(each.reclaimable_bytes, each.path)
         DISK_BLOBS.set(each.blobs_count, each.path)
         DISK_OFFLINE.set(bool(each.offline), each.path)
         DISK_WRITABLE.set(each.is_writable, each.path)

@@ -16,6 +16,7 @@ import pytest
 
 from mys3d.blobs import record
 from mys3d.blobs.directory import Directory, NewBlob
+from mys3d.blobs.footprint import Holes
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls, punch_hole
@@ -34,6 +35,8 @@ class FailingDisk:
     write_errno: int | None = None
     allocate_errno: int | None = None
     punch_errno: int | None = None
+    unlink_errno: int | None = None
+    holes: Holes = Holes.FREE
     write_bytes_max: int | None = None
     syncs_count: int = 0
     free_bytes: int = 300 * MIB
@@ -41,7 +44,7 @@ class FailingDisk:
     written: list[tuple[int, int]] = field(default_factory=list)
 
     def calls(self) -> DiskCalls:
-        return DiskCalls(self._write, self._sync, self._allocate, self._punch)
+        return DiskCalls(self._write, self._sync, self._allocate, self._punch, self._unlink, lambda _: self.holes)
 
     def space(self, _: Path) -> Space:
         return Space(self.size_bytes, self.free_bytes)
@@ -64,6 +67,11 @@ class FailingDisk:
         if self.punch_errno is not None:
             raise OSError(self.punch_errno, os.strerror(self.punch_errno))
         punch_hole(fd, offset, size)
+
+    def _unlink(self, path: Path) -> None:
+        if self.unlink_errno is not None:
+            raise OSError(self.unlink_errno, os.strerror(self.unlink_errno))
+        path.unlink()
 
     def _allocate(self, fd: int, offset: int, size: int) -> None:
         if self.allocate_errno is not None:

@@ -59,5 +59,5 @@ def burning_index(directory: Directory, fuse: Fuse) -> None:
 
         return step
 
-    for name in ("add", "swap", "flush", "drop_volume"):
+    for name in ("add", "swap", "flush", "drop_volumes"):
         setattr(directory.index, name, burning(name, getattr(directory.index, name)))

@@ -22,6 +22,7 @@ from mys3d.limits import KIB, MIB
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from tests.blobs.fuse import Fuse, burning_index
+from tests.blobs.goals import calm
 
 Open = Callable[..., Directory]
 Write = Callable[..., NewBlob]
@@ -50,7 +51,9 @@ def compact(directory: Directory, number: int) -> list[Digest]:
         if step.bad:
             return [bad.digest for bad in step.bad]
         offset = step.next_offset
-    return [bad.digest for bad in compaction.finish(directory, Reader(directory), number)]
+    left = compaction.left_behind(directory, Reader(directory), number)
+    compaction.remove_empty(directory)
+    return [bad.digest for bad in left]
 
 
 def check(directory: Directory, blob: Build, living: set[int]) -> None:
@@ -69,16 +72,16 @@ def test_a_volume_that_is_mostly_dead_is_chosen_and_one_that_is_not_stays(
 ) -> None:
     directory = open_directory()
     fill(directory, new_blob, dead_share=1)
-    assert compaction.choose(directory) is None
+    assert compaction.choose(directory, calm()) is None
     for seed in range(136, 230):
         directory.forget(new_blob(seed, LENGTH).digest)
-    assert compaction.choose(directory) == 2
+    assert compaction.choose(directory, calm()) == 2
     for seed in range(130):
         directory.forget(new_blob(seed, LENGTH).digest)
-    assert compaction.choose(directory) == 1  # it frees more
+    assert compaction.choose(directory, calm()) == 1  # it frees more
     for seed in range(230, COUNT):
         directory.forget(new_blob(seed, LENGTH).digest)
-    assert 3 not in {compaction.choose(directory)}  # it is still being written
+    assert 3 not in {compaction.choose(directory, calm())}  # it is still being written
     directory.close()
 
 
@@ -88,7 +91,7 @@ def test_compaction_frees_space_and_keeps_every_live_blob_with_its_touch(
     directory = open_directory()
     living = fill(directory, new_blob)
     before = directory.index.blobs_count
-    while (number := compaction.choose(directory)) is not None:
+    while (number := compaction.choose(directory, calm())) is not None:
         assert compact(directory, number) == []
         assert not (directory.folder / f"{number:08d}.volume").exists()
     assert directory.volume_numbers()[0] == 3
@@ -119,9 +122,9 @@ def test_a_volume_without_live_blobs_is_removed_without_copying(open_directory: 
 def test_nothing_is_copied_while_the_disk_has_no_space_for_it(open_directory: Open, new_blob: Write, disk) -> None:
     directory = open_directory()
     fill(directory, new_blob)
-    assert compaction.choose(directory) is not None
-    disk.free_bytes = 56 * MIB  # and a little more is left of the volume being written
-    assert compaction.choose(directory) is None
+    assert compaction.choose(directory, calm()) is not None
+    disk.free_bytes = 8 * MIB  # the floor is 16 MiB, and a little is left of the volume being written
+    assert compaction.choose(directory, calm()) is None
     with pytest.raises(Unavailable, match="too little free space"):
         compact(directory, 1)
     directory.close()
@@ -163,7 +166,7 @@ def test_a_read_under_way_finishes_and_a_later_one_finds_the_copy(
     compact(directory, 1)
     assert os.pread(pinned.fd, 4, old.offset) == record.MAGIC  # the file is unlinked but still open
     directory.unpin(pinned)
-    directory.reclaim()
+    directory.punch_dead()
     with pytest.raises(OSError, match="Bad file descriptor"):
         os.fstat(pinned.fd)
     with pytest.raises(Damaged, match="is missing"):
@@ -185,7 +188,7 @@ def test_a_volume_with_damage_is_compacted_after_its_repair(
     assert compact(directory, 1) == [name]
     assert 1 in directory.volume_numbers()
     directory.index.quarantine(name, directory.index.find(name))
-    assert compaction.choose(directory) != 1
+    assert compaction.choose(directory, calm()) != 1
     compact(directory, 1)
     assert 1 in directory.volume_numbers()
     directory.commit([new_blob(3, LENGTH)])  # repaired
@@ -196,17 +199,28 @@ def test_a_volume_with_damage_is_compacted_after_its_repair(
 
 
 @pytest.fixture
-def crash_at(tmp_path: Path, new_blob: Write, crash: Crash) -> Callable[[int], tuple[str | None, set[int]]]:
-    """Compact a volume and lose the power at call number k; return that call and the live blobs."""
+def crash_at(
+    tmp_path: Path, new_blob: Write, crash: Crash, has_room: bool
+) -> Callable[[int], tuple[str | None, set[int]]]:
+    """Compact a volume and lose the power at call number k; return that call and the live blobs.
+
+    Without `has_room` the copies take the last free byte, so the index is flushed only after the old file is gone.
+    """
 
     def run(k: int) -> tuple[str | None, set[int]]:
         shutil.rmtree(tmp_path / "blobs", ignore_errors=True)
         fuse = Fuse()
-        space = Space(512 * MIB, 300 * MIB)
-        directory = Directory(tmp_path / "blobs", b"cluster of tests", fuse.calls(), lambda _: space)
+        emptied: list[Directory] = []
+
+        def space(folder: Path) -> Space:
+            is_full = any(not each.index.use_of(1).held_bytes for each in emptied) and any(folder.glob("*01.volume"))
+            return Space(512 * MIB, 0 if is_full else 300 * MIB)
+
+        directory = Directory(tmp_path / "blobs", b"cluster of tests", fuse.calls(), space)
         living = fill(directory, new_blob)
         directory.index.flush()
         burning_index(directory, fuse)
+        emptied += [] if has_room else [directory]
         fuse.left = k
         with contextlib.suppress(OSError, Unavailable):
             compact(directory, 1)
@@ -217,8 +231,9 @@ def crash_at(tmp_path: Path, new_blob: Write, crash: Crash) -> Callable[[int], t
     return run
 
 
+@pytest.mark.parametrize("has_room", [True, False])
 def test_a_crash_at_any_step_keeps_every_live_blob(
-    crash_at: Callable[[int], tuple[str | None, set[int]]], open_directory: Open, blob: Build
+    crash_at: Callable[[int], tuple[str | None, set[int]]], open_directory: Open, blob: Build, has_room: bool
 ) -> None:
     steps: list[str] = []
     while True:
@@ -228,15 +243,15 @@ def test_a_crash_at_any_step_keeps_every_live_blob(
             check(directory, blob, living)
             directory.close()
         directory = open_directory()
-        while (number := compaction.choose(directory)) is not None:
+        while (number := compaction.choose(directory, calm())) is not None:
             assert compact(directory, number) == []  # and the compaction can be finished
         check(directory, blob, living)
         directory.close()
         if step is None:
             break
         steps.append(step)
-    assert steps[:3] == ["write", "sync", "swap"]
-    assert steps[-3:] == ["drop_volume", "flush", "unlink"]
+    assert steps[:4] == ["allocate", "write", "sync", "swap"]
+    assert steps[-3:] == (["drop_volumes", "flush", "unlink"] if has_room else ["unlink", "drop_volumes", "flush"])
 
 
 async def test_the_store_compacts_by_itself_and_reads_go_on(

@@ -19,6 +19,7 @@ from mys3d.blobs.volume import DiskCalls
 from mys3d.errors import Unavailable
 from mys3d.limits import KIB, MIB
 from mys3d.model.digest import Digest, digest_of
+from tests.blobs.goals import calm
 
 PAGE = 4 * KIB
 LENGTHS = [1, 15, 16, 17, 100, PAGE - 80, PAGE, 64 * KIB, 64 * KIB + 1, 300_000]
@@ -35,6 +36,7 @@ class Crashes(RuleBasedStateMachine):
         super().__init__()
         self.folder = Path(tempfile.mkdtemp(prefix="crashes"))
         self.acknowledged: dict[Digest, bytes] = {}
+        self.free_bytes = 512 * MIB
         self.is_losing_power = False
         self.torn_count = 0  # batches that a power cut may have left with holes
         self.written: list[tuple[int, int, int]] = []  # descriptor, offset, size: not synced yet
@@ -88,19 +90,28 @@ class Crashes(RuleBasedStateMachine):
 
     @rule()
     def reclaim(self) -> None:
-        self.directory.reclaim()
+        self.directory.punch_dead()
 
     @rule()
     def compact(self) -> None:
-        number = compaction.choose(self.directory)
+        number = compaction.choose(self.directory, calm())
         if number is not None:
             self._copy(number)
-            assert compaction.finish(self.directory, Reader(self.directory), number) == []
+            assert compaction.left_behind(self.directory, Reader(self.directory), number) == []
+            compaction.remove_empty(self.directory)
             assert number not in self.directory.volume_numbers()
 
     @rule(loses_index=st.booleans())
+    def remove_empty_volumes_of_a_full_disk_and_crash(self, loses_index: bool) -> None:
+        self.free_bytes = 0
+        compaction.seal_early(self.directory, compaction.PURGE)
+        compaction.remove_empty(self.directory)
+        self.free_bytes = 512 * MIB
+        self._restart(loses_index)
+
+    @rule(loses_index=st.booleans())
     def lose_power_in_a_compaction(self, loses_index: bool) -> None:
-        number = compaction.choose(self.directory)
+        number = compaction.choose(self.directory, calm())
         if number is None:
             return
         self.is_losing_power = True
@@ -167,7 +178,7 @@ class Crashes(RuleBasedStateMachine):
 
     def _open(self) -> Directory:
         calls = DiskCalls(self._write, self._sync)
-        return Directory(self.folder, bytes(16), calls, lambda _: Space(512 * MIB, 512 * MIB))
+        return Directory(self.folder, bytes(16), calls, lambda _: Space(512 * MIB, self.free_bytes))
 
     def _restart(self, loses_index: bool) -> None:
         index = self.folder / "index"

@@ -73,7 +73,7 @@ async def test_an_index_without_space_refuses_writes_and_stays_intact(
         with pytest.raises(Unavailable, match="has no space left"):
             await blobs.put(blob(2)[0], [blob(2)[1]], EPOCH)
         assert not blobs.forget(name, EPOCH)
-        await blobs.depots[0].reclaim()
+        await blobs.depots[0].punch_dead()
         assert await blobs.read(name, 0, len(data)) == data
         rot(blobs, name)
         with pytest.raises(Damaged):

@@ -89,9 +89,7 @@ def test_everything_is_held_after_a_crash_that_lost_the_rows_in_memory(
     second.close()
 
 
-def test_the_next_open_cuts_a_torn_tail_and_preallocates_its_space_again(
-    open_directory: Open, new_blob: Write, crash: Crash
-) -> None:
+def test_the_next_open_cuts_a_torn_tail(open_directory: Open, new_blob: Write, crash: Crash) -> None:
     first = open_directory()
     first.commit([new_blob(1)])
     end = record.RECORDS_START + record.record_bytes(4096)
@@ -101,10 +99,11 @@ def test_the_next_open_cuts_a_torn_tail_and_preallocates_its_space_again(
         file.write(b"torn")
     crash(first)
     second = open_directory()
-    assert len(path.read_bytes()) == limits.volume_bytes_min
-    assert not any(path.read_bytes()[end:])
-    second.close()
     assert path.stat().st_size == end
+    second.commit([new_blob(2)])
+    assert second.volume_numbers() == [1]
+    second.close()
+    assert path.stat().st_size == end + record.record_bytes(4096)
 
 
 def test_a_crash_makes_the_next_open_scan_only_the_current_volume(

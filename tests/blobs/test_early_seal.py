@@ -2,7 +2,6 @@
 
 import contextlib
 import errno
-import os
 import shutil
 from collections.abc import Callable
 from pathlib import Path
@@ -19,6 +18,7 @@ from mys3d.errors import Unavailable
 from mys3d.limits import KIB, MIB
 from mys3d.model.digest import Digest
 from tests.blobs.fuse import Fuse, burning_index
+from tests.blobs.goals import calm
 
 Open = Callable[..., Directory]
 Write = Callable[..., NewBlob]
@@ -44,12 +44,13 @@ def fill(directory: Directory, new_blob: Write, dead_share: int = 3) -> set[int]
 
 
 def compact(directory: Directory) -> None:
-    number = compaction.choose(directory)
+    number = compaction.choose(directory, calm())
     while number is not None:
         step = compaction.copy_step(directory, Reader(directory), number, 0, 64 * MIB)
         assert (step.bad, step.next_offset) == ([], None)
-        assert compaction.finish(directory, Reader(directory), number) == []
-        number = compaction.choose(directory)
+        assert compaction.left_behind(directory, Reader(directory), number) == []
+        compaction.remove_empty(directory)
+        number = compaction.choose(directory, calm())
 
 
 def check(directory: Directory, blob: Build, living: set[int]) -> None:
@@ -65,9 +66,9 @@ def test_the_space_of_small_blobs_in_the_current_volume_is_freed(
 ) -> None:
     directory = open_directory()
     living = fill(directory, new_blob)
-    assert compaction.choose(directory) is None
-    assert compaction.seal_early(directory)
-    assert not compaction.seal_early(directory)  # the next one is empty
+    assert compaction.choose(directory, calm()) is None
+    assert compaction.seal_early(directory, calm())
+    assert not compaction.seal_early(directory, calm())  # the next one is empty
     compact(directory)
     assert directory.volume_numbers() == [2]
     assert directory._active.end < (len(living) + 2) * 61 * KIB
@@ -82,29 +83,28 @@ def test_a_small_or_mostly_live_volume_is_not_sealed_early(
     open_directory: Open, new_blob: Write, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     directory = open_directory()
-    assert not compaction.seal_early(directory)  # there is none yet
+    assert not compaction.seal_early(directory, calm())  # there is none yet
     fill(directory, new_blob, dead_share=1)
-    for seed in range(29):
+    monkeypatch.setattr(limits, "seal_early_bytes_min", 0)
+    for seed in range(14):
         directory.forget(new_blob(seed, LENGTH).digest)
-    assert not compaction.seal_early(directory)  # more than half of it lives
-    for seed in range(29, 32):
+    assert not compaction.seal_early(directory, calm())  # more than three quarters of it live
+    for seed in range(14, 36):
         directory.forget(new_blob(seed, LENGTH).digest)
     monkeypatch.setattr(limits, "seal_early_bytes_min", 4 * MIB)
-    assert not compaction.seal_early(directory)
+    assert not compaction.seal_early(directory, calm())
     monkeypatch.setattr(limits, "seal_early_bytes_min", 2 * MIB)
-    assert compaction.seal_early(directory)
+    assert compaction.seal_early(directory, calm())
     directory.close()
 
 
 def test_punched_out_bytes_count_as_free(open_directory: Open, new_blob: Write) -> None:
     directory = open_directory()
-    directory.commit([new_blob(seed, 256 * KIB) for seed in range(16)])
+    directory.commit([new_blob(seed, 256 * KIB) for seed in range(17)])
     for seed in range(16):
         directory.forget(new_blob(seed, 256 * KIB).digest)
-    assert directory.reclaim() == 16
-    if os.stat(directory.folder / "00000001.volume").st_blocks * 512 > 6 * MIB:
-        pytest.skip("this file system has no holes")
-    assert not compaction.seal_early(directory)
+    assert directory.punch_dead() == 16
+    assert not compaction.seal_early(directory, calm())
     directory.close()
 
 
@@ -115,12 +115,12 @@ def test_a_volume_with_damage_or_without_space_for_its_copies_is_not_sealed(
     fill(directory, new_blob)
     name = blob(0, LENGTH)[0]
     directory.index.quarantine(name, directory.index.find(name))
-    assert not compaction.seal_early(directory)
+    assert not compaction.seal_early(directory, calm())
     directory.commit([new_blob(0, LENGTH)])  # repaired
-    disk.free_bytes = 60 * MIB  # and a little more is left of the volume
-    assert not compaction.seal_early(directory)
+    disk.free_bytes = 12 * MIB  # and a little more is left of the volume
+    assert not compaction.seal_early(directory, calm())
     disk.free_bytes = 300 * MIB
-    assert compaction.seal_early(directory)
+    assert compaction.seal_early(directory, calm())
     directory.close()
 
 
@@ -131,7 +131,7 @@ def test_a_disk_that_is_full_or_broken_while_a_volume_is_sealed(
     living = fill(directory, new_blob)
     disk.allocate_errno = errno.ENOSPC
     with pytest.raises(Unavailable, match="is full"):
-        compaction.seal_early(directory)
+        compaction.seal_early(directory, calm())
     assert directory.offline is None
     disk.allocate_errno = None
     directory.commit([new_blob(COUNT, LENGTH)])  # it goes on, in the next volume
@@ -139,7 +139,7 @@ def test_a_disk_that_is_full_or_broken_while_a_volume_is_sealed(
     with pytest.raises(Unavailable, match="offline"):
         directory.seal(lambda *_: True)
     with pytest.raises(Unavailable, match="offline"):
-        compaction.seal_early(directory)  # nothing is tried any more
+        compaction.seal_early(directory, calm())  # nothing is tried any more
     check(directory, blob, living | {COUNT})
     directory.close()
 
@@ -151,7 +151,7 @@ def test_an_index_that_breaks_during_the_seal_takes_the_directory_offline(
     fill(directory, new_blob)
     break_index(directory)
     with pytest.raises(Unavailable):
-        compaction.seal_early(directory)
+        compaction.seal_early(directory, calm())
     assert directory.is_index_lost
     directory.close()
 
@@ -181,7 +181,7 @@ def crash_at(
         fuse.left = k
         with contextlib.suppress(OSError, Unavailable), monkeypatch.context() as patch:
             patch.setattr(volume, "sync_folder", burning_sync)
-            assert compaction.seal_early(directory)
+            assert compaction.seal_early(directory, calm())
         fuse.left = None
         crash(directory)
         return (fuse.burnt[0] if fuse.burnt else None), living | {COUNT}
@@ -201,7 +201,7 @@ def test_a_crash_at_any_step_keeps_every_live_blob(
             assert directory.gaps_count == 0
             directory.close()
         directory = open_directory()
-        compaction.seal_early(directory)
+        compaction.seal_early(directory, calm())
         compact(directory)  # and the rest of the work can be done
         assert 1 not in directory.volume_numbers()
         check(directory, blob, living)
@@ -209,7 +209,7 @@ def test_a_crash_at_any_step_keeps_every_live_blob(
         if step is None:
             break
         steps.append(step)
-    assert steps == ["flush", "sync", "allocate", "write", "sync", "sync_folder", "add"]
+    assert steps == ["sync", "flush", "allocate", "write", "sync", "sync_folder", "add"]
 
 
 async def test_the_store_seals_by_itself(open_store: Callable[[], BlobStore], new_blob: Write, blob: Build) -> None:

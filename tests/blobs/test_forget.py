@@ -34,7 +34,7 @@ def test_the_space_of_a_large_forgotten_blob_is_freed_and_its_neighbours_stay(
     directory.commit([new_blob(seed, MIB) for seed in range(3)])
     before = allocated(directory)
     directory.forget(blob(1, MIB)[0])
-    assert directory.reclaim() == 1
+    assert directory.punch_dead() == 1
     assert allocated(directory) <= before - MIB + 8 * KIB
     assert directory.index.use_of(1).held_bytes < 2 * MIB + 4 * KIB
     for seed in (0, 2):
@@ -59,7 +59,7 @@ def test_a_blob_forgotten_before_a_crash_is_held_whole_or_not_at_all(
     assert place is not None
     assert Reader(second).read_waiting(name, place, 0, MIB) == data
     second.forget(name)
-    second.reclaim()
+    second.punch_dead()
     crash(second)
     third = open_directory()
     assert third.index.find(name) is None
@@ -75,7 +75,7 @@ def test_a_punched_blob_stays_forgotten_when_the_index_is_rebuilt(
     first.commit([new_blob(1, MIB), NewBlob(digest_of(zeros), [zeros], MIB, 1), new_blob(2, 64 * KIB), new_blob(3)])
     for name in (blob(1, MIB)[0], blob(2, 64 * KIB)[0]):
         first.forget(name)
-    first.reclaim()
+    first.punch_dead()
     first.close()
     shutil.rmtree(first.folder / "index")
     second = open_directory()
@@ -93,7 +93,7 @@ def test_a_file_system_without_holes_works_and_frees_nothing(
     directory = open_directory()
     directory.commit([new_blob(1, MIB)])
     directory.forget(blob(1, MIB)[0])
-    directory.reclaim()
+    directory.punch_dead()
     assert directory.offline is None
     directory.commit([new_blob(1, MIB)])
     assert directory.index.find(blob(1, MIB)[0]) is not None
@@ -107,7 +107,7 @@ def test_a_disk_that_fails_while_punching_goes_offline(
     directory = open_directory()
     directory.commit([new_blob(1, MIB)])
     directory.forget(blob(1, MIB)[0])
-    directory.reclaim()
+    directory.punch_dead()
     assert directory.offline is not None
     directory.close()
 
@@ -133,7 +133,7 @@ async def test_a_read_of_a_punched_blob_finds_nothing_and_reports_no_damage(
 
         def forget_first(digest, place, start, stop):  # type: ignore[no-untyped-def]
             blobs.depots[0].directory.forget(digest)
-            blobs.depots[0].directory.reclaim()
+            blobs.depots[0].directory.punch_dead()
             return real(digest, place, start, stop)
 
         blobs.depots[0]._reader.read_waiting = forget_first
@@ -164,10 +164,11 @@ async def test_the_space_of_a_damaged_record_is_freed_only_after_its_repair(
         with pytest.raises(Damaged):
             await blobs.read(name, 0, 10)
         before = allocated(directory)
-        await blobs.depots[0].reclaim()
+        await blobs.depots[0].punch_dead()
         assert allocated(directory) == before
         await blobs.put(name, [data], GcEpoch(1))
-        await blobs.depots[0].reclaim()
+        before = allocated(directory)
+        await blobs.depots[0].punch_dead()
         assert allocated(directory) <= before - MIB
         assert await blobs.read(name, 0, len(data)) == data
 

@@ -35,7 +35,7 @@ def test_a_later_record_replaces_an_earlier_one_and_is_counted_once(index: Index
     index.add([(A, PLACE), (A, OTHER)], Position(2, 9000))
     assert index.find(A) == OTHER
     assert index.blobs_count == 1
-    assert index.volumes == {1, 2}
+    assert index.volumes == {2}
 
 
 def test_a_quarantined_blob_is_not_held_and_still_stored(index: Index) -> None:
@@ -177,9 +177,10 @@ def test_only_rows_that_name_the_old_place_are_swapped(index: Index) -> None:
 def test_only_an_unused_volume_can_be_dropped_from_the_index(index: Index, tmp_path: Path) -> None:
     index.add([(A, PLACE), (B, OTHER)], Position(2, 9000))
     with pytest.raises(AssertionError, match="in use"):
-        index.drop_volume(1)
+        index.check_unused([1])
     index.forget(A)
-    index.drop_volume(1)
+    index.check_unused([1])
+    index.drop_volumes([1])
     assert index.volumes == {2}
 
 
@@ -195,8 +196,8 @@ def test_held_blobs_are_found_by_their_place(index: Index) -> None:
 def test_a_volume_that_only_counts_as_empty_is_never_dropped(index: Index, tmp_path: Path) -> None:
     index.add([(A, PLACE), (B, OTHER)], Position(2, 9000))
     index._uses[1] = Use(0, 0)
-    with pytest.raises(IndexLost, match="rows name volume 1"):
-        index.drop_volume(1)
+    with pytest.raises(IndexLost, match=r"rows name one of the volumes \[1\]"):
+        index.check_unused([1])
     assert index.find(A) == PLACE
     assert (tmp_path / "index.lost").exists()  # the next open counts again
 

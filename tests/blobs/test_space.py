@@ -46,6 +46,24 @@ def test_a_new_volume_fits_wherever_there_is_space() -> None:
         assert volume_bytes(size) <= reserve_bytes(size, is_shared=False)
 
 
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_a_whole_volume_can_be_copied_on_any_disk_that_blobs_have_filled(is_shared: bool) -> None:
+    for size in [100 * MIB, 512 * MIB, GIB, 10 * GIB, 40 * GIB, 64 * GIB, TIB, 20 * TIB]:
+        full = Space(size, reserve_bytes(size, is_shared), is_shared=is_shared)
+        assert full.room_bytes == 0
+        assert volume_bytes(size) < full.compaction_room_bytes <= full.free_bytes - 16 * MIB
+
+
+def test_copies_of_a_compaction_take_no_room_from_new_blobs_above_the_floor() -> None:
+    assert Space(GIB, 60 * MIB, copied_bytes=10 * MIB).room_bytes == 6 * MIB
+    assert Space(GIB, 17 * MIB, copied_bytes=60 * MIB).room_bytes == MIB
+
+
+@pytest.mark.parametrize(("room", "pressure"), [(500, 0), (200, 0), (100, 0.5), (0, 1), (-1, 1)])
+def test_pressure_rises_over_the_last_fifth_of_a_disk(room: int, pressure: float) -> None:
+    assert Space(1000 * GIB, (2 + room) * GIB).pressure == pressure
+
+
 def test_the_disk_of_a_folder_is_measured(tmp_path: Path) -> None:
     space = measure(tmp_path)
     assert 0 < space.free_bytes <= space.size_bytes

@@ -114,7 +114,7 @@ class Storm:
     async def compact(self) -> None:
         for depot in self.serving().values():
             before = depot.directory.volume_numbers()
-            await depot.reclaim()
+            await depot.punch_dead()
             await depot.compact()
             if before != depot.directory.volume_numbers():
                 self.happened["removed"] = self.happened.get("removed", 0) + 1

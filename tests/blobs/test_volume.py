@@ -112,19 +112,36 @@ def test_a_disk_that_writes_nothing_is_an_error(tmp_path: Path, disk) -> None:
     made.close()
 
 
-def test_a_cut_drops_the_tail_and_preallocates_again(tmp_path: Path, disk) -> None:
+def test_a_cut_drops_the_tail(tmp_path: Path, disk) -> None:
     made = volume.create(tmp_path, HEADER, MIB, disk.calls())
     made.append([b"keep"], 16)
     volume.write_all(disk.calls(), made.fd, [b"torn"], made.end)
-    made.cut(MIB)
-    assert made.size == MIB
+    made.cut()
+    assert made.size == made.end
     assert made.path.read_bytes()[record.RECORDS_START :].rstrip(b"\0") == b"keep"
     made.close()
 
 
-def test_a_cut_on_a_full_disk_does_not_preallocate(tmp_path: Path, disk) -> None:
-    made = volume.create(tmp_path, HEADER, MIB, disk.calls())
-    disk.allocate_errno = errno.ENOSPC
-    made.cut(MIB)
-    assert made.size == made.end
+def test_a_volume_doubles_as_it_grows_up_to_its_limit(tmp_path: Path, disk) -> None:
+    made = volume.create(tmp_path, HEADER, record.RECORDS_START, disk.calls())
+    sizes = []
+    for _ in range(6):
+        made.preallocate(MIB, 7 * MIB)
+        made.end += MIB
+        sizes.append(made.size // MIB)
+    assert sizes == [1, 2, 4, 4, 7, 7]
+    made.close()
+
+
+def test_a_disk_without_room_for_a_whole_step_gives_what_is_needed(tmp_path: Path) -> None:
+    def allocate(fd: int, offset: int, size: int) -> None:
+        if size > 8192:
+            raise OSError(errno.ENOSPC, "full")
+        os.posix_fallocate(fd, offset, size)
+
+    made = volume.create(tmp_path, HEADER, record.RECORDS_START, volume.DiskCalls(allocate=allocate))
+    made.preallocate(100, 8 * MIB)
+    assert made.size == made.end + 100
+    with pytest.raises(OSError, match="full"):
+        made.preallocate(MIB, 8 * MIB)
     made.close()

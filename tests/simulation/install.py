@@ -25,6 +25,7 @@ import mys3d
 from mys3d import limits
 from mys3d.blobs import volume
 from mys3d.blobs.committer import Committer
+from mys3d.blobs.footprint import Holes
 from mys3d.blobs.index import Index
 from mys3d.blobs.store import BlobStore
 from mys3d.consensus import store
@@ -48,6 +49,8 @@ LIMITS = {  # small bodies go through every path of large ones
     "volume_bytes_min": 128 * limits.KIB,
     "volume_bytes_max": 128 * limits.KIB,
     "disk_reserve_bytes_min": 512 * limits.KIB,
+    "preallocation_bytes_min": 16 * limits.KIB,
+    "index_buffer_bytes": 16 * limits.KIB,
     "seal_early_bytes_min": 64 * limits.KIB,
     "carried_rows_max": 24,
     "carried_dropped_max": 8,
@@ -93,6 +96,12 @@ class FreeLocks:
             fcntl.flock(fd, operation)
 
 
+def _holes_at(folder: object) -> Holes:
+    """A disk whose holes are not free passes for an unknown file system, so that holes are punched there too."""
+    disk = machine.disk_of(folder)
+    return Holes.FREE if disk is not None and disk.frees_holes else Holes.UNKNOWN
+
+
 @dataclass(frozen=True, slots=True)
 class SimulatedCalls(volume.DiskCalls):
     """`blobs.volume.DiskCalls` on a simulated disk."""
@@ -102,6 +111,7 @@ class SimulatedCalls(volume.DiskCalls):
     allocate: object = machine.OS.posix_fallocate
     punch: object = machine.OS.punch
     unlink: object = machine.OS.unlink
+    holes: object = _holes_at
 
 
 @dataclass

@@ -1,0 +1,78 @@
+"""What volumes take of a disk is known from their records, whatever `st_blocks` says."""
+
+import errno
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from mys3d.blobs import compaction
+from mys3d.blobs.directory import Directory, NewBlob
+from mys3d.blobs.footprint import Holes, holes_at
+from mys3d.blobs.record import record_bytes
+from mys3d.errors import Unavailable
+from mys3d.limits import KIB, MIB, TIB
+from tests.blobs.goals import calm
+
+Open = Callable[[], Directory]
+Write = Callable[..., NewBlob]
+
+
+def allocated(directory: Directory) -> int:
+    return sum(path.stat().st_blocks * 512 for path in directory.folder.glob("*.volume"))
+
+
+def test_only_known_file_systems_are_trusted_with_holes(tmp_path: Path) -> None:
+    assert holes_at(Path("/proc")) is holes_at(tmp_path / "not there") is Holes.UNKNOWN
+    if "tmpfs /dev/shm tmpfs" in Path("/proc/mounts").read_text():
+        assert holes_at(Path("/dev/shm")) is Holes.FREE
+
+
+@pytest.mark.parametrize("holes", list(Holes))
+def test_a_hole_counts_as_free_only_where_it_is_known_to_be(
+    open_directory: Open, new_blob: Write, disk, holes: Holes
+) -> None:
+    disk.holes = holes
+    directory = open_directory()
+    directory.commit([new_blob(seed, MIB) for seed in range(8)])
+    assert directory.reclaimable_bytes == 0
+    for seed in range(4):
+        directory.forget(new_blob(seed, MIB).digest)
+    assert directory.reclaimable_bytes == 4 * record_bytes(MIB)
+    assert directory.punch_dead() == (0 if holes is Holes.USELESS else 4)
+    for _ in range(2):  # and after a restart
+        if holes is Holes.FREE:
+            assert 0 < directory.reclaimable_bytes < 64 * KIB
+        else:
+            assert directory.reclaimable_bytes == 4 * record_bytes(MIB)
+        assert compaction.choose(directory, calm()) == (None if holes is Holes.FREE else 1)
+        directory.close()
+        directory = open_directory()
+    directory.close()
+
+
+def test_a_hole_that_finds_no_room_is_punched_later(open_directory: Open, new_blob: Write, disk) -> None:
+    directory = open_directory()
+    directory.commit([new_blob(1, MIB)])
+    directory.forget(new_blob(1, MIB).digest)
+    disk.punch_errno = errno.ENOSPC
+    with pytest.raises(Unavailable, match="too full to punch"):
+        directory.punch_dead()
+    assert (directory.offline, directory.reclaimable_bytes) == (None, record_bytes(MIB))
+    disk.punch_errno, disk.free_bytes = None, 0
+    assert directory.punch_dead() == 0  # the index could not be flushed
+    disk.free_bytes = 300 * MIB
+    assert directory.punch_dead() == 1
+    assert directory.reclaimable_bytes < 16 * KIB
+    directory.close()
+
+
+def test_an_almost_empty_directory_takes_almost_nothing_of_a_large_disk(
+    open_directory: Open, new_blob: Write, disk
+) -> None:
+    disk.size_bytes = disk.free_bytes = TIB
+    for seed in range(2):
+        directory = open_directory()
+        directory.commit([new_blob(seed)])
+        assert allocated(directory) < 2 * MIB
+        directory.close()
