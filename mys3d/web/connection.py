@@ -17,6 +17,7 @@ import trio
 
 from mys3d import limits
 from mys3d.places import origin_of
+from mys3d.web import in_flight
 from mys3d.web.direct import Stream
 from mys3d.web.exchange import EXCHANGE, TLS_VERSION, Exchange
 from mys3d.web.front_config import App, FrontConfig
@@ -135,7 +136,11 @@ class Connection:
         """Let the application answer one request; True when another may follow on this connection."""
         exchange = Exchange(self._wire, head, self._config.lobby, self._guest.origin, has_place)
         scope["extensions"][EXCHANGE] = exchange
-        await self._app(scope, exchange.receive, exchange.send, trio.to_thread.run_sync, trio.from_thread.run)
+        in_flight.begin(exchange)
+        try:
+            await self._app(scope, exchange.receive, exchange.send, trio.to_thread.run_sync, trio.from_thread.run)
+        finally:
+            in_flight.end(exchange)
         if not exchange.is_complete:
             self._wire.reset()
             log.error("a response was not completed", method=head.method, path=head.raw_path)

@@ -16,6 +16,7 @@ from mys3d.errors import S3Error, Unavailable
 from mys3d.meters import Counter, Gauge, Histogram
 from mys3d.ports import SPENT, Event, Spent
 from mys3d.s3.message import BodySource, KnownBody, Request, Response, Sent
+from mys3d.web import in_flight
 from mys3d.web.complaint import Complaint
 from mys3d.web.exchange import EXCHANGE, TLS_VERSION, Exchange
 from mys3d.web.refusal import slow_down
@@ -235,6 +236,7 @@ async def _send_open_ended(
     response: Response, body: AsyncIterator[bytes | memoryview], exchange: Exchange, turn: Turn | None
 ) -> None:
     """Such a response mostly waits, so it gives up its turn. Its operation limits how many there are."""
+    in_flight.end(exchange)
     if turn is not None:
         turn.leave()
     try:

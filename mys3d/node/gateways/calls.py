@@ -78,6 +78,7 @@ class Report(msgspec.Struct, frozen=True):
     counts: Counts
     key_uses: dict[AccessKey, Instant]
     unaudited_count: int
+    ended_before: float = 0.0  # as in `web.in_flight`
 
 
 class Client(msgspec.Struct, frozen=True):

@@ -4,6 +4,7 @@ Law: every frame to the gateway carries the registry's present state, so the row
 barrier and each command that has returned.
 """
 
+import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from socket import socket
@@ -50,6 +51,7 @@ class Desk(NodeSide, Lookups):
         self.line: Final = line
         self.feed: Final = feed
         self.load = Load()
+        self.ended_before = time.monotonic()  # its requests that began earlier have ended
         self.is_ready = False  # it has reported
         self.silent_ticks = 0
         self._parts: Final = parts
@@ -163,6 +165,7 @@ class Desk(NodeSide, Lookups):
 
     def report(self, report: Report) -> None:
         self.load, self.is_ready, self.silent_ticks = report.load, True, 0
+        self.ended_before = report.ended_before
         self.feed.release(report.state)
         self._set_in_flight(report.in_flight)
         meters.add_counts(report.counts)

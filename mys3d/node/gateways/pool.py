@@ -129,6 +129,10 @@ class Pool:
                 is_quiet = not self.is_attentive and self._config.gateways is None
                 await trio.sleep(limits.gateway_look_seconds if is_quiet else limits.gateway_tick_seconds)
 
+    def ended_before(self) -> list[float]:
+        """`web.in_flight.ended_before` of each gateway, as it last reported."""
+        return [child.desk.ended_before for child in self._children]
+
     # --- inside
 
     def _roomiest(self) -> _Child | None:

@@ -33,6 +33,7 @@ from mys3d.node.services import services_of
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.operations.dispatch import dispatch
 from mys3d.ports import Blobs, Peers, Ports, Registry
+from mys3d.web import in_flight
 from mys3d.web.certificate import Certificate, checked_certificate
 from mys3d.web.deadlines import Deadlines
 from mys3d.web.forwarded import Proxies
@@ -144,5 +145,13 @@ class Gateway(GatewaySide):
             CPU.add(self._cpu_seconds - before)
             left_out, self._audit.left_out = self._audit.left_out, 0
             counts, uses = meters.take_counts(), self._services.key_uses.take()
-            report = Report(self._rows.state, self._load.take(), IN_FLIGHT.series[()], counts, uses, left_out)
+            report = Report(
+                self._rows.state,
+                self._load.take(),
+                IN_FLIGHT.series[()],
+                counts,
+                uses,
+                left_out,
+                in_flight.ended_before(),
+            )
             self._front.line.tell(NodeSide.report, report)
