@@ -14,6 +14,7 @@ from mys3d.admin.calls import CALLS, Call, Request
 from mys3d.admin.console import Links
 from mys3d.duties.history import History
 from mys3d.duties.recent import Recent
+from mys3d.duties.reclaim import Reclaimer
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.usage import Usage
@@ -46,6 +47,7 @@ class Services:
     links: Links
     steps: History
     recent: Recent
+    reclaimer: Reclaimer
 
     @property
     def vault(self) -> Vault:

@@ -30,6 +30,7 @@ COMMANDS: Final = {
     "env": ("mys3d.cli.access", "env", "Print what a client needs, as lines for a shell."),
     "config": ("mys3d.cli.configuration", "config", "Look at the configuration."),
     "scrub": ("mys3d.cli.scrub", "scrub", "Read every blob again, and replace what has rotted."),
+    "reclaim": ("mys3d.cli.reclaim", "reclaim", "Free the space of deleted objects now, on all nodes."),
     "lost": ("mys3d.cli.damage", "lost", "List the objects without a good copy, or give them up."),
     "settings": ("mys3d.cli.cluster", "settings", "Show or change the settings of the whole cluster."),
     "xray": ("mys3d.cli.xray", "xray", "Read all copies of an object now, and say which are good."),

@@ -7,6 +7,7 @@ protect running downloads, garbage is deleted by the second walk that finds it, 
 Source: docs/decisions/0010-garbage-collection-without-clocks.md; its model is tests/duties/gc_model.py.
 """
 
+import math
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
@@ -49,6 +50,8 @@ class Tally:
 
     garbage: list[int] = field(default_factory=lambda: [0, 0])  # blobs and bytes that are still there
     deleted: list[int] = field(default_factory=lambda: [0, 0])
+    kept_bytes: int = 0  # as in `Collector`
+    overdue_bytes: int = 0
 
 
 class Collector:
@@ -58,9 +61,18 @@ class Collector:
         self._ports: Final = ports
         self._missing: Final = missing
         self._floor: GcEpoch | None = None  # the epoch after the barrier of this start; None: not passed yet
-        self._walked = GcEpoch(0)  # the epoch of the last walk
+        self.walked = GcEpoch(0)  # the epoch of the last walk
+        self.kept_bytes = 0  # of garbage that the last walk could not delete, though it was not the first to find it
+        self.overdue_bytes = 0  # ... and neither could the walk before. Both count all garbage while none may go
+        self._hurried_until = -math.inf  # on the clock of trio
         self._seen: dict[Partition, array[int]] = {}  # what the last walk found unnamed, by `_mark`, in order
+        self._kept: dict[Partition, array[int]] = {}  # those of them that count in `kept_bytes`
         self.duty: Final = Duty(ports, "collection", self._look, self._rest_seconds)
+
+    def hurry(self) -> None:
+        """Walk at once if there is a new epoch, and without rests for the next seconds."""
+        self._hurried_until = trio.current_time() + limits.reclaim_silence_seconds
+        self.duty.wake()
 
     def _rest_seconds(self) -> float:
         return 0.0 if self._floor is None else look_seconds(self._ports)
@@ -69,7 +81,7 @@ class Collector:
         """Walk once in each epoch."""
         if self._floor is None:
             await self._pass_barrier()
-        if queries.gc_epoch(self._ports.registry.view()) != self._walked:
+        if queries.gc_epoch(self._ports.registry.view()) != self.walked:
             await self.walk()
 
     async def _pass_barrier(self) -> None:
@@ -88,10 +100,11 @@ class Collector:
             found, following = await self._ports.registry.scan(stored_from(self._ports.blobs, following))
             for each in found:
                 await self._visit(each, tally)
-            took = trio.current_time() - started
+            took = 0.0 if started < self._hurried_until else trio.current_time() - started
             self.duty.work.share = following / limits.partitions_count
             await trio.sleep(min(limits.gc_rest_factor * took, limits.gc_rest_seconds_max))
-        self._walked, self.duty.work.share = epoch, None
+        self.walked, self.duty.work.share = epoch, None
+        self.kept_bytes, self.overdue_bytes = tally.kept_bytes, tally.overdue_bytes
         meter = self._ports.garbage
         meter.blobs_count, meter.bytes_count = tally.garbage
         meter.deleted_blobs_count += tally.deleted[0]
@@ -106,18 +119,25 @@ class Collector:
                 await self._drop_surplus(stored.partition, stored.named[start : start + limits.gc_questions_max], tally)
 
     async def _delete_unnamed(self, stored: Stored, tally: Tally) -> None:
-        before = self._seen.get(stored.partition)
         left: array[int] = array("Q")
+        kept: array[int] = array("Q")
+        seen_before, kept_before = self._seen.get(stored.partition, ()), self._kept.get(stored.partition, ())
+        is_barred = bool(stored.unnamed) and not self._may_delete()
         for number, blob in enumerate(stored.unnamed, 1):
             mark = _mark(blob.digest)
-            if before is not None and _has(before, mark) and self._delete(stored.partition, blob):
+            is_due = _has(seen_before, mark)
+            if is_due and self._delete(stored.partition, blob):
                 _count(tally.deleted, blob)
             else:
                 left.append(mark)
                 _count(tally.garbage, blob)
+                if is_due or is_barred:
+                    kept.append(mark)
+                    tally.kept_bytes += blob.length
+                    tally.overdue_bytes += blob.length if is_barred or _has(kept_before, mark) else 0
             if number % limits.gc_deletes_at_once == 0:
                 await trio.lowlevel.checkpoint()
-        self._seen[stored.partition] = left
+        self._seen[stored.partition], self._kept[stored.partition] = left, kept
 
     def _delete(self, partition: Partition, blob: BlobRef) -> bool:
         """Delete a blob if it may go at this moment. Not a coroutine: nothing is applied or pushed in between."""
@@ -233,7 +253,7 @@ def _mark(digest: Digest) -> int:
     return int.from_bytes(digest[1:9], "big")
 
 
-def _has(marks: "array[int]", mark: int) -> bool:
+def _has(marks: Sequence[int], mark: int) -> bool:
     position = bisect_left(marks, mark)
     return position < len(marks) and marks[position] == mark
 

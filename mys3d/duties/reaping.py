@@ -34,9 +34,10 @@ async def reap(ports: Ports) -> None:
     for command in given_up:
         await ports.registry.propose(command)
     for body in bodies:
-        await _reap(ports, body)
+        await reap_body(ports, body)
 
 
-async def _reap(ports: Ports, body: BodyId) -> None:
+async def reap_body(ports: Ports, body: BodyId) -> None:
+    """Raises Rejected if another node does the same, Unavailable, OutcomeUnknown."""
     while (cursor := queries.reapable_from(ports.registry.view(), body)) is not None:
         await ports.registry.propose(Reap(body, cursor))

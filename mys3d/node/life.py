@@ -6,6 +6,7 @@ Law: up, the parts start one after the other, then the duties, then the front. D
 flight, leadership is handed over, then duties and parts end.
 """
 
+import time
 from collections.abc import Callable
 from contextlib import aclosing
 from dataclasses import dataclass, replace
@@ -47,6 +48,7 @@ from mys3d.duties.lifecycle import lifecycle
 from mys3d.duties.membership import Membership
 from mys3d.duties.reaping import reaping
 from mys3d.duties.recent import Recent
+from mys3d.duties.reclaim import Reclaimer
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.replication import Replicator
 from mys3d.duties.rotation import rotation
@@ -90,6 +92,7 @@ from mys3d.peers.join import token_for
 from mys3d.peers.network import PeerNetwork
 from mys3d.ports import Ports
 from mys3d.registry import queries
+from mys3d.web import in_flight
 from mys3d.web.admin_guard import Guard
 from mys3d.web.app import admin_app, s3_app
 from mys3d.web.certificate import Certificate, checked_certificate
@@ -123,6 +126,8 @@ class Restarting(Exception):
 
 class Node:
     """Everything of one node, wired up. `stop` begins its shutdown."""
+
+    pool: Pool | None = None  # None: there are no gateways
 
     def __init__(
         self,
@@ -179,8 +184,10 @@ class Node:
         self.access_logs, self.own_budget = AccessLogs(), BufferBudget()  # of objects that the store writes itself
         self.recent = Recent(clock, config.slow_request_ms)
         self.listeners = Listeners()
+        self.collector = Collector(ports, self.missing)
+        self.reclaimer = Reclaimer(ports, self.collector, self._busy_seconds)
         self.duties = self._background()
-        service = Service(ports, self.missing, self.scrub, self._tell)
+        service = Service(ports, self.missing, self.scrub, self.reclaimer.answering(self._tell))
         inbound.attach(service, self.consensus, self.network.address_of)
 
     def _watch(self) -> None:
@@ -223,7 +230,8 @@ class Node:
             Comparison(self.ports).duty,
             Epochs(self.ports).duty,
             Events(self.ports, self.keys.vault).duty,
-            Collector(self.ports, self.missing).duty,
+            self.collector.duty,
+            *self.reclaimer.duties,
             rotation(self.ports, self.keys, self.identity.certificate, self._new_authority),
             *self.acquaintances.duties,
             self.filling.duty,
@@ -371,7 +379,13 @@ class Node:
     def _gateways(self, services: Services) -> Pool | None:
         if self.config.gateways == 0 or not machine.IS_SUPPORTED:
             return None
-        return Pool(self.config, Parts(services, self.audit, self.recent, self.blobs.locate), self.store)
+        self.pool = Pool(self.config, Parts(services, self.audit, self.recent, self.blobs.locate), self.store)
+        return self.pool
+
+    def _busy_seconds(self) -> float:
+        """For how long the oldest request has been running, here or in a gateway."""
+        oldest: float = min([in_flight.ended_before(), *(self.pool.ended_before() if self.pool else ())])
+        return time.monotonic() - oldest
 
     def _admin_services(self) -> AdminServices:
         """What the calls of the admin API may use."""
@@ -394,6 +408,7 @@ class Node:
             Links(founding.console_address(self.config)),
             self.history,
             self.recent,
+            self.reclaimer,
         )
 
     def _new_authority(self) -> Authority:

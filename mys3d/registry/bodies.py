@@ -131,10 +131,12 @@ def bodies_expired(reader: Reader, at: Instant) -> list[BodyId]:
     return list(islice(found, limits.reap_bodies_max))
 
 
-def bodies_dead(reader: Reader, died_until: Instant) -> list[tuple[BodyId, DeadBody]]:
+def bodies_dead(reader: Reader, died_until: Instant, count_max: int | None = None) -> list[tuple[BodyId, DeadBody]]:
     """Some bodies that died at or before an instant, of the oldest 10,000 dead ones."""
     rows = ((keys.body_id(key), decode_dead(row)) for key, row in first_rows(reader, keys.DEAD_BODIES))
-    return list(islice((found for found in rows if found[1].died_at <= died_until), limits.reap_bodies_max))
+    return list(
+        islice((found for found in rows if found[1].died_at <= died_until), count_max or limits.reap_bodies_max)
+    )
 
 
 class StageExtent(msgspec.Struct, frozen=True, array_like=True, tag="stage"):

@@ -28,7 +28,7 @@ async def node(make_grid: Any, make_keychain: Any) -> Services:
     first = (await make_grid(1))[0]
     keys = make_keychain(first.ports)
     parts = first.ports, first.missing, first.scrub, keys
-    unused = None, None, None, None
+    unused = None, None, None, None, None
     return Services(*parts, None, "us-east-1", None, bytes.hex, tuple, Usage(first.ports), *unused)  # type: ignore[arg-type] # as are two more
 
 

@@ -107,6 +107,7 @@ async def root(
         None,
         None,
         None,
+        None,
     )  # type: ignore[arg-type] # those that are None are not used
     return Caller(Client(services, node.blobs, region=""), parts)
 

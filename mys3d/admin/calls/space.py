@@ -1,4 +1,4 @@
-"""Calls about usage, quotas and the trash.        Floor: admin (pure)."""
+"""Calls about usage, quotas, the trash and reclaiming space.        Floor: admin (pure)."""
 
 from typing import Annotated
 
@@ -34,6 +34,14 @@ class SetQuota(Request, frozen=True):
     user: Annotated[str, Meta(description="Or the user whose buckets are limited together.")] = ""
     bytes_max: Annotated[int | None, Meta(description="Bytes, at least 1. Without it: no such limit.")] = None
     objects_max: Annotated[int | None, Meta(description="Objects, at least 1. Without it: no such limit.")] = None
+
+
+@call("reclaim", "reclaim.reclaim", Right.CHANGE, reads=lambda request: request.only_show)
+class Reclaim(Request, frozen=True):
+    """Begin to free the space of deleted objects on all nodes, and show how far that is."""
+
+    all: Annotated[bool, Meta(description="Leave no byte of deleted objects in volumes, journals or registry.")] = False
+    only_show: Annotated[bool, Meta(description="Begin nothing: show the last run that this node led.")] = False
 
 
 @call("trash-set", "trash.set_trash", Right.CHANGE)

@@ -1,0 +1,16 @@
+"""Begins a run of `duties.reclaim`, or tells how far it is.        Floor: admin. Called by: the calls.
+
+Law: the call returns at once; the run goes on whether or not anyone asks again.
+"""
+
+import trio
+
+from mys3d.admin import calls
+from mys3d.duties.reclaim import Progress, Reclaimer
+
+
+async def reclaim(reclaimer: Reclaimer, request: calls.Reclaim) -> Progress:
+    await trio.lowlevel.checkpoint()
+    if not request.only_show:
+        reclaimer.start(purges=request.all)
+    return reclaimer.progress()
