@@ -165,13 +165,18 @@ syncs: setup ## Count the syncs of small PUTs and of idle nodes, and slow all sy
 scale: setup ## Measure how costs grow from 10^3 to 10^6 objects
 	@$(BIN)/python -m bench.scale --out $(BENCH)/scale $(ARGS)
 
-# What chaos and power-cuts need beside root, on Debian and similar systems.
-campaign-tools: ## Install what chaos and power-cuts need (root, Debian)
-	apt-get install -y iproute2 iptables e2fsprogs util-linux
+# What chaos, power-cuts and space need beside root, on Debian and similar systems.
+campaign-tools: ## Install what chaos, power-cuts and space need (root, Debian)
+	apt-get install -y iproute2 iptables e2fsprogs xfsprogs btrfs-progs util-linux
 
 # A real node on a disk of 400 MB, filled and freed 20 times; one full node of three. Needs root.
 disk-full: setup ## Fill and free a disk 20 times (root)
 	@$(BIN)/python -m pytest -s -m campaign tests/system/test_disk_full.py
+
+# Real nodes on ext4, XFS and btrfs, filled with small objects, large ones and a mix. Needs root, and campaign-tools.
+.PHONY: space
+space: setup ## Fill disks of three file systems, delete, and see the space return (root)
+	@$(BIN)/python -m pytest -s -m campaign tests/system/test_space.py
 
 # 500 flipped bits in the volumes of one of three real nodes: no wrong byte, nothing lost, all found and healed.
 corrupt: setup ## Flip 500 bits in the volumes of a node

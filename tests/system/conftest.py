@@ -189,17 +189,17 @@ def bucket(shared_cluster: DevCluster) -> str:
 
 
 @pytest.fixture
-def loop_disk(tmp_path: Path) -> Iterator[Callable[[int], Path]]:
-    """Mount an ext4 file system of so many bytes on a loop device, which needs root; it is unmounted at the end."""
+def loop_disk(tmp_path: Path) -> Iterator[Callable[..., Path]]:
+    """Mount a file system of so many bytes on a loop device, which needs root; it is unmounted at the end."""
     mounted: list[Path] = []
 
-    def mount(size: int) -> Path:
+    def mount(size: int, kind: str = "ext4") -> Path:
         image, folder = tmp_path / f"image{len(mounted)}", tmp_path / f"disk{len(mounted)}"
         folder.mkdir()
         with image.open("wb") as file:
             file.truncate(size)
         try:
-            subprocess.run(["mkfs.ext4", "-q", str(image)], check=True, capture_output=True)
+            subprocess.run([f"mkfs.{kind}", "-q", str(image)], check=True, capture_output=True)
             subprocess.run(["mount", "-o", "loop", str(image), str(folder)], check=True, capture_output=True)
         except (OSError, subprocess.CalledProcessError) as error:
             pytest.skip(f"a loop device cannot be mounted here: {error}")
