@@ -87,7 +87,7 @@ groups:
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
           description: >-
-            Add a disk or join a node, or delete objects: their space comes back within 20 minutes.
+            Add a disk or join a node, or delete objects and run `mys3d reclaim`.
 
       - alert: Mys3dDiskTakesNothing
         expr: mys3d_disk_writable == 0 and mys3d_disk_offline == 0
