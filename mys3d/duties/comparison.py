@@ -14,6 +14,7 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.duty import Duty
+from mys3d.duties.idleness import Idleness
 from mys3d.errors import Unavailable
 from mys3d.model.names import LogIndex, NodeId
 from mys3d.ports import Compared, Ports
@@ -64,17 +65,28 @@ def differing_nodes(compared: Mapping[NodeId, tuple[Compared, ...]]) -> tuple[No
 
 
 class Comparison:
-    """The comparisons of one node. The leader makes them continuously, any node on demand."""
+    """The comparisons of one node. The leader makes them until the cluster is idle, any node on demand."""
 
     def __init__(self, ports: Ports) -> None:
         self._ports: Final = ports
+        self._idleness: Final = Idleness(ports)
+        self._ends_left = 0  # how often the last row has to be reached before all were compared since the last news
         self.duty: Final = Duty(ports, "comparison", self._go_on, limits.compare_tick_seconds, leader_only=True)
 
     async def _go_on(self) -> None:
         """Compare the range after the last one. Every node remembers it, so a new leader continues there."""
-        if not self.behind():
-            compared = self._ports.registry.status().compared
-            await self.step(compared[-1].next_start if compared else b"")
+        if self.behind():
+            return
+        compared = self._ports.registry.status().compared
+        start = compared[-1].next_start if compared else b""
+        if await self._idleness.has_news():
+            self._ends_left = 2 if start else 1
+        if self._ends_left:
+            finding = await self.step(start)
+            if not self._idleness.others.keys().isdisjoint(finding.silent):  # it is there, and was not compared
+                self._ends_left = 2
+            if not finding.next_start:
+                self._ends_left -= 1
 
     def behind(self) -> tuple[str, ...]:
         """Members that are not upgraded yet: they may encode the same value differently, which is not damage."""

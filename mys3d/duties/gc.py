@@ -19,6 +19,7 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.duty import Duty, caught_up
+from mys3d.duties.idleness import Idleness
 from mys3d.duties.repair import MissingCopies
 from mys3d.engine.holdings import look_seconds, period_seconds
 from mys3d.engine.homes import is_home
@@ -191,7 +192,7 @@ class Collector:
 
 class Epochs:
     """Advances the epoch of garbage collection: while this node leads, about once per period, never twice in one, and
-    not while a backup runs.
+    not while a backup runs or the cluster is idle.
 
     Safety does not depend on the pace. It decides how soon space is freed, and how long a write may take between two
     touches.
@@ -201,12 +202,32 @@ class Epochs:
         self._ports: Final = ports
         self._seen = GcEpoch(0)
         self._since = 0.0  # trio time at which this node first saw the current epoch
+        self._idleness: Final = Idleness(ports)
+        self._holdings: dict[NodeId, int] = {}  # the blobs of each member at the last look
+        self._epochs_left = 0  # before a pause
         self.duty: Final = Duty(ports, "epochs", self._look, partial(look_seconds, ports))
 
     async def _look(self) -> None:
         following = self._due()
-        if following is not None:
+        if following is None:
+            return
+        if await self._may_have_garbage():
+            self._epochs_left = limits.gc_idle_epochs
+        if not self._epochs_left:
+            self._since = trio.current_time()
+        elif self._due() == following:  # a backup may have begun meanwhile
             await self._ports.registry.propose(BumpGcEpoch(following))
+            self._epochs_left -= 1
+
+    async def _may_have_garbage(self) -> bool:
+        """An upload that failed leaves blobs and no entry, so the numbers of blobs count as well."""
+        ports, has_news = self._ports, await self._idleness.has_news()
+        others = self._idleness.others
+        before = self._holdings
+        self._holdings = {node: status.disk.blobs_count for node, status in others.items()}
+        self._holdings[ports.node] = ports.blobs.usage().blobs_count
+        has_garbage = ports.garbage.blobs_count > 0 or any(status.garbage.blobs_count for status in others.values())
+        return has_news or has_garbage or self._holdings != before
 
     def _due(self) -> GcEpoch | None:
         """The next epoch, when this node leads and the current one is a period old."""

@@ -66,6 +66,7 @@ gather_count_max: Final = 32  # ... or once so many wait for it: more would save
 rows_ahead_max: Final = 64  # that a scan of a snapshot reads at once
 compare_rows_max: Final = 20_000  # rows in one comparison of the nodes: about 25 ms of a thread
 compare_tick_seconds: Final = 30.0  # between two of them: a million rows are compared in 25 minutes
+idle_pause_seconds: Final = 86_400.0  # comparisons and epochs of an idle cluster begin again after this
 compare_wait_seconds: Final = 5.0  # the other nodes have this long to report their checksum
 compared_kept_max: Final = 8  # checksums that a node remembers
 log_keep_entries: Final = 20_000  # applied entries kept for nodes that lag a little; half as many more before a cut

@@ -155,6 +155,7 @@ backup_chunk_rows: Final = 4096  # rows of a backup are written in files of abou
 backup_chunk_bytes_max: Final = 8 * MIB  # ... and of this size at most
 backup_lock_seconds: Final = 1800.0  # a run that was silent for this long is dead; as in restic
 backup_lock_renewal_seconds: Final = 60.0
+gc_idle_epochs: Final = 6  # without any news before epochs pause: two after a start, two for touches, two walks
 gc_looks_per_period: Final = 4  # how often the epoch is checked ...
 gc_look_seconds_max: Final = 30.0  # ... but at least this often
 gc_step_blobs: Final = 1_000  # blobs that one step of a walk checks: about 10 ms in a thread

@@ -15,7 +15,7 @@ from mys3d.errors import Unavailable
 from mys3d.model.names import LogIndex, NodeId
 from mys3d.ports import Compared
 from mys3d.registry import codec, keys, queries
-from mys3d.registry.commands import CompareRows, CondemnRows, UpdateMember
+from mys3d.registry.commands import ChangeSettings, CompareRows, CondemnRows, UpdateMember
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 A, B, C = NodeId("a"), NodeId("b"), NodeId("c")
@@ -119,7 +119,10 @@ async def test_the_leader_compares_again_and_again_and_the_others_do_not(
     )
     for node in grid.nodes:
         await nursery.start(run_duties, [Comparison(node.ports).duty])
-    await trio.sleep(3.5 * limits.compare_tick_seconds)
+    await trio.sleep(0.5 * limits.compare_tick_seconds)
+    for _ in range(3):
+        await grid[0].ports.registry.propose(ChangeSettings())
+        await trio.sleep(limits.compare_tick_seconds)
     assert len(compared) == 3
 
 

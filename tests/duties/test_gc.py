@@ -383,8 +383,8 @@ async def test_a_short_period_is_kept_too(make_grid: MakeGrid, nursery: trio.Nur
     await grid[0].ports.registry.propose(ChangeSettings(gc_period_ms=200))
     for node in grid.nodes:
         await nursery.start(run_duties, [Epochs(node.ports).duty])
-    await trio.sleep(10.0)
-    assert 30 <= epoch_of(grid) <= 51
+    await trio.sleep(1.1)
+    assert 4 <= epoch_of(grid) <= 6
 
 
 async def test_while_nothing_can_be_committed_the_duty_waits(

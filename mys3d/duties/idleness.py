@@ -1,0 +1,63 @@
+"""Whether periodic work may pause, so that the disks of an idle cluster rest.        Floor: duties.
+
+Called by: comparison, gc. Each of their steps is a log entry, which every node syncs.
+Law: work pauses only after it has been finished once since anything happened that could give it more to do, and never
+for longer than `limits.idle_pause_seconds`. Finding that out writes nothing.
+Source: docs/decisions/0054-slow-and-idle-disks.md.
+"""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+import trio
+
+from mys3d import limits
+from mys3d.errors import Unavailable
+from mys3d.model.names import NodeId
+from mys3d.ports import AppliedEntry, NodeStatus, Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import BumpGcEpoch, CompareRows
+
+
+class Idleness:
+    """Notices, for one duty of the leader, what has happened since it last looked."""
+
+    def __init__(self, ports: Ports) -> None:
+        self.others: dict[NodeId, NodeStatus] = {}  # the members that answered at the last look
+        self._ports: Final = ports
+        self._has_changed = True
+        self._due_at = 0.0  # on the clock of trio
+        ports.registry.subscribe(self._on_applied)
+        ports.registry.on_replaced(self._on_replaced)
+
+    async def has_news(self) -> bool:
+        """True when rows have changed, a member has come, gone or restarted, or a pause has lasted long enough."""
+        before, self.others = self.others, await self._ask_others()
+        is_same = before.keys() == self.others.keys() and all(
+            status.up_seconds >= before[node].up_seconds for node, status in self.others.items()
+        )
+        if is_same and not self._has_changed and trio.current_time() < self._due_at:
+            return False
+        self._has_changed, self._due_at = False, trio.current_time() + limits.idle_pause_seconds
+        return True
+
+    async def _ask_others(self) -> dict[NodeId, NodeStatus]:
+        ports, answers = self._ports, dict[NodeId, NodeStatus]()
+
+        async def ask(node: NodeId) -> None:
+            with suppress(Unavailable):  # its return will be news
+                answers[node] = await ports.peers.status(node)
+
+        others = [member.id for member in queries.members(ports.registry.view()) if member.id != ports.node]
+        async with trio.open_nursery() as nursery:
+            for node in filter(ports.peers.reachable, others):
+                nursery.start_soon(ask, node)
+        return answers
+
+    def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
+        if not self._has_changed:
+            self._has_changed = not all(isinstance(entry.command, (CompareRows, BumpGcEpoch)) for entry in entries)
+
+    def _on_replaced(self) -> None:
+        self._has_changed = True
