@@ -14,23 +14,19 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.access import Rights
 from mys3d.model.names import UserId
+from mys3d.per_run import per_run
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import PutPolicy, SetRights
 from mys3d.registry.rights import holders_of, of_group, of_user
 from mys3d.registry.transaction import Reader
 
-_TURN: Final = trio.lowlevel.RunVar[trio.Lock]("turn of changes of policies")
+_turn: Final = per_run(trio.Lock)
 
 
 async def propose_within_limit(ports: Ports, command: SetRights | PutPolicy) -> None:
     """Raises Rejected (TOO_LARGE, and those of the command), Unavailable, OutcomeUnknown."""
-    try:
-        turn = _TURN.get()
-    except LookupError:
-        turn = trio.Lock()
-        _TURN.set(turn)
-    async with turn:  # or two changes could each find room for itself
+    async with _turn():  # or two changes could each find room for itself
         await ports.registry.barrier()
         await ports.registry.scan(lambda reader: _check(reader, command))
         await ports.registry.propose(command)

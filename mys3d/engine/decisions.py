@@ -16,6 +16,7 @@ from mys3d.engine.identities import identified_briefly, identifying
 from mys3d.model.access import ROOT_ACCOUNT, account_number, scoped
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import UserId
+from mys3d.per_run import per_run
 from mys3d.policy.decide import ANONYMOUS, Attached, Resource, Verdict, decide, deciding, is_abroad
 from mys3d.policy.facts import Context, Principal, names_of
 from mys3d.policy.language import EVERYONE, Policy
@@ -28,7 +29,7 @@ from mys3d.registry.owners import owner_element
 from mys3d.registry.transaction import Reader
 
 T = TypeVar("T")
-_TURN: Final = trio.lowlevel.RunVar[trio.Lock]("turn of slices")
+_turn: Final = per_run(trio.Lock)
 _POLICY_WORK: Final = 5  # of looking one up, and one more for each `_POLICY_CHARS` of it
 _POLICY_CHARS: Final = 1024
 
@@ -89,14 +90,6 @@ async def in_slices(steps: Steps[T], budget: Budget) -> T:
             budget.paused_at = budget.spent
             done = budget.advance(steps, limits.decision_slice_work)
     return done[0]
-
-
-def _turn() -> trio.Lock:
-    try:
-        return _TURN.get()
-    except LookupError:
-        _TURN.set(trio.Lock())
-        return _TURN.get()
 
 
 def _measured(caller: Principal, of_bucket: Policy | None) -> tuple[int, int]:

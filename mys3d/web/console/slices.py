@@ -11,10 +11,11 @@ from typing import Final, TypeVar
 import trio
 
 from mys3d import limits
+from mys3d.per_run import per_run
 
 T = TypeVar("T")
-_TURN: Final = trio.lowlevel.RunVar[trio.Semaphore]("turn of pages")
-_LISTS: Final = trio.lowlevel.RunVar[trio.Semaphore]("lists that pages read")
+_turn: Final = per_run(trio.Lock)
+_lists: Final = per_run(lambda: trio.Semaphore(limits.console_lists_max))
 
 
 async def in_slices(items: Iterable[T]) -> AsyncIterator[T]:
@@ -28,18 +29,10 @@ async def in_slices(items: Iterable[T]) -> AsyncIterator[T]:
 
 
 async def pause() -> None:
-    async with _shared(_TURN, 1):
+    async with _turn():
         await trio.sleep(limits.console_pause_seconds)
 
 
 def room_for_list() -> trio.Semaphore:
     """Hold it while a list of S3 is fetched and read: with long keys that takes 10 MB."""
-    return _shared(_LISTS, limits.console_lists_max)
-
-
-def _shared(place: trio.lowlevel.RunVar[trio.Semaphore], count: int) -> trio.Semaphore:
-    try:
-        return place.get()
-    except LookupError:
-        place.set(trio.Semaphore(count))
-        return place.get()
+    return _lists()
