@@ -68,7 +68,7 @@ class CreateBucket(AclHeaders, frozen=True):
 
 async def _granted(call: Call, request: CreateBucket) -> Granted:
     grants = await _grants(call, request, ownership_of(request.object_ownership))
-    return granting.by_bucket_acl(request.bucket, call.caller.user, (), grants or ())
+    return granting.by_bucket_acl(BucketName(request.bucket), call.caller.user, (), grants or ())
 
 
 @operation("PUT", "/{Bucket}", CreateBucket, grants=_granted)

@@ -1,7 +1,8 @@
 """What a change of a policy, an ACL or a block of public access gives to others.        Floor: operations.
 
 Called by: acls, buckets, policies.
-Law: only what is new counts, so a restricted credential can always keep or narrow what a bucket shares.
+Law: only what is new counts, so a restricted credential can keep what a bucket shares, and remove statements, actions,
+resources and grants that allow. Other ways to narrow it, such as rewriting a pattern, count as new (docs/access.md).
 """
 
 from collections import defaultdict
@@ -11,7 +12,8 @@ from typing import Final
 
 from mys3d.api.restrictions import ToBucket
 from mys3d.model.acl import Grants, Permission
-from mys3d.model.names import UserId
+from mys3d.model.names import BucketName, UserId
+from mys3d.operations.answers import arn_of
 from mys3d.policy.coverage import Access, access_in, whole_bucket
 from mys3d.policy.decide import OF_BUCKETS, OF_VERSIONS
 from mys3d.policy.language import Statement
@@ -21,14 +23,14 @@ from mys3d.policy.wildcards import MANY, Pattern
 _ADMINISTERING: Final = (Permission.WRITE_ACP, Permission.FULL_CONTROL)
 
 
-def everything_in(bucket: str) -> ToBucket:
-    return ToBucket(_arn(bucket), whole_bucket(_arn(bucket)))
+def everything_in(bucket: BucketName) -> ToBucket:
+    return ToBucket(arn_of(bucket), whole_bucket(arn_of(bucket)))
 
 
-def by_policy(bucket: str, before: Sequence[Statement], after: Sequence[Statement]) -> ToBucket:
+def by_policy(bucket: BucketName, before: Sequence[Statement], after: Sequence[Statement]) -> ToBucket:
     """What is newly allowed, and what is no longer denied."""
     opened = [*_not_in(after, before, is_deny=False), *_not_in(before, after, is_deny=True)]
-    return ToBucket(_arn(bucket), access_in(opened, _arn(bucket)))
+    return ToBucket(arn_of(bucket), access_in(opened, arn_of(bucket)))
 
 
 def _not_in(found: Sequence[Statement], others: Sequence[Statement], *, is_deny: bool) -> Iterator[Statement]:
@@ -49,30 +51,26 @@ def _without_lists(statement: Statement) -> Statement:
     return replace(statement, name="", actions=actions, resources=resources, keys=frozenset())
 
 
-def by_bucket_acl(bucket: str, owner: UserId, before: Grants, after: Grants) -> ToBucket:
+def by_bucket_acl(bucket: BucketName, owner: UserId, before: Grants, after: Grants) -> ToBucket:
     given = _given(before, after, (owner,))
     if not given.isdisjoint(_ADMINISTERING):
         return everything_in(bucket)
-    arn = _arn(bucket)
+    arn = arn_of(bucket)
     actions = [action.lower() for action, permission in OF_BUCKETS.items() if permission in given]
     return ToBucket(arn, tuple(Access(each, f"{arn}/{MANY}" if each in ON_OBJECTS else arn) for each in actions))
 
 
 def by_object_acl(
-    bucket: str, key: str, owners: tuple[UserId, ...], before: Grants, after: Grants, *, is_by_version: bool
+    bucket: BucketName, key: str, owners: tuple[UserId, ...], before: Grants, after: Grants, *, is_by_version: bool
 ) -> ToBucket:
     """Who may change the ACL of an object can read it. `is_by_version`: the request names a version."""
     given = _given(before, after, owners)
     is_readable = Permission.READ in given or not given.isdisjoint(_ADMINISTERING)
     actions = ["s3:GetObject"] if is_readable else ["s3:GetObjectAcl"] if given else []
     actions += [OF_VERSIONS[each] for each in actions if is_by_version]
-    access = tuple(Access(each.lower(), f"{_arn(bucket)}/{key}") for each in actions)
-    return ToBucket(_arn(bucket), access, is_one_version=True)
+    access = tuple(Access(each.lower(), f"{arn_of(bucket)}/{key}") for each in actions)
+    return ToBucket(arn_of(bucket), access, is_one_version=True)
 
 
 def _given(before: Grants, after: Grants, owners: tuple[UserId, ...]) -> set[Permission]:
     return {grant.permission for grant in after if grant not in before and grant.grantee not in owners}
-
-
-def _arn(bucket: str) -> str:
-    return f"arn:aws:s3:::{bucket}"
