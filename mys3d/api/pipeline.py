@@ -38,7 +38,7 @@ class Exchange(ABC, Generic[Answer]):
 
     event: Event
     services: Services | None  # None: the caller has the cluster key, which no policy restricts
-    declaration: Declaration  # set by `authenticate`; `read` may narrow it
+    declaration: Declaration  # set by `authenticate`
     # The operation decides on its permission itself, on the very rows that it uses, and is never run twice.
     decides_on_rows: bool = False
     is_costly_to_read: bool = False  # so the permission is checked before `read` as well
@@ -77,12 +77,12 @@ async def serve(exchange: Exchange[Answer]) -> Answer:
     event, answer = exchange.event, None
     try:
         await exchange.authenticate()
-        event.is_read = exchange.declaration.impact is _READ
+        declared = exchange.declaration
+        event.is_read = declared.impact is _READ
         if exchange.is_costly_to_read:
             await _authorise(exchange)
-        fields, declared = await exchange.read(), exchange.declaration
+        fields = await exchange.read()
         if fields is not None:
-            event.is_read = declared.impact is _READ
             event.fields = {name: _cut(value) for name, value in without_secrets(declared.secrets, fields).items()}
         is_direct = exchange.decides_on_rows and declared.impact is not _GRANT
         answer = await (exchange.run() if is_direct else _run_authorised(exchange))
