@@ -4,7 +4,7 @@ Law: a node reports a body as stored only after its sync, and serves it from mem
 only while the majority that commits an entry is also a write quorum of their homes, and few wait for any member.
 A write to volumes costs one sync, and the reports of three nodes up to three on each. Waiting costs no durability, so
 at a low rate both wait until several bodies share them.
-Source: docs/decisions/0042-small-bodies-travel-in-the-log.md.
+Source: docs/decisions/0042-small-bodies-travel-in-the-log.md, docs/decisions/0054-slow-and-idle-disks.md.
 """
 
 import math
