@@ -112,7 +112,7 @@ def test_each_format_reaches_a_server_as_json(lone_node: DevCluster) -> None:
 def test_a_certificate_that_expires_changes_no_exit_code_and_no_health_route(tmp_path: Path) -> None:
     chain, key = tmp_path / "chain.pem", tmp_path / "key.pem"
     write_pair(chain, key)
-    settings = {"MYS3D_CERTIFICATE": str(chain), "MYS3D_CERTIFICATE_KEY": str(key), "MYS3D_METRICS_OPEN": "true"}
+    settings = {"MYS3D_CERTIFICATE": str(chain), "MYS3D_CERTIFICATE_KEY": str(key), "MYS3D_METRICS_TOKEN": "t" * 32}
     cluster = start_dev(tmp_path / "data", free_port_run(1), nodes=1, **settings)
     try:
         eventually(lambda: "certificate-expires" in kinds(cluster), 60, "the certificate is named")
@@ -120,7 +120,7 @@ def test_a_certificate_that_expires_changes_no_exit_code_and_no_health_route(tmp
         done, admin = cluster.command("status"), cluster.node("n1")["admin"]
         assert done.returncode == 0 and str(chain) in done.stdout
         assert {fetch("GET", f"{admin}/_mys3d/health/{name}").status for name in ("live", "ready", "cluster")} == {200}
-        metrics = fetch("GET", f"{admin}/metrics").data.decode()
+        metrics = fetch("GET", f"{admin}/metrics", headers={"authorization": "Bearer " + "t" * 32}).data.decode()
         assert 'mys3d_problems{kind="certificate-expires",severity="warning"} 1.0' in metrics
         write_pair(chain, key, days=90)
         eventually(lambda: "certificate-expires" not in kinds(cluster), 60, "the renewal ends the warning", pause=1)
