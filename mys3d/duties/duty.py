@@ -69,15 +69,15 @@ class Duty:
         while True:
             await self._rest()
             if self._leader_only and not self._ports.registry.status().is_leader:
-                self._note("")
+                self.note("")
                 continue
             try:
                 await self._look()
             except (Rejected, Unavailable, OutcomeUnknown) as error:
-                self._note(str(error) or type(error).__name__)
+                self.note(str(error) or type(error).__name__)
             else:
                 self.work.looked_at = self._ports.clock.now()
-                self._note("")
+                self.note("")
 
     async def _rest(self) -> None:
         """One timer, unless something happens: a wake-up costs more than most steps."""
@@ -91,8 +91,11 @@ class Duty:
             await trio.sleep(early)
         self._woken = trio.Event()
 
-    def _note(self, trouble: str) -> None:
-        """Log once that a duty has failed for longer than an election takes."""
+    def note(self, trouble: str) -> None:
+        """Record why a step failed; empty: it succeeded. A step that processes a queue calls this itself.
+
+        Logs once that a duty has failed for longer than an election takes.
+        """
         self.work.failing_since = (self.work.failing_since or self._ports.clock.now()) if trouble else 0
         self.work.trouble = trouble
         if not trouble:

@@ -6,12 +6,10 @@ is fetched twice: a blob whose push is arriving is left to it, and a fetch that 
 """
 
 import heapq
-import math
 from collections.abc import Callable, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
-import structlog
 import trio
 
 from mys3d import limits
@@ -36,8 +34,6 @@ from mys3d.registry.transaction import Reader
 REPAIRED: Final = Counter("mys3d_repaired_blobs_total", "Blobs that were missing here and were fetched.")
 REPAIRED_BYTES: Final = Counter("mys3d_repaired_bytes_total", "Bytes of such blobs.")
 FAILED: Final = Counter("mys3d_repair_failures_total", "Attempts to fetch a blob that failed, and are repeated.")
-
-log = structlog.get_logger("mys3d.duties")
 
 
 class _Superseded(Exception):
@@ -73,7 +69,6 @@ class MissingCopies:
         self._in_flight: Final[set[Digest]] = set()  # of those, the ones whose push may still be on its way
         self._unfound: Final[dict[Digest, Unfound]] = {}  # of those known, the ones that no node that answered had
         self._partials: Final[dict[Digest, list[Bytes]]] = {}  # the first pieces of some whose fetch broke off
-        self._failing_since = math.inf  # of trio's clock: the first failure after the last progress
         self._order = 0
         self._changed = trio.Event()
         self._reconciling: Final = Duty(ports, "reconciling", self._reconcile, self._rest_seconds)
@@ -202,7 +197,7 @@ class MissingCopies:
         self._unfound.pop(digest, None)
         self._partials.pop(digest, None)
         if not self._unfound and not self.blobs_missing:
-            self._note_progress()
+            self._repairing.note("")
         self._announce()
 
     def _note(self, blob: BlobRef, delay: float) -> None:
@@ -275,7 +270,7 @@ class MissingCopies:
             self._queue(blob, task.attempt, limits.repair_grace_seconds)
         except Unavailable as error:
             FAILED.add(1)
-            self._note_failure(error)
+            self._repairing.note(f"none of {self.blobs_missing} missing blobs can be repaired: {error}")
             self._keep_partial(blob, pieces)
             # No reachable node has it, or the disk is full: both may change, and the status page shows the count.
             attempt = 0 if len(pieces) > pieces_count else task.attempt
@@ -289,21 +284,6 @@ class MissingCopies:
         if pieces and len(self._partials) < limits.repair_partials_max:
             self._partials[blob.digest] = pieces
 
-    def _note_failure(self, error: Unavailable) -> None:
-        """Report trouble once attempts have failed for a while and none has succeeded."""
-        now, work = trio.current_time(), self._repairing.work
-        self._failing_since = min(self._failing_since, now)
-        if now - self._failing_since >= limits.duty_trouble_seconds:
-            if not work.trouble:
-                log.warning("duty.failing", duty=self._repairing.name, why=str(error))
-            work.trouble = f"none of {self.blobs_missing} missing blobs can be repaired: {error}"
-
-    def _note_progress(self) -> None:
-        work = self._repairing.work
-        if work.trouble:
-            log.info("duty.recovered", duty=self._repairing.name)
-        self._failing_since, work.trouble = math.inf, ""
-
     async def _bring(self, blob: BlobRef, pieces: list[Bytes], throttle: Throttle) -> None:
         """Fetch one blob and make it durable here, unless that is no longer needed. Raises Unavailable, _Superseded."""
         if self._ports.blobs.holds(blob.digest) or not self._is_needed(blob):
@@ -314,7 +294,7 @@ class MissingCopies:
         await self._ports.blobs.put(blob.digest, data, queries.gc_epoch(self._ports.registry.view()))
         REPAIRED.add(1)
         REPAIRED_BYTES.add(blob.length)
-        self._note_progress()
+        self._repairing.note("")
 
     async def _fetch(self, blob: BlobRef, pieces: list[Bytes], throttle: Throttle) -> list[Bytes]:
         """Return the blob from another holder, or else from a directory of this node that is offline: that does not

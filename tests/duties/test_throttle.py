@@ -135,10 +135,11 @@ async def test_a_repair_that_cannot_progress_says_so_until_it_does(lacking: Lack
     grid = await lacking(1)
     grid.network.partition(grid.ids[0])
     work = grid[1].ports.duties["repair"]
-    await trio.sleep(limits.duty_trouble_seconds - 1)
-    assert not work.trouble
-    await trio.sleep(limits.repair_backoff_max_seconds)
+    await trio.sleep(1)
+    since = work.failing_since
+    await trio.sleep(2 * limits.duty_trouble_seconds)
+    assert work.failing_since == since > 0
     assert "none of 1 missing blobs can be repaired" in work.trouble and "not reachable" in work.trouble
     grid.network.heal_all()
     await repaired(grid)
-    assert not work.trouble
+    assert (work.trouble, work.failing_since) == ("", 0)
