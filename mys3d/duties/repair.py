@@ -6,7 +6,8 @@ is fetched twice: a blob whose push is arriving is left to it, and a fetch that 
 """
 
 import heapq
-from collections.abc import Callable, Sequence
+from collections import OrderedDict
+from collections.abc import Callable, Collection, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
@@ -66,7 +67,8 @@ class MissingCopies:
         self._has_dropped = False  # since the last scan began, unfound blobs left the queue to make room
         self._is_level = False  # True once everything is applied that was committed before this start
         self._known: Final[set[Digest]] = set()  # queued or being fetched
-        self._in_flight: Final[set[Digest]] = set()  # of those, the ones whose push may still be on its way
+        # Of those, the ones whose push may still be on its way, and until when (trio time): the earliest first.
+        self._in_flight: Final[OrderedDict[Digest, float]] = OrderedDict()
         self._unfound: Final[dict[Digest, Unfound]] = {}  # of those known, the ones that no node that answered had
         self._partials: Final[dict[Digest, list[Bytes]]] = {}  # the first pieces of some whose fetch broke off
         self._order = 0
@@ -83,8 +85,8 @@ class MissingCopies:
 
     @property
     def blobs_missing(self) -> int:
-        """Copies known to be missing here. A blob whose push is still running does not count yet."""
-        return len(self._known) - len(self._in_flight)
+        """Copies known to be missing here. A blob counts from a moment after its commit: its push may be running."""
+        return len(self._known) - len(self._excused())
 
     @property
     def blobs_coming(self) -> int:
@@ -92,8 +94,14 @@ class MissingCopies:
         layout = queries.layout(self._ports.registry.view())
         if layout is None or not layout.target:
             return 0
-        coming = (self._ports.node not in layout.base[partition_of(digest)] for digest in self._known - self._in_flight)
-        return sum(coming)
+        missing = self._known.difference(self._excused())
+        return sum(self._ports.node not in layout.base[partition_of(digest)] for digest in missing)
+
+    def _excused(self) -> Collection[Digest]:
+        """The blobs whose time for a push has not run out. The others count, even while repair is too busy for them."""
+        while self._in_flight and next(iter(self._in_flight.values())) <= trio.current_time():
+            self._in_flight.popitem(last=False)
+        return self._in_flight
 
     def unfound(self) -> tuple[Unfound, ...]:
         """The blobs that no answering node has, as many as fit into one status."""
@@ -220,7 +228,7 @@ class MissingCopies:
             return
         self._known.add(blob.digest)
         if delay:
-            self._in_flight.add(blob.digest)
+            self._in_flight[blob.digest] = trio.current_time() + delay
         self._queue(blob, 0, delay)
 
     def _queue(self, blob: BlobRef, attempt: int, delay: float) -> None:
@@ -244,7 +252,7 @@ class MissingCopies:
                 heapq.heappush(self._ready, (self._rank(partition_of(task.blob.digest)), task.order, task))
             if self._ready:
                 task = heapq.heappop(self._ready)[2]
-                self._in_flight.discard(task.blob.digest)
+                self._in_flight.pop(task.blob.digest, None)
                 return task
             with trio.CancelScope() as scope:
                 if self._due:

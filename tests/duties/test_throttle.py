@@ -126,6 +126,7 @@ async def test_a_slow_node_slows_no_write_and_receives_each_blob_once(
         )
     assert trio.current_time() == pytest.approx(limits.lagging_misses_count * 0.25, abs=0.01)
     await trio.sleep(2)
+    assert grid[2].missing.blobs_missing == 5  # one is arriving, one is being fetched, the others wait
     await repaired(grid, 2)
     assert all(grid.holders(BlobRef(digest_of(content(number)), BLOB)) == {0, 1, 2} for number in range(5))
     assert sum(grid.network.carried_bytes(source, grid.ids[2]) for source in grid.ids[:2]) == 5 * BLOB
