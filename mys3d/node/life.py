@@ -258,8 +258,9 @@ class Node:
                 opened, is_open = trio.open_memory_channel[Bound](1)
                 drivers.start_soon(self._begin, is_open, on_ready)
                 await self._until_begun()
-                await opened.send(await front.start(self._front))
+                bound = await front.start(self._front)
                 with announced(self.config, founding.addresses_of(self.config), self.run_name):
+                    await opened.send(bound)  # commands find the node as soon as it says that it serves
                     await self.stop.wait()
                 self.listeners.close()
             await self._write_logs()
