@@ -185,10 +185,8 @@ class MissingCopies:
 
     def _drop(self, blob: BlobRef) -> None:
         """Leave a blob to the next scan, so that those which can be fetched get into the queue."""
-        self._known.discard(blob.digest)
-        self._unfound.pop(blob.digest, None)
+        self._forget(blob.digest)
         self._has_dropped = True
-        self._announce()
         if not self.reconciling:
             self.doubt()
 

@@ -111,8 +111,9 @@ def fault_of(command: str) -> str:
         return "there is no such command"
     if found.name == "help":
         return fault_of(shlex.join(["mys3d", *words]))
+    given = [__file__ if word == "FILE" else word for word in words if word != "--help"]
     try:
-        found.make_context(found.name, [word for word in words if word != "--help"], context).close()
+        found.make_context(found.name, given, context).close()
     except (click.MissingParameter, click.exceptions.NoArgsIsHelpError):
         return ""
     except click.UsageError as error:

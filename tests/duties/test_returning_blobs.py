@@ -52,6 +52,7 @@ def layout_of(town: Town) -> Layout:
     return layout
 
 
+@pytest.mark.slow
 async def test_former_members_return_one_after_the_other_and_each_blob_ends_on_exactly_its_homes(
     make_town: MakeTown, autojump_clock: MockClock
 ) -> None:
