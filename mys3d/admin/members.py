@@ -7,6 +7,7 @@ that reads and writes continue while it is away; if that is not certain, the ans
 """
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final, TypedDict
 
 import msgspec
@@ -14,8 +15,8 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
-from mys3d.admin.reports import collect_reports
-from mys3d.admin.tolerance import obstacles
+from mys3d.admin.reports import Reports, collect_reports
+from mys3d.admin.tolerance import losses_survived, obstacles
 from mys3d.admin.troubles import Trouble
 from mys3d.duties.layouts import begin, gains, nodes_of
 from mys3d.duties.repair import MissingCopies
@@ -60,14 +61,20 @@ _INTENTS: Final = {Act.DRAIN: Intent.DRAIN, Act.LEAVE: Intent.LEAVE, Act.PAUSE: 
 
 
 async def depart(
-    ports: Ports, keys: Keychain, new_authority: Callable[[], Authority], request: calls.Depart
+    ports: Ports,
+    missing: MissingCopies,
+    scrub: Scrub,
+    keys: Keychain,
+    new_authority: Callable[[], Authority],
+    request: calls.Depart,
 ) -> Departure:
     """Plan it, and begin it unless `dry_run` is set. Raises Rejected (unknown, unsafe), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
-    members = queries.members(ports.registry.view())
+    reports = await collect_reports(ports, missing, scrub)
+    members = reports.members
     member = member_called(members, request.node or ports.node)
     _refuse(ports, members, member, request.act)
-    planned = await _plan(ports, members, member, request.act)
+    planned = await _plan(ports, reports, member, request.act)
     if request.dry_run:
         return planned
     if request.act is Act.REPLACE:
@@ -106,10 +113,8 @@ def if_lost(ports: Ports, members: tuple[Member, ...], member: Member) -> str:
     return f"start it; if it is lost for good: mys3d replace {word_for(view, member)}"
 
 
-async def _plan(ports: Ports, members: tuple[Member, ...], member: Member, act: Act) -> Departure:
-    view = ports.registry.view()
-    layout, voters = queries.layout(view), queries.voters(view)
-    assert layout is not None, "a member needs a layout"
+async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Departure:
+    members, layout = reports.members, reports.layout
     staying = [other for other in members if other.is_storage() and other.id != member.id]
     up = [other for other in staying if is_up(ports, other)]
     moves = act in (Act.DRAIN, Act.LEAVE, Act.REPLACE) and member.is_storage()
@@ -125,11 +130,12 @@ async def _plan(ports: Ports, members: tuple[Member, ...], member: Member, act: 
     copies = replicas_count(len(staying) + member.is_storage())
     is_held = is_up(ports, member) and act is not Act.PAUSE
     copies_now = min(copies, len(up) + 1) if is_held else min(copies - (member.id in nodes_of(layout.base)), len(up))
-    voters_up = sum(is_up(ports, each) for each in members if each.id in voters and (is_held or each.id != member.id))
     copies_after = replicas_count(len(staying)) if moves else copies
-    takers = len(up) + (is_held and not moves)  # of new blobs
-    needed = write_quorum(copies_after, queries.settings(view).write_quorum)
-    may_fail = max(0, min(copies_now - 1, voters_up - len(voters) // 2 - 1, takers - needed))
+    meanwhile = reports.resources if is_held else reports.resources.without(frozenset({member.id}))
+    if moves:  # new blobs go to the new homes at once
+        needed = write_quorum(copies_after, reports.settings.write_quorum)
+        meanwhile = replace(meanwhile, writable=meanwhile.writable - {member.id}, write_quorum=needed)
+    may_fail = losses_survived(meanwhile, {node: node for node in reports.answers})
     return Departure(
         member.id, member.name, act, moved_bytes, seconds, copies_now, copies_after, may_fail, is_begun=False
     )

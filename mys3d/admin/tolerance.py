@@ -6,7 +6,7 @@ requests now and remains can still read and write. What is not known to work doe
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mys3d.admin.troubles import Trouble
 from mys3d.model.names import NodeId
@@ -30,17 +30,24 @@ class Resources:
     def majority(self) -> int:
         return self.voters_count // 2 + 1
 
+    def without(self, lost: Nodes) -> "Resources":
+        cuts = frozenset(pair for pair in self.cuts if pair.isdisjoint(lost))
+        return replace(
+            self, voting=self.voting - lost, writable=self.writable - lost, complete=self.complete - lost, cuts=cuts
+        )
+
 
 def obstacles(resources: Resources, lost: Nodes) -> tuple[Trouble, ...]:
     """Why the loss of these nodes may not be survived. Empty: it is.
 
     A cut link always counts: either of its ends may be elected, and the other one then serves nothing.
     """
+    rest = resources.without(lost)
     found = {
-        Trouble.VOTE_NEEDED: len(resources.voting - lost) < resources.majority,
-        Trouble.SPACE_NEEDED: len(resources.writable - lost) < resources.write_quorum,
-        Trouble.LINK_NEEDED: any(pair.isdisjoint(lost) for pair in resources.cuts),
-        Trouble.ONLY_COPY: any(homes & resources.complete <= lost for homes in resources.homes),
+        Trouble.VOTE_NEEDED: len(rest.voting) < rest.majority,
+        Trouble.SPACE_NEEDED: len(rest.writable) < rest.write_quorum,
+        Trouble.LINK_NEEDED: bool(rest.cuts),
+        Trouble.ONLY_COPY: any(map(rest.complete.isdisjoint, rest.homes)),
     }
     return tuple(trouble for trouble, applies in found.items() if applies)
 

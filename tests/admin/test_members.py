@@ -50,7 +50,7 @@ def make_settled(make_grid: MakeGrid, pieces: Any, finisher: Any, nursery: trio.
 
 async def ask(grid: Any, act: Act, number: int, *, dry_run: bool = False, door: int = 0) -> Departure:
     asked = calls.Depart(act, grid.ids[number], dry_run)
-    return await depart(grid[door].ports, None, None, asked)  # type: ignore[arg-type] # only replace needs keys
+    return await depart(grid[door].ports, grid[door].missing, grid[door].scrub, None, None, asked)  # type: ignore[arg-type] # only replace needs keys
 
 
 def homes(grid: Any) -> set[int]:

@@ -231,7 +231,14 @@ async def test_beside_an_excluded_node_three_homes_stay_and_it_is_removed_withou
         with pytest.raises(Rejected, match="n5 does not answer"):
             await town.depart(Act.DRAIN, 2)
         epoch = layout_of(town).epoch
-        plan = await depart(town.grid[0].ports, None, None, calls.Depart(Act.REPLACE, "n5", dry_run=True))
+        plan = await depart(
+            town.grid[0].ports,
+            town.grid[0].missing,
+            town.grid[0].scrub,
+            None,
+            None,
+            calls.Depart(Act.REPLACE, "n5", dry_run=True),
+        )
         assert (plan.moved_bytes, plan.copies_now, plan.copies_after) == (0, 3, 3)
         await town.depart(Act.REPLACE, 4)
         await trio.sleep(5.0)

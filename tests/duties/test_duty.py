@@ -71,10 +71,13 @@ async def test_what_fails_is_tried_again_and_logged_once_when_it_fails_for_long(
         await trio.sleep(limits.duty_trouble_seconds / 2)
         assert (len(look.times), logs, duty.work.trouble) == (3, [], "no majority")
         await trio.sleep(limits.duty_trouble_seconds)
+        assert duty.work.failing_since == grid[0].ports.clock.now() - round(
+            1000 * (trio.current_time() - look.times[0])
+        )
         look.error = None
         await trio.sleep(limits.duty_again_seconds)
     assert [(line["event"], line["duty"]) for line in logs] == [("duty.failing", "test"), ("duty.recovered", "test")]
-    assert duty.work.trouble == ""
+    assert (duty.work.trouble, duty.work.failing_since) == ("", 0)
 
 
 MakeGrid = Callable[[int], Awaitable[Any]]  # of conftest

@@ -103,7 +103,8 @@ class Town:
     async def depart(self, act: Act, number: int) -> None:
         """What the commands of this name do. `replace` also removes the node, and rotates keys."""
         asked = calls.Depart(act, self.grid.ids[number], dry_run=act is Act.REPLACE)
-        await self._ask(lambda: depart(self.other(number).ports, cast(Any, None), cast(Any, None), asked))
+        door = self.other(number)
+        await self._ask(lambda: depart(door.ports, door.missing, door.scrub, cast(Any, None), cast(Any, None), asked))
         if act is Act.REPLACE:
             await self.remove(number, force=0)
 
