@@ -69,7 +69,7 @@ def test_a_node_that_was_away_comes_back_with_software_of_either_age(form: Form,
         cluster.start(away, TODAY if age == "new" else cluster.release)
         cluster.heal()
         if age == "old":
-            assert f"still to be upgraded: {away}" in cluster.say(TODAY, others[0], "status")
+            assert f"Still to be upgraded: {away}" in cluster.say(TODAY, others[0], "status")
             cluster.upgrade(away)
         cluster.wait_until_upgraded()
     conclude(cluster, workload, f"away during the upgrade, back with {age} software, {log}")

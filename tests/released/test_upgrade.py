@@ -44,7 +44,7 @@ def both_ages_work_together(cluster: Rolling) -> None:
             assert "healthy" in cluster.say(software, name, "status")
             assert cluster.say(software, name, "token").startswith("MYS1.")
     cluster.run(cluster.release, old, "doctor")  # it compares the rows of all nodes
-    assert f"still to be upgraded: {', '.join(sorted(cluster.old))}" in cluster.say(TODAY, new, "status")
+    assert f"Still to be upgraded: {', '.join(sorted(cluster.old))}" in cluster.say(TODAY, new, "status")
 
 
 def features_of_0_2_work(cluster: Rolling) -> None:
