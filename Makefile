@@ -104,6 +104,9 @@ healing: setup ## Kill a node for good, and whole zones
 .PHONY: gateways
 gateways: setup ## Break gateway processes
 	@$(BIN)/python -m pytest -q -m campaign tests/node/gateways
+.PHONY: cut-links
+cut-links: setup ## Cut links between nodes, and ask each for its status (root)
+	@$(campaign)/test_cut_links.py
 chaos: setup ## Kill, pause, partition and slow down nodes (root)
 	@$(campaign)/test_chaos.py
 power-cuts: setup ## Cut the power of all nodes 50 times (root)
