@@ -109,6 +109,9 @@ cut-links: setup ## Cut links between nodes, and ask each for its status (root)
 	@$(campaign)/test_cut_links.py
 chaos: setup ## Kill, pause, partition and slow down nodes (root)
 	@$(campaign)/test_chaos.py
+.PHONY: slow-links
+slow-links: setup ## Upload, download and repair over links of 5 and 20 Mbit/s (root, AWS CLI)
+	@$(campaign)/test_slow_links.py $(ARGS)
 power-cuts: setup ## Cut the power of all nodes 50 times (root)
 	@$(campaign)/test_power_cuts.py
 corrupt-registry: setup ## Flip bits in the registry of a running cluster

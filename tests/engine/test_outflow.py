@@ -61,6 +61,7 @@ async def test_links_are_slow_until_a_large_push_was_quick_and_again_when_that_i
     assert outflow.bytes_per_second() == limits.paced_bytes_per_second_min
 
 
+@pytest.mark.slow
 async def test_every_client_keeps_sending_and_the_link_stays_busy(
     make_grid: MakeGrid, finisher: Any, autojump_clock: MockClock
 ) -> None:
@@ -89,6 +90,7 @@ async def test_a_push_that_outlasts_many_epochs_loses_no_copy_and_is_made_once(
     assert grid.network.carried_bytes(grid.ids[0], grid.ids[1]) == size
 
 
+@pytest.mark.slow
 async def test_ten_downloads_over_a_slow_link_all_get_bytes_every_few_seconds(
     make_grid: MakeGrid, autojump_clock: MockClock
 ) -> None:
