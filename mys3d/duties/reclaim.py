@@ -83,6 +83,7 @@ class Question(msgspec.Struct, frozen=True):
 class Answer(msgspec.Struct, frozen=True):
     """The state of one member."""
 
+    started_at: Instant
     walked: GcEpoch  # the epoch of its last walk
     busy_seconds: float  # the age of its oldest request
     deleted_bytes: int  # since its start
@@ -100,6 +101,7 @@ class Reclaimer:
         self._ports: Final = ports
         self._collector: Final = collector
         self._busy_seconds: Final = busy_seconds
+        self._started_at: Final = ports.clock.now()
         self._run: _Run | None = None  # None: none was begun here
         self._asked: Question | None = None  # the job that is running or about to; None: none
         self._ended: Final[deque[tuple[str, tuple[str, ...]]]] = deque(maxlen=limits.reclaim_runs_kept)
@@ -141,6 +143,7 @@ class Reclaimer:
             self._asked = question
             self._working.wake()
         return Answer(
+            self._started_at,
             self._collector.walked,
             self._busy_seconds(),
             self._ports.garbage.deleted_bytes_count,
@@ -206,6 +209,8 @@ class _Run:
         if name not in self._last:
             return NodeProgress(name, 0, 0, tuple(obstacles))
         first, last = self._first[name], self._last[name]
+        if last.started_at != first.started_at:  # a crash brings back blobs whose deletion was not flushed yet
+            obstacles.append("it has restarted during this run")
         if self._overdue.get(name):
             obstacles.append(
                 f"it keeps {self._overdue[name]} bytes of garbage for now: it has just started, checks or moves its "

@@ -153,6 +153,14 @@ async def test_a_node_that_is_away_is_named_and_nothing_goes_early(cluster: Clus
     assert f"{result.nodes[2].name} cannot confirm" in result.obstacles[0]
 
 
+async def test_a_run_is_not_complete_if_a_node_restarts(cluster: Cluster, autojump_clock: object) -> None:
+    cluster.reclaimers[1].start(purges=True)
+    await trio.sleep(1)
+    cluster.reclaimers[2]._started_at += 1
+    result = await cluster.result()
+    assert (result.is_complete, result.nodes[2].obstacles) == (False, ("it has restarted during this run",))
+
+
 async def test_older_software_is_not_asked(
     cluster: Cluster, autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
