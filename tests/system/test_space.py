@@ -131,6 +131,26 @@ def test_a_full_disk_gets_its_space_back(loop_disk: Callable[..., Path], tools: 
         run.result()
 
 
+@pytest.mark.campaign
+@pytest.mark.parametrize("file_system", ["ext4", "xfs", "btrfs"])
+def test_a_reclaim_frees_a_full_disk_at_once(loop_disk: Callable[..., Path], tools: Any, file_system: str) -> None:
+    """With the default period of garbage collection."""
+    cluster = tools.start_dev(loop_disk(DISK_BYTES, file_system) / "data", tools.free_port_run(1), nodes=1)
+    try:
+        objects = Objects(cluster, FILLINGS["mixed"])
+        objects.write(DISK_BYTES)
+        deleted, began = objects.delete(list(objects.held)[::2]), time.monotonic()
+        done = cluster.command("reclaim", "--all", timeout=RETURN_SECONDS)
+        seconds = time.monotonic() - began
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert objects.directory()["reclaimable_bytes"] == 0
+        assert objects.write(deleted / 2) >= deleted / 2
+        objects.check()
+    finally:
+        cluster.stop()
+    print(f"\n{file_system}: mys3d reclaim --all freed {deleted // MIB} MiB in {seconds:.0f} s", end="")
+
+
 def files_with(data: Path, pieces: list[bytes]) -> set[str]:
     """The top folders of each node in which a file has one of these pieces."""
     found = set()
