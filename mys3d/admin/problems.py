@@ -146,9 +146,9 @@ DISK_FULL: Final = Template(
     "disk-full",
     Kind.DISK_FULL,
     _DEGRADED,
-    "{subject} is full: {free} are free, which is its reserve.",
+    "{subject} is full: the remaining {free} are kept in reserve.",
     _FULL_RISK,
-    f"Delete objects, or {_ADD_NODE}",
+    f"Delete objects and run `mys3d reclaim`, or {_ADD_NODE}",
 )
 AT_CAPACITY: Final = Template(
     "at-capacity",
@@ -156,12 +156,14 @@ AT_CAPACITY: Final = Template(
     _DEGRADED,
     "{subject} holds as much as its configured capacity allows.",
     _FULL_RISK,
-    f"Raise node.capacity, delete objects, or {_ADD_NODE}",
+    f"Raise node.capacity, delete objects and run `mys3d reclaim`, or {_ADD_NODE}",
 )
 # With fewer than three nodes, one more takes nothing off the others.
-DISK_FULL_OF_FEW: Final = replace(DISK_FULL, name="disk-full-of-few", remedy="Delete objects, or give it more space.")
+DISK_FULL_OF_FEW: Final = replace(
+    DISK_FULL, name="disk-full-of-few", remedy="Delete objects and run `mys3d reclaim`, or give it more space."
+)
 AT_CAPACITY_OF_FEW: Final = replace(
-    AT_CAPACITY, name="at-capacity-of-few", remedy="Raise node.capacity, or delete objects."
+    AT_CAPACITY, name="at-capacity-of-few", remedy="Raise node.capacity, or delete objects and run `mys3d reclaim`."
 )
 OFFLINE: Final = Template(
     "disk-offline",

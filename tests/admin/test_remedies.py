@@ -19,6 +19,7 @@ from mys3d.cluster_settings import WriteQuorum
 from mys3d.duties.comparison import Comparison
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc import Collector, Epochs
+from mys3d.duties.reclaim import Reclaimer
 from mys3d.engine.admission import admit
 from mys3d.model.digest import digest_of
 from mys3d.model.members import Intent, JoinOptions
@@ -26,7 +27,7 @@ from mys3d.model.problems import Problem, Template
 from mys3d.ports import DirectoryUsage, DiskUsage
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.cluster import GcHoldRow
-from mys3d.registry.commands import ChangeSettings, JoinMember, UpdateMember
+from mys3d.registry.commands import ChangeSettings, DeleteObject, JoinMember, UpdateMember
 from mys3d.registry.levels import LEVEL
 from tests.admin.test_damage import put
 from tests.duties import town as towns
@@ -180,8 +181,11 @@ def fill(town: Town, number: int, *, is_capped: bool = False) -> None:
 
 async def collect(town: Town) -> None:
     await town.door().propose(ChangeSettings(gc_period_ms=5_000))
-    for node in town.grid.nodes:
-        await town.nursery.start(run_duties, [Collector(node.ports, node.missing).duty, Epochs(node.ports).duty])
+    for node in reversed(town.grid.nodes):
+        collector = Collector(node.ports, node.missing)
+        town.reclaimer = Reclaimer(node.ports, collector, lambda: 0.0)  # that of the first node stays
+        node.service._tell = town.reclaimer.answering(node.service._tell)
+        await town.nursery.start(run_duties, [collector.duty, Epochs(node.ports).duty, *town.reclaimer.duties])
 
 
 @scenario("node-down-no-room", 4)
@@ -202,6 +206,21 @@ async def one_is_full_and_lacks_what_came_later(town: Town, is_capped: bool = Fa
 @scenario("at-capacity", 3)
 async def one_is_at_its_capacity(town: Town) -> None:
     await one_is_full_and_lacks_what_came_later(town, is_capped=True)
+
+
+@scenario("disk-full-of-few", 2)
+async def one_of_two_is_full_of_deleted_objects(town: Town, is_capped: bool = False) -> None:
+    await collect(town)
+    await trio.sleep(15.0)
+    await town.door().propose(ChangeSettings(gc_period_ms=3_600_000))
+    await town.put_anywhere("deleted")
+    fill(town, 1, is_capped=is_capped)
+    await town.door().propose(DeleteObject(town.grid.bucket, "deleted"))
+
+
+@scenario("at-capacity-of-few", 2)
+async def one_of_two_is_at_its_capacity(town: Town) -> None:
+    await one_of_two_is_full_of_deleted_objects(town, is_capped=True)
 
 
 @scenario("few-zones", 4)
@@ -295,7 +314,7 @@ async def test_the_commands_succeed_and_the_problem_ends(
         shown = (await town.status()).problems
         problem = next((each for each in shown if each.template == name), None)
         assert problem is not None, shown
-        await follow(town, problem, parts | {"join_token": bytes.hex})
+        await follow(town, problem, parts | {"join_token": bytes.hex, "reclaimer": getattr(town, "reclaimer", None)})
         if chosen.besides is not None:
             await chosen.besides(town)
         await trio.sleep(90.0)
