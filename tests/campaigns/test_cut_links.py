@@ -3,7 +3,10 @@
 Run by `make cut-links`, as root.
 """
 
+import json
 import os
+import subprocess
+import sys
 
 import pytest
 
@@ -14,9 +17,10 @@ NOTICE_SECONDS = 15.0  # a silent connection is given up after five
 
 
 def may_stop(cluster, door, name):
-    answer = cluster.admin(door, "GET", f"may-stop?node={name}", 15)
-    assert answer is not None
-    return answer["is_safe"]
+    words = ["safe-to-stop", name, "--json", "--data", str(cluster.nodes[door].place.data)]
+    done = subprocess.run([sys.executable, "-m", "mys3d", *words], capture_output=True, text=True, check=False)
+    assert done.stdout, done.stderr
+    return json.loads(done.stdout)["is_safe"]
 
 
 def writes(cluster, name):
