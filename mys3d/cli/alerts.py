@@ -15,6 +15,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask, echo
 from mys3d.cli.rights import json_option
+from mys3d.cli.suggestions import with_data
 from mys3d.model.webhooks import Format
 
 _TEXT: Final = click.File(errors="replace")
@@ -54,7 +55,7 @@ def alerts_set(
     token, authority = token_file.read().strip() if token_file else "", ca_file.read() if ca_file else ""
     request = calls.SetAlerts(url, None if form is None else Format(form), token, label, authority)
     made = call_node(data_directory(data), request)
-    echo(*[json.dumps(made)] if as_json else [_line(made), "to try it: mys3d alerts test"])
+    echo(*[json.dumps(made)] if as_json else [_line(made), with_data("to try it: mys3d alerts test")])
 
 
 @alerts.command("show")
@@ -88,5 +89,5 @@ def alerts_remove(yes: bool, data: str | None) -> None:
 
 def _line(shown: dict[str, Any]) -> str:
     if not shown["server"]:
-        return "problems are sent to no webhook; to set one: mys3d alerts set"
+        return with_data("problems are sent to no webhook; to set one: mys3d alerts set")
     return f"problems are sent to {shown['server']} in the format {shown['format']}, labelled {shown['label']}"

@@ -14,6 +14,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
 from mys3d.cli.output import echo, rich_console
+from mys3d.cluster_settings import CLUSTER_SETTINGS
 
 
 @click.command()
@@ -81,7 +82,14 @@ def settings(data: str | None, changes: tuple[str, ...]) -> None:
         if not equals:
             raise Failure(f"a change is NAME=VALUE, found {change}", "mys3d help settings", Exit.USAGE)
         changed[name] = int(value) if value.isdecimal() else value
-    for name, value in admin_client.ask_any(data_directory(data), "POST", "/settings", changed).items():
+    try:
+        answer = admin_client.ask_any(data_directory(data), "POST", "/settings", changed)
+    except admin_client.NotKnown as error:
+        unknown = [name for name in changed if name not in CLUSTER_SETTINGS]
+        if unknown:
+            raise Failure(f"there is no setting {unknown[0]}", f"there are: {', '.join(CLUSTER_SETTINGS)}") from error
+        raise
+    for name, value in answer.items():
         echo(f"{name}={value}")
 
 

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from mys3d.cli import admin_client
 from mys3d.cli.dev.plan import DevPlan
 from mys3d.config import Credentials, write_credentials
 
@@ -171,3 +172,13 @@ def test_help_shows_a_commands_help(mys3d: Any) -> None:
 
 def test_the_version_names_python_too(mys3d: Any) -> None:
     assert "(Python 3." in mys3d("version").stdout
+
+
+@pytest.mark.parametrize(("name", "advice"), [("rebuild_after", "there are: write_quorum,"), ("day_ms", "upgrade")])
+def test_a_mistyped_setting_is_not_blamed_on_the_node(mys3d, node, monkeypatch, name, advice):
+    def refuse(*_):
+        raise admin_client.NotKnown("unknown field", "upgrade that node")
+
+    monkeypatch.setattr(admin_client, "ask_any", refuse)
+    result = mys3d("settings", f"{name}=500", "--data", node)
+    assert (result.exit_code, advice in result.output) == (1, True)
