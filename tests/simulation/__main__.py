@@ -2,8 +2,9 @@
 
 import argparse
 import sys
+from collections import Counter
 
-from tests.simulation.campaign import verdicts
+from tests.simulation.campaign import PROCESSES, verdicts
 from tests.simulation.hunt import SECONDS, SEEDS_MAX, hunts
 from tests.simulation.mutants import MUTANTS
 from tests.simulation.profiles import PROFILES
@@ -19,17 +20,30 @@ def main() -> int:
     parser.add_argument(
         "--mutant", choices=[*MUTANTS, "all"], action="append", help="plant a bug, and seek a seed that finds it"
     )
+    parser.add_argument("--processes", type=int, default=PROCESSES, help=f"runs at once (default: {PROCESSES})")
     chosen = parser.parse_args()
     if chosen.mutant:
         names = list(MUTANTS) if "all" in chosen.mutant else chosen.mutant
-        return find(names, chosen.seed, chosen.seconds or SECONDS)
-    return run(range(chosen.seed, chosen.seed + chosen.count), chosen.seconds or VIRTUAL_SECONDS, chosen.profile)
+        return find(names, chosen.seed, chosen.seconds or SECONDS, chosen.processes)
+    return run(
+        range(chosen.seed, chosen.seed + chosen.count),
+        chosen.seconds or VIRTUAL_SECONDS,
+        chosen.profile,
+        chosen.processes,
+    )
 
 
-def run(seeds: range, seconds: float, profile: str | None) -> int:
+def run(seeds: range, seconds: float, profile: str | None, processes: int) -> int:
     if len(seeds) == 1:
         return 0 if show(simulate(seeds[0], seconds, say=print, profile=profile), seconds) else 1
-    bad = [verdict.seed for verdict in verdicts(seeds, seconds, profile=profile) if not show(verdict, seconds)]
+    bad, counts, claims = [], Counter(), Counter()
+    for verdict in verdicts(seeds, seconds, profile=profile, processes=processes):
+        claims.update(verdict.claims)
+        counts.update(verdict.counts)
+        if not show(verdict, seconds):
+            bad.append(verdict.seed)
+    print("in all:", ", ".join(f"{count} {name}" for name, count in counts.items()))
+    print("status was put to the test:", ", ".join(f"{count} {kind}" for kind, count in sorted(claims.items())))
     print(f"{len(seeds) - len(bad)} of {len(seeds)} seeds kept all promises; bad: {bad or 'none'}")
     return 1 if bad else 0
 
@@ -44,10 +58,10 @@ def show(verdict: Verdict, seconds: float) -> bool:
     return verdict.is_good
 
 
-def find(names: list[str], first_seed: int, seconds: float) -> int:
+def find(names: list[str], first_seed: int, seconds: float, processes: int) -> int:
     """Plant each bug and count the seeds until a run breaks a promise."""
     survivors_count = 0
-    for hunt in hunts(names, first_seed, seconds):
+    for hunt in hunts(names, first_seed, seconds, processes):
         print(hunt, flush=True)
         survivors_count += hunt.seed is None
     print(f"{len(names) - survivors_count} of {len(names)} planted bugs found, each within {SEEDS_MAX} seeds")

@@ -5,8 +5,6 @@ Law: as in the storm: whatever these do, a cluster that keeps its promises survi
 
 from typing import TYPE_CHECKING
 
-import trio
-
 from mys3d.consensus import segments
 from tests.simulation.files import Content, File
 
@@ -47,7 +45,7 @@ class Aimed:
         if source is None or target is None:
             return
         self._world.network.block(source.id, target.id)
-        await trio.sleep(seconds)
+        await self._world.hold.sleep(seconds)
         self._world.network.open(source.id, target.id)
 
     def _leader(self) -> "SimulatedNode | None":

@@ -1,4 +1,4 @@
-"""Many seeds, two at a time.        Floor: tests. Called by: __main__, test_simulation.
+"""Many seeds, several at a time.        Floor: tests. Called by: __main__, test_simulation.
 
 Law: verdicts come in the order of the seeds, whoever was faster; a seed's run depends on nothing but the seed.
 """
@@ -12,13 +12,15 @@ from pathlib import Path
 
 from tests.simulation.run import VIRTUAL_SECONDS, Verdict, simulate
 
-PROCESSES_MAX = 2  # a run keeps one core busy
+PROCESSES = 2  # a run keeps one core busy
 
 
-def verdicts(seeds: Sequence[int], seconds: float = VIRTUAL_SECONDS, profile: str | None = None) -> Iterator[Verdict]:
+def verdicts(
+    seeds: Sequence[int], seconds: float = VIRTUAL_SECONDS, profile: str | None = None, processes: int = PROCESSES
+) -> Iterator[Verdict]:
     """Run each seed, in processes of their own, and yield what it showed. `profile` None: each seed its own."""
     jobs = [(seed, seconds, profile) for seed in seeds]
-    workers = min(PROCESSES_MAX, os.cpu_count() or 1, len(jobs))
+    workers = min(processes, os.cpu_count() or 1, len(jobs))
     if workers <= 1:
         yield from map(_run, jobs)
         return

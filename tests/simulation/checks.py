@@ -4,7 +4,7 @@ Law: a checker works from what nodes hold; it knows nothing of how they got ther
 looked at when they could break: at each commit that is applied first, and whenever a node forgets a blob.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -44,6 +44,8 @@ class Laws:
     durable: dict[str, set[Digest]] = field(default_factory=dict)
     rotten: dict[str, set[Digest]] = field(default_factory=dict)  # copies that a fault damaged, until rewritten
     in_rows: set[Digest] = field(default_factory=set)  # small bodies that the registry held at `checked_index`
+    named_at: dict[Digest, float] = field(default_factory=dict)  # when a commit last named a blob
+    now: Callable[[], float] = lambda: 0.0
     checked_index: int = 0  # commits up to here were looked at
 
     def synced(self, node: str, digests: Iterable[Digest]) -> None:
@@ -79,6 +81,7 @@ class Laws:
             return  # refused, or a proposal that came twice: it gets the outcome of the first time
         layout = queries.layout(node.rows())
         for digest in _named(entry):
+            self.named_at[digest] = self.now()
             partition = digests.partition_of(digest)
             # A commit from before a change began was pushed to the old homes, which may be fewer.
             is_new = entry.command.layout_epoch == layout.epoch
@@ -166,5 +169,14 @@ def leaks(node: "SimulatedNode") -> list[str]:
         "small bodies wait": len(product.carried._waiting),
         "commands are queued": len(product.consensus.raft._queue),
         "requests run": len(node.requests),
+        "bytes of deleted blobs take space": _wasted_bytes(node),
     }
     return [f"{node.id[:4]} at rest: {count} {what}" for what, count in found.items() if count]
+
+
+def _wasted_bytes(node: "SimulatedNode") -> int:
+    """What a disk that can fill uses beyond twice its blobs, and one open volume in each directory."""
+    if node.disk.blobs_bytes is None:
+        return 0
+    allowed = sum(2 * depot.directory.index.held_bytes + limits.volume_bytes_max for depot in node.depots())
+    return max(0, node.disk.blobs_bytes - node.disk.free_bytes("blobs") - allowed)

@@ -35,7 +35,7 @@ class Departures:
         """What `mys3d drain` does; after a while the operator thinks better of it."""
         self.nodes.append(node)
         await self._want(node, intent=Intent.DRAIN)
-        await trio.sleep(seconds)
+        await self._world.hold.sleep(seconds)
         await self._want(node, intent=Intent.STAY)
         self.nodes.remove(node)
 
@@ -44,12 +44,8 @@ class Departures:
         self.nodes.append(node)
         self._world.trace.note("leave", node.id)
         await self._want(node, intent=Intent.LEAVE)
-        if (
-            is_killed
-            and self._is_member(node)
-            and self._has_majority_without(node)
-            and all(self._world.laws.has_sound_copy(blob, node) for blob in self._world.laws.named())
-        ):
+        await self._world.hold.sleep(0)
+        if is_killed and self.can_do_without(node):
             node.is_retired = True
             node.crash(power=True)
             await self._want(node, state=MemberState.LEAVING)
@@ -60,6 +56,19 @@ class Departures:
         self._world.nodes.remove(node)
         self._world.laws.durable.pop(node.id, None)
         self.nodes.remove(node)
+
+    async def remove(self, node: "SimulatedNode") -> None:
+        """What `mys3d remove` does for a node that is dead."""
+        await self._want(node, state=MemberState.LEAVING)
+        while self._is_member(node) is not False:  # noqa: ASYNC110 # rows have no event
+            await trio.sleep(0.1)
+
+    def can_do_without(self, node: "SimulatedNode") -> bool:
+        """True when a member may be lost for good: other nodes that are up have most votes, and each of its blobs."""
+        laws = self._world.laws
+        if not self._is_member(node) or not self._has_majority_without(node):
+            return False
+        return all(laws.has_sound_copy(blob, node) for blob in laws.named())
 
     def _is_member(self, node: "SimulatedNode") -> bool | None:
         """None: no node that knows is up."""

@@ -15,13 +15,13 @@ from unittest.mock import patch
 from mys3d.consensus import append
 from tests.consensus import hand
 from tests.consensus.schedule import Fuzz
+from tests.simulation.campaign import PROCESSES
 from tests.simulation.mutants import FUZZ, MUTANTS, Mutant
 from tests.simulation.run import silent_logs, simulate
 
 SEEDS_MAX = 50
 SECONDS = 20.0  # virtual, of a hunting run: many short ones find more than a few long ones
 FUZZ_STEPS = 6_000
-PROCESSES_MAX = 2  # a hunt keeps one core busy
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,10 +41,12 @@ class Hunt:
         return f"{self.name}: {told} of {self.hunter} ({runs}); {MUTANTS[self.name].what}: {self.found}"
 
 
-def hunts(names: Sequence[str], first_seed: int, seconds: float = SECONDS) -> Iterator[Hunt]:
+def hunts(
+    names: Sequence[str], first_seed: int, seconds: float = SECONDS, processes: int = PROCESSES
+) -> Iterator[Hunt]:
     """Hunt each bug in turn, several at a time, and yield what became of it."""
     jobs = [(name, first_seed, seconds) for name in names]
-    workers = min(PROCESSES_MAX, os.cpu_count() or 1, len(jobs))
+    workers = min(processes, os.cpu_count() or 1, len(jobs))
     if workers <= 1:
         yield from map(_hunt, jobs)
         return

@@ -11,7 +11,6 @@ from random import Random
 
 import trio
 
-from mys3d import limits
 from mys3d.api.services import Services
 from mys3d.blobs import record, volume
 from mys3d.blobs.depot import Depot
@@ -30,6 +29,7 @@ from mys3d.web.serve import Bound
 from tests.simulation import papers
 from tests.simulation.checks import Laws
 from tests.simulation.files import Disk, File, PowerCut, Trouble
+from tests.simulation.hardware import Hardware
 from tests.simulation.machine import DISKS, ROOT, SimulatedPath
 from tests.simulation.network import Endpoint, Link, Network
 from tests.simulation.profiles import Profile
@@ -146,12 +146,14 @@ class SimulatedNode:
     dice: Random
     laws: Laws
     profile: Profile
+    hardware: Hardware
     services: Services | None = None
     node: life.Node | None = None  # the product's, while it lives
     lives_count: int = 0
     installs_count: int = 0  # of snapshots, in all lives but the present one
     clock: FakeClock = field(default_factory=FakeClock)  # its wall clock may be off
     is_retired: bool = False  # never started again
+    outages_count: int = 0  # it is not started again while there is one
     crashed: trio.Event = field(default_factory=trio.Event)
     stop: trio.Event = field(default_factory=trio.Event)
     waits: dict[trio.CancelScope, None] = field(default_factory=dict)
@@ -162,6 +164,8 @@ class SimulatedNode:
         root = f"{ROOT}{self.id[:4]}-{self.number}"
         self.disk = Disk(root, Random(self.dice.random()))
         self.disk.flush_chance = self.profile.flush_chance
+        self.disk.blobs_bytes, self.disk.frees_holes = self.hardware.blobs_disk_bytes, self.hardware.frees_holes
+        self.network.line(self.id).bytes_per_second = self.hardware.link_bytes_per_second
         self.promises = Promises(lambda problem: self.laws.note(f"{self.id[:4]}: {problem}"))
         self.disk.on_power_cut = lambda: self.crash(power=True)
         DISKS[root[len(ROOT) :]] = self.disk
@@ -170,8 +174,8 @@ class SimulatedNode:
     def _configured(self, data: SimulatedPath) -> NodeConfig:
         """What an operator would write, on the simulated disk."""
         flags = {
-            "name": f"n{self.number}", "advertise": f"n{self.number}", "zone": "z", "bind": "127.0.0.1",
-            "access_key": ACCESS_KEY, "secret_key": SECRET_KEY, "log_level": "error",
+            "name": f"n{self.number}", "advertise": f"n{self.number}", "zone": self.hardware.zone,
+            "bind": "127.0.0.1", "access_key": ACCESS_KEY, "secret_key": SECRET_KEY, "log_level": "error",
             "gc_period_ms": self.dice.choice(self.profile.gc_periods_ms),
         }  # fmt: skip
         config = load_config(flags, Sources(environ={}))
@@ -181,7 +185,7 @@ class SimulatedNode:
             data=data,
             registry_path=data / "registry",
             blobs=tuple(BlobsFolder(data / name, None) for name in names),
-            capacity_bytes=limits.TIB,
+            capacity_bytes=self.hardware.capacity_bytes,
             log_keep_entries=self.dice.choice(self.profile.log_keeps),
             bucket=BUCKET if self.number == 1 else None,
         )
@@ -196,7 +200,7 @@ class SimulatedNode:
 
     def settle(self, cluster_id: bytes, seeds: dict[NodeId, str], incarnation: bytes, cluster_key: bytes) -> None:
         """Write the identity, as the start of a cluster or a join does. Whatever a storm did to the disk is over."""
-        self.disk.trouble = Trouble()
+        self.disk.trouble = Trouble(sync_seconds=self.hardware.sync_seconds)
         made = Membership(
             cluster_id, self.id, incarnation, seeds, cluster_key, papers.AUTHORITY, *papers.papers_of(self.id)
         )
@@ -251,6 +255,10 @@ class SimulatedNode:
 
     def leads(self) -> bool:
         return self.node is not None and self.node.consensus.raft.is_leader()
+
+    def is_full(self) -> bool:
+        """True when it is up, and takes no blobs."""
+        return self.node is not None and not self.node.blobs.usage().is_writable
 
     def journal(self) -> list[tuple[str, File]]:
         """The files of the journal, in the order of their names."""

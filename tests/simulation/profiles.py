@@ -1,13 +1,15 @@
 """Kinds of faults and traffic: each looks for one family of mistakes.        Floor: tests. Called by: run, mutants.
 
 Law: a profile is hard on the cluster and breaks no promise that the product makes, so a run of the true product under
-any of them is good. Which one a seed has follows from the seed: two in three have any weather, the others take turns.
+any of them is good. Which one a seed has follows from the seed: one in three has any weather, the others take turns.
 """
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import partial
 
 from mys3d import limits
+from tests.simulation.hardware import EQUAL, UNEQUAL, Fleet
 
 MIX = {"put": 40, "get": 35, "head": 5, "list": 5, "delete": 10, "create": 5, "replace": 5, "broken": 3}
 
@@ -18,7 +20,13 @@ class Profile:
 
     what: str
     faults: Mapping[str, float] | None = None
-    nodes: tuple[int, ...] = (3, 3, 3, 3, 4, 5)
+    clusters: tuple[str, ...] = ("AAA", "AAA", "AAA", "AAA", "AAAA", "AAAAA")  # the zone of each node, as they join
+    fleets: tuple[Fleet, ...] = (EQUAL,)
+    settings: Mapping[str, tuple[int, ...]] = field(default_factory=dict)  # of the cluster, with values to choose from
+    claims_seconds: float = 30.0  # between two tests of what status says, on average
+    clients_count: int = 5
+    is_saturated: bool = False  # clients send more than the links carry: few writes end, and repair never catches up
+    rotators_count: int = 3  # operators who rotate keys, now and then at the same time
     gc_periods_ms: tuple[int, ...] = (300, 1_000, 3_000)
     log_keeps: tuple[int, ...] = (20, 60, limits.log_keep_entries)
     mix: Mapping[str, int] = field(default_factory=lambda: MIX)  # parts of each kind of request
@@ -29,7 +37,11 @@ class Profile:
 
 
 PROFILES = {
-    "any-weather": Profile("every kind of fault may be there, rare or frequent"),
+    "any-weather": Profile(
+        "every kind of brief fault may be there, rare or frequent",
+        clusters=("AAA", "AAA", "AAA", "AAA", "AAB", "ABC", "ABC", "ABC", "AAAA", "AABC", "AAAAA", "AABBC"),
+        fleets=(EQUAL, UNEQUAL),
+    ),
     "hot-keys": Profile(
         "most requests go to two keys, while nodes stop hearing their leader",
         faults={"mute leader": 2.5, "kill leader": 15.0, "shake": 8.0},
@@ -65,18 +77,84 @@ PROFILES = {
     "coming-and-going": Profile(
         "nodes join, leave, are drained and die while the layout changes",
         faults={"leave": 6.0, "join": 5.0, "drain": 15.0, "kill": 6.0, "isolate": 12.0, "kill leader": 15.0},
-        nodes=(4, 5),
+        clusters=("AAAA", "AAAAA", "AABC", "AABBC"),
     ),
     "five-voters": Profile(
         "leaders of five voters come and go",
         faults={"kill leader": 4.0, "mute leader": 5.0, "isolate": 8.0, "power": 8.0, "slow link": 6.0},
-        nodes=(5,),
+        clusters=("AAAAA",),
     ),
 }
-ANY_WEATHER = PROFILES["any-weather"]
 _AIMED = [name for name in PROFILES if name != "any-weather"]
+
+_SOON_DEAD = {"dead_after_ms": (2_000, 5_000, 60_000)}
+_SOON_REBUILT = {"dead_after_ms": (2_000, 5_000), "rebuild_after_ms": (2_000, 6_000)}
+_SMALL_DISKS = (Fleet(disks_mib=(2, 2, 2.5, 3)),)
+# Faults last, machines differ, and status is put to the test every few seconds. There is less traffic: it costs most.
+_lasting = partial(
+    Profile, fleets=(UNEQUAL,), claims_seconds=5.0, clients_count=2, rotators_count=0, gc_periods_ms=(1_000, 3_000)
+)
+_LASTING = {
+    "partial-partitions": _lasting(
+        "links are cut in one direction or in both, so that nodes disagree about who is there",
+        faults={"cut link": 12.0, "cut link of leader": 6.0, "split": 40.0, "kill": 20.0},
+        clusters=("AAA", "AAA", "ABC", "AAAA", "AAAAA", "AABBC"),
+        settings=_SOON_DEAD,
+        claims_seconds=3.0,
+        clients_count=3,
+    ),
+    "zones": _lasting(
+        "nodes join zone by zone, and whole zones lose their power or their network",
+        faults={"zone outage": 30.0, "isolate zone": 40.0, "node outage": 30.0, "cut link": 30.0},
+        clusters=("AAABBCC", "AAABBCC", "AAABBC", "AABBCC", "AAABC", "AABBC", "AABC", "AABB", "AAB"),
+        settings=_SOON_DEAD,
+    ),
+    "slow-links": _lasting(
+        "links have 5 to 1,000 Mbit/s and disks differ, while nodes are away and lose their blobs",
+        faults={"throttle": 15.0, "node outage": 25.0, "wipe of blobs": 20.0, "kill": 20.0},
+        clusters=("AAA", "AAA", "ABC", "AAAA", "AABBC"),
+        fleets=(Fleet((1, 1, 4), (), (0.002, 0.002, 0.02), (20, 100, 1_000, 1_000)),),
+        gc_periods_ms=(30_000,),  # longer than a push takes
+        clients_count=3,
+        is_saturated=True,
+        blocks_count=8,
+    ),
+    "full-disks": _lasting(
+        "objects fill disks of unequal size and are deleted, while nodes crash",
+        faults={"fill": 8.0, "kill": 15.0, "power": 20.0, "node outage": 40.0},
+        clusters=("AA", "AAA", "AAA", "AAAA", "AABBC"),
+        fleets=_SMALL_DISKS,
+        gc_periods_ms=(500, 1_000),
+        blocks_count=8,
+    ),
+    "two-nodes": _lasting(
+        "every write needs both nodes, which crash, lose their blobs and lose each other",
+        faults={"kill": 25.0, "power in a call": 25.0, "cut link": 40.0, "wipe of blobs": 25.0, "slow disk": 25.0},
+        clusters=("AA", "AB"),
+        clients_count=5,
+        rotators_count=1,
+    ),
+    "no-operator": _lasting(
+        "copies are rebuilt within seconds, while nodes die for good, or only seem to",
+        faults={"death": 12.0, "node outage": 15.0, "isolate": 25.0, "cut link": 30.0, "kill leader": 25.0},
+        clusters=("AAAA", "AAAA", "AABC", "AAAAA", "AABBC", "AABBCC", "AAABBCC"),
+        settings=_SOON_REBUILT,
+        claims_seconds=8.0,
+    ),
+    "no-room": _lasting(
+        "a node dies for good while the disks of the others are full",
+        faults={"death when full": 3.0, "kill": 25.0},
+        clusters=("AAAA", "AAAA", "AABC", "AAAAA"),
+        fleets=_SMALL_DISKS,
+        settings=_SOON_REBUILT,
+        claims_seconds=12.0,
+        blocks_count=8,
+    ),
+}
+PROFILES |= _LASTING
 
 
 def profile_of(seed: int) -> str:
     """The default profile of a seed."""
-    return "any-weather" if seed % 3 else _AIMED[seed // 3 % len(_AIMED)]
+    names = (_AIMED, ["any-weather"], list(_LASTING))[seed % 3]
+    return names[seed // 3 % len(names)]

@@ -3,6 +3,7 @@
 Law: everything that chance decides (delays, crashes, scheduling, ids) comes from the seed, so a run can be repeated.
 """
 
+import gc
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
@@ -31,6 +32,7 @@ class Verdict:
     profile: str
     trace: str = ""
     counts: dict[str, int] = field(default_factory=dict)
+    claims: dict[str, int] = field(default_factory=dict)  # how often each kind of claim of status was put to the test
     problems: list[str] = field(default_factory=list)
     wanted_count: int = 0  # acknowledged writes below which the run proves nothing
 
@@ -46,7 +48,7 @@ class Verdict:
         told = "all promises kept" if self.is_valid else f"INVALID, fewer than {self.wanted_count} writes"
         if self.problems:
             told = f"{len(self.problems)} PROMISES BROKEN"
-        counts = ", ".join(f"{count} {name}" for name, count in self.counts.items())
+        counts = ", ".join(f"{count} {name}" for name, count in (self.counts | self.claims).items())
         return f"seed {self.seed}, {self.profile}: {told} ({counts}; trace {self.trace})"
 
 
@@ -64,8 +66,8 @@ def simulate(
     `profile` None: the seed's own. `is_hunting`: stop at the first broken promise.
     """
     profile = profile or profile_of(seed)
-    verdict = Verdict(seed, profile, wanted_count=int(seconds))
-    with silent_logs(), installed(seed, OUTSIDE), ExitStack() as planted:
+    verdict = Verdict(seed, profile, wanted_count=int(seconds / (10 if PROFILES[profile].is_saturated else 1)))
+    with silent_logs(), _rare_collections(), installed(seed, OUTSIDE), ExitStack() as planted:
         if plant is not None:
             plant(planted)
         world = World(Random(seed), seconds, say, PROFILES[profile], is_hunting=is_hunting)
@@ -78,7 +80,19 @@ def simulate(
         world.counts(),
         list(dict.fromkeys(world.problems)),
     )
+    verdict.claims = dict(sorted(world.claims.counts.items()))
     return verdict
+
+
+@contextmanager
+def _rare_collections() -> Iterator[None]:
+    """At its default pace Python's garbage collector takes a seventh of a run."""
+    thresholds = gc.get_threshold()
+    gc.set_threshold(50_000)
+    try:
+        yield
+    finally:
+        gc.set_threshold(*thresholds)
 
 
 @contextmanager

@@ -13,8 +13,9 @@ import trio
 from mys3d.model.names import NodeId
 from mys3d.model.scrub import ScrubAction
 from tests.simulation.aimed import Aimed
-from tests.simulation.files import SYNC_SECONDS, Trouble
+from tests.simulation.files import Trouble
 from tests.simulation.network import BREAK_CHANCE, DELAY_SECONDS
+from tests.simulation.outages import Outages
 from tests.world import DATE
 
 if TYPE_CHECKING:
@@ -74,11 +75,28 @@ class Storm:
         }
         self._kinds = self._chosen(kinds, world.profile.faults)
 
+    def _lasting(self) -> dict[str, Callable[[], Awaitable[None]]]:
+        """The kinds that only a profile brings: among many others they would leave a cluster no time to work."""
+        outages = Outages(self._world)
+        return {
+            "cut link": outages.cut_link,
+            "cut link of leader": outages.cut_link_of_leader,
+            "split": outages.split,
+            "isolate zone": outages.isolate_zone,
+            "throttle": outages.throttle,
+            "node outage": outages.node_outage,
+            "zone outage": outages.zone_outage,
+            "death": outages.death,
+            "death when full": outages.death_when_full,
+            "fill": self._fill,
+        }
+
     def _chosen(
         self, kinds: dict[str, tuple[Callable[[], Awaitable[None]], float]], faults: Mapping[str, float] | None
     ) -> dict[str, tuple[Callable[[], Awaitable[None]], float]]:
         if faults is not None:
-            return {name: (kinds[name][0], seconds) for name, seconds in faults.items()}
+            acts = {name: act for name, (act, _) in kinds.items()} | self._lasting()
+            return {name: (acts[name], seconds) for name, seconds in faults.items()}
         return {
             name: (act, seconds * self._dice.uniform(0.5, 2.0))
             for name, (act, seconds) in kinds.items()
@@ -95,8 +113,14 @@ class Storm:
         for node in self._world.nodes:
             node.clock.date = DATE
             self._mend_disk(node)
+            self._world.network.line(node.id).bytes_per_second = node.hardware.link_bytes_per_second
         for one, other in self._pairs():
             self._mend_way(one.id, other.id)
+
+    def disarm(self) -> None:
+        """Call off the faults that wait for a call on a disk. They have not happened yet, so no node can know them."""
+        for node in self._world.nodes:
+            node.disk.trouble.failing, node.disk.trouble.calls_left = {}, None
 
     # --- the copy that goes with an acknowledgement
 
@@ -122,7 +146,7 @@ class Storm:
 
     async def _repeat(self, name: str, act: Callable[[], Awaitable[None]], seconds: float) -> None:
         while True:
-            await trio.sleep(self._dice.expovariate(1 / seconds))
+            await self._world.hold.sleep(self._dice.expovariate(1 / seconds))
             if self.is_over:
                 return
             self.counts[name] = self.counts.get(name, 0) + 1
@@ -165,7 +189,7 @@ class Storm:
         for other in others:
             self._world.network.block(node.id, other.id)
             self._world.network.block(other.id, node.id)
-        await trio.sleep(self._dice.uniform(0.1, 8.0))
+        await self._world.hold.sleep(self._dice.uniform(0.1, 8.0))
         for other in others:
             self._world.network.open(node.id, other.id)
             self._world.network.open(other.id, node.id)
@@ -173,7 +197,7 @@ class Storm:
     async def _one_way(self) -> None:
         source, target = self._pair()
         self._world.network.block(source, target)
-        await trio.sleep(self._dice.uniform(0.1, 8.0))
+        await self._world.hold.sleep(self._dice.uniform(0.1, 8.0))
         self._world.network.open(source, target)
 
     async def _shake(self) -> None:
@@ -187,37 +211,45 @@ class Storm:
             way.bulk_delay_seconds = seconds
         else:
             way.delay_seconds = seconds
-        await trio.sleep(self._dice.uniform(0.5, 5.0))
+        await self._world.hold.sleep(self._dice.uniform(0.5, 5.0))
         self._mend_way(source, target, opens=False)
 
     async def _drop(self) -> None:
         source, target = self._pair()
         way = self._world.network.way(source, target)
         way.drop_chance, way.break_chance = 0.05, 0.01
-        await trio.sleep(self._dice.uniform(0.5, 5.0))
+        await self._world.hold.sleep(self._dice.uniform(0.5, 5.0))
         self._mend_way(source, target, opens=False)
 
     async def _slow_disk(self) -> None:
         node = self._node()
         node.disk.trouble.sync_seconds = self._dice.uniform(0.05, 0.8)
-        await trio.sleep(self._dice.uniform(0.5, 5.0))
+        await self._world.hold.sleep(self._dice.uniform(0.5, 5.0))
         self._mend_disk(node)
 
     async def _errors(self, area: str) -> None:
         node = self._node()
         kind = self._dice.choice(("write", "sync", "sync", "read"))
         node.disk.trouble.failing = {(kind, area): self._dice.choice((1.0, 0.2))}
-        await trio.sleep(self._dice.uniform(0.1, 2.0))
+        await self._world.hold.sleep(self._dice.uniform(0.1, 2.0))
         node.disk.trouble.failing = {}
-        await trio.sleep(self._dice.uniform(0.1, 5.0))
+        await self._world.hold.sleep(self._dice.uniform(0.1, 5.0))
         node.crash(power=False)  # the operator: an offline directory comes back with the next start
 
     async def _full_disk(self) -> None:
         node = self._node()
         trouble = node.disk.trouble
         trouble.is_full, trouble.is_brimming = True, self._dice.random() < 0.3
-        await trio.sleep(self._dice.uniform(0.5, 5.0))
+        await self._world.hold.sleep(self._dice.uniform(0.5, 5.0))
         trouble.is_full = trouble.is_brimming = False
+
+    async def _fill(self) -> None:
+        """Objects fill the disks. After a while half of them are deleted, and later the rest."""
+        archive = self._world.archive
+        await archive.fill()
+        for share in (0.5, 1.0):
+            await self._world.hold.sleep(self._dice.uniform(0.5, 6.0))
+            await archive.free(share)
 
     async def _skew(self) -> None:
         self._node().clock.date = DATE + int(self._dice.uniform(-3_000, 3_000))
@@ -261,6 +293,8 @@ class Storm:
         node = self._node()
         if trio.current_time() - self._forgot_at < DESTROY_SECONDS_MIN or not self._world.is_grown():
             return
+        if len(self._world.nodes) < 3:
+            return  # the other one of two voters is no majority: that is a case for `mys3d recover`
         self._forgot_at = trio.current_time()
         node.crash(power=self._dice.random() < 0.5)
         node.promises.is_journal_harmed = True
@@ -317,7 +351,7 @@ class Storm:
 
     def _mend_disk(self, node: "SimulatedNode") -> None:
         trouble: Trouble = node.disk.trouble
-        trouble.sync_seconds = SYNC_SECONDS
+        trouble.sync_seconds = node.hardware.sync_seconds
         if self.is_over:
             trouble.failing, trouble.calls_left, trouble.calls_area = {}, None, ""
             trouble.is_full = trouble.is_brimming = False

@@ -19,7 +19,7 @@ def test_seeds_take_turns_with_the_profiles() -> None:
     found = [profile_of(seed) for seed in range(240)]
     assert set(found) == set(PROFILES)
     assert min(found.count(name) for name in PROFILES) >= 10
-    assert found.count("any-weather") > 100
+    assert found.count("any-weather") == 80
 
 
 @pytest.mark.parametrize("name", PROFILES)

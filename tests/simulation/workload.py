@@ -97,6 +97,7 @@ class Client:
         mix = self._world.profile.mix
         while True:
             await trio.sleep(self._dice.expovariate(1 / PAUSE_SECONDS))
+            await self._world.clients_pause.sleep(0)
             key, node = self._key(KEYS), self._node()
             kind = self._dice.choices(list(mix), list(mix.values()))[0]
             if node.services is None:

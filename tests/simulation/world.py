@@ -7,7 +7,8 @@ clients were told.
 
 import contextlib
 import errno
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
+from itertools import permutations
 from random import Random
 
 import trio
@@ -16,31 +17,32 @@ from mys3d.duties.rotation import renew
 from mys3d.engine.admission import admit, create_token
 from mys3d.engine.vault import NONCE_BYTES
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
-from mys3d.limits import TIB
 from mys3d.model import digest as digests
 from mys3d.model.digest import digest_of
 from mys3d.model.members import Addresses, Member
 from mys3d.model.names import AccessKey, BucketName, NodeId
 from mys3d.ports import Ports
 from mys3d.registry import keys, queries, references
-from mys3d.registry.commands import JoinMember, PutCredential
+from mys3d.registry.commands import ChangeSettings, JoinMember, PutCredential
 from mys3d.registry.invariants import violations
 from mys3d.registry.levels import LEVEL
 from tests.simulation import papers, rocks
+from tests.simulation.archive import Archive, attempt
 from tests.simulation.checks import Laws, different_registries, leaks
+from tests.simulation.claims import Claims, voters_count
 from tests.simulation.departures import Departures
 from tests.simulation.history import History, wrong_answers
+from tests.simulation.hold import Hold
 from tests.simulation.network import Network, Trace
 from tests.simulation.node import BUCKET, SECRET_KEY, SimulatedNode
 from tests.simulation.profiles import Profile
+from tests.simulation.rebuilds import Rebuilds
 from tests.simulation.storm import Storm
 from tests.simulation.workload import KEYS, Bodies, Client, read_everything
 
 CLUSTER_ID = b"c" * 16
-CLIENTS_COUNT = 5
 RESTART_SECONDS_MAX = 2.0
 OPERATOR_SECONDS = 5.0
-OPERATORS_COUNT = 3  # who rotate keys, now and then at the same time
 ROTATE_PAUSE_SECONDS_MAX = 2.0
 ROTATE_SECONDS = 8.0
 ACCESS_KEYS_COUNT = 7  # beside root's: sealing them again takes several steps
@@ -59,6 +61,7 @@ class World:
         self.problems: list[str] = []
         self.trace = Trace()
         self.nodes: list[SimulatedNode] = []
+        self.dead: list[SimulatedNode] = []  # members that never return, and are not among `nodes`
         self.history = History()
         self.crashes_count = 0
         self.dice = dice
@@ -70,7 +73,12 @@ class World:
         self.storm: Storm | None = None
         self.joins_count = 0
         self.departures = Departures(self)
-        self.laws = Laws(self.nodes, self.problems)
+        self.laws = Laws(self.nodes, self.problems, now=trio.current_time)
+        self.hold, self.clients_pause = Hold(), Hold()
+        self.archive = Archive(self)
+        self.rebuilds = Rebuilds(self)
+        self.claims = Claims(self)
+        self._zones, self._fleet = dice.choice(profile.clusters), dice.choice(profile.fleets)
 
     def counts(self) -> dict[str, int]:
         seen = {(node, index) for node, index, _ in self._seen}
@@ -81,6 +89,8 @@ class World:
             "faults": 0 if self.storm is None else sum(self.storm.counts.values()),
             "installs": sum(node.installs_count for node in self.nodes),
             "registries compared": len(seen) - len({index for _, index in seen}),
+            "deaths": len(self.dead),
+            "disks filled": self.archive.filled_count,
             "events": self.trace.events_count,
         }
 
@@ -100,20 +110,24 @@ class World:
                 nursery.cancel_scope.cancel()
 
     async def _tell_the_story(self) -> None:
-        count = self.dice.choice(self.profile.nodes)
         await self._found()
-        for _ in range(count - 1):
+        for _ in self._zones[1:]:
             await self.join()
         await _until(self.is_grown, FORM_SECONDS_MAX)
-        self._say(f"{trio.current_time():7.1f} s  {count} nodes, three copies")
+        self._say(f"{trio.current_time():7.1f} s  nodes in the zones {self._zones}")
+        for node in self.nodes:
+            self._say(f"           {node.id[:4]}: {node.hardware}")
         self.storm = Storm(self)
         self.nursery.start_soon(self._operate)
         async with trio.open_nursery() as weather:
             bodies = Bodies(self.dice, self.profile.blocks_count)
-            for number in range(CLIENTS_COUNT):
+            for number in range(self.profile.clients_count):
                 weather.start_soon(Client(number, self, bodies).run)
+            weather.start_soon(self.archive.run)
+            weather.start_soon(self.rebuilds.watch)
             self.storm.begin(weather)
-            for _ in range(OPERATORS_COUNT):
+            weather.start_soon(self.claims.run)
+            for _ in range(self.profile.rotators_count):
                 weather.start_soon(self._rotate)
             looks_count = 100 if self._is_hunting else 10
             for _ in range(looks_count):
@@ -122,6 +136,7 @@ class World:
                 if self.problems:
                     break  # the verdict is known, and a broken cluster makes a long run
             if not self._is_found():
+                await self.claims.finish()
                 await self._lose_everything_but_disks()
             weather.cancel_scope.cancel()
         if not self._is_found():
@@ -138,7 +153,8 @@ class World:
         self.joins_count += 1
         number = self.joins_count
         name, dice = NodeId(f"{number:x}" * 32), Random(self.dice.random())
-        node = SimulatedNode(name, number, self.network, dice, self.laws, self.profile)
+        zone = self._zones[number - 1] if number <= len(self._zones) else dice.choice(self._zones)
+        node = SimulatedNode(name, number, self.network, dice, self.laws, self.profile, self._fleet.machine(dice, zone))
         self.nodes.append(node)
         return node
 
@@ -157,6 +173,8 @@ class World:
             name = AccessKey(f"KEY{number}")
             sealed = vault.seal(name, SECRET_KEY, first.dice.randbytes(NONCE_BYTES))
             await first.ports.registry.propose(PutCredential(name, sealed, "root", True, False, vault.generation))
+        chosen = {name: self.dice.choice(values) for name, values in self.profile.settings.items()}
+        await first.ports.registry.propose(ChangeSettings(**chosen))
 
     async def join(self) -> None:
         """What `mys3d token` and `mys3d join` do, through any node that answers."""
@@ -185,8 +203,8 @@ class World:
             f"n{node.number}",
             incarnation,
             addresses,
-            "z",
-            TIB,
+            node.hardware.zone,
+            node.hardware.capacity_bytes,
             LEVEL,
             papers.papers_of(node.id)[0],
         )
@@ -208,11 +226,32 @@ class World:
                 if len(self.problems) > 20:
                     return
             await trio.sleep(self.dice.uniform(0.05, RESTART_SECONDS_MAX))
+            while node.outages_count:  # noqa: ASYNC110 # as a supervisor that tries again and again
+                await trio.sleep(0.25)
+
+    @contextlib.contextmanager
+    def keeping_down(self, nodes: Sequence[SimulatedNode]) -> Iterator[None]:
+        """These nodes are not started again meanwhile."""
+        for node in nodes:
+            node.outages_count += 1
+        try:
+            yield
+        finally:
+            for node in nodes:
+                node.outages_count -= 1
+
+    def bury(self, node: SimulatedNode) -> None:
+        """A node dies for good, with its disks. It stays a member."""
+        self.trace.note("death", node.id)
+        node.is_retired = True
+        node.crash(power=True)
+        self.nodes.remove(node)
+        self.dead.append(node)
 
     async def _operate(self) -> None:
         """An operator who reads the status: a directory out of service wants its node restarted."""
         while True:
-            await trio.sleep(OPERATOR_SECONDS)
+            await self.hold.sleep(OPERATOR_SECONDS)
             for node in self.nodes:
                 if any(depot.offline for depot in node.depots()):
                     self.trace.note("operator", node.id)
@@ -238,7 +277,7 @@ class World:
 
     def is_grown(self) -> bool:
         """Every node sees the voters and the layout that its cluster should have."""
-        voters_count = {1: 1, 2: 2, 3: 3, 4: 3}.get(len(self.nodes), 5)
+        wanted_count = voters_count([node.hardware.zone for node in self.nodes])
         for node in self.nodes:
             if node.node is None:
                 return False
@@ -246,9 +285,33 @@ class World:
             layout = queries.layout(view)
             if layout is None or layout.target or {home for each in layout.base for home in each} != self._ids():
                 return False
-            if len(queries.voters(view)) != voters_count or not self._is_near(node):
+            if len(queries.voters(view)) != wanted_count or not self._is_near(node):
                 return False
         return True
+
+    def is_faultless(self) -> bool:
+        """All members are up and have space, and all ways between them are open."""
+        if self.dead or any(node.ports is None or node.is_full() for node in self.nodes):
+            return False
+        return not self._blocked()
+
+    def describe(self) -> str:
+        """The state of the cluster, for whoever has to find out why a promise was broken."""
+        running = [node for node in self.nodes if node.node is not None]
+        voters = queries.voters(self.laws.newest_rows()) if running else ()
+        found = {
+            "voters": [node[:4] for node in voters],
+            "leading": [node.id[:4] for node in running if node.leads()],
+            "down": [node.id[:4] for node in (*self.nodes, *self.dead) if node.ports is None],
+            "full": [node.id[:4] for node in running if node.is_full()],
+            "blocked": self._blocked(),
+        }
+        told = "; ".join(f"{name}: {' '.join(values)}" for name, values in found.items() if values)
+        return f"at {trio.current_time():.1f} s, zones {''.join(node.hardware.zone for node in self.nodes)}; {told}"
+
+    def _blocked(self) -> list[str]:
+        ways = permutations([node.id for node in self.nodes], 2)
+        return [f"{source[0]}>{target[0]}" for source, target in ways if not self.network.is_open(source, target)]
 
     def _is_near(self, node: SimulatedNode) -> bool:
         return max(each.applied() for each in self.nodes) - node.applied() <= NEAR_ENTRIES
@@ -264,14 +327,28 @@ class World:
         self.storm.calm_down()
         patience = 5.0 if self.problems else HEAL_SECONDS_MAX
         try:
+            await self._delete_fillers(patience)
+            await _until(self.rebuilds.is_done, patience, every=0.5)
             await _until(lambda: not self.departures.nodes, patience, every=0.5)
-            await _until(lambda: not self.lacking(), patience, every=0.5)
+            with self.clients_pause.on() if self.profile.is_saturated else contextlib.nullcontext():
+                await _until(lambda: not self.lacking(), patience, every=0.5)
             self.storm.wipe_at_next_acknowledgement()
             await _until(lambda: not self.storm.is_wipe_due, patience, every=0.001)
         except Unavailable as error:
-            self.problems.append(f"copies did not come back, or no put was acknowledged any more: {error}")
+            self.problems.append(
+                f"copies did not come back, or no put was acknowledged any more: {error} {self.describe()}"
+            )
         for node in self.nodes:
             node.crash(power=True)
+
+    async def _delete_fillers(self, seconds: float) -> None:
+        """Raises Unavailable when deletions fail for so long."""
+        with trio.move_on_after(seconds):
+            while self.archive.fillers:
+                await self.archive.free()
+                await trio.sleep(0.5)
+            return
+        raise Unavailable(f"the objects that fill the disks could not be deleted within {seconds} s")
 
     async def _heal(self) -> None:
         """No more faults: wait until all registries are level and no copy is missing.
@@ -332,7 +409,15 @@ class World:
             if node.ports is None:
                 continue
             await read_everything(self, node)
+            for key in list(self.archive.kept):
+                if why := await attempt(node, self.archive.reading(key)):
+                    self.problems.append(f"{key} through {node.id[:4]}: {why}")
             self.problems += violations(node.rows()) + unopened(node)
+        if not self.problems:
+            with trio.move_on_after(HEAL_SECONDS_MAX):  # else status says what is left
+                for node in self.dead:
+                    await self.departures.remove(node)
+            await self.claims.expect_health()
         try:
             await _until(lambda: not self._leaks(), HEAL_SECONDS_MAX, every=1.0)
         except Unavailable:

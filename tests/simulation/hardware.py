@@ -1,0 +1,50 @@
+"""The machines of a simulated cluster: zones, disks and links.        Floor: tests. Called by: profiles, world, node.
+
+Law: hardware is no fault. It is chosen once for each node, and stays as it is when the storm is over.
+"""
+
+import math
+from dataclasses import dataclass
+from random import Random
+
+from mys3d.limits import MIB, TIB
+from tests.simulation.files import SYNC_SECONDS
+
+MBIT = 125_000  # bytes a second
+
+
+@dataclass(frozen=True, slots=True)
+class Hardware:
+    """One machine."""
+
+    zone: str = "z"
+    capacity_bytes: int = TIB  # its weight in layouts
+    blobs_disk_bytes: int | None = None  # of a disk that only its blobs use; None: they share one that never fills
+    frees_holes: bool = True  # False: punching a hole returns no space, as in preallocated files of btrfs
+    sync_seconds: float = SYNC_SECONDS
+    link_bytes_per_second: float = math.inf  # in each direction, shared by all its peers
+
+
+@dataclass(frozen=True, slots=True)
+class Fleet:
+    """What the machines of a profile are chosen from, each on its own."""
+
+    capacities_tib: tuple[int, ...] = (1,)
+    disks_mib: tuple[float, ...] = ()  # empty: disks never fill; else a node's capacity is the size of its disk
+    syncs_seconds: tuple[float, ...] = (SYNC_SECONDS,)
+    links_mbit: tuple[float, ...] = (math.inf,)
+
+    def machine(self, dice: Random, zone: str) -> Hardware:
+        disk_bytes = int(dice.choice(self.disks_mib) * MIB) if self.disks_mib else None
+        return Hardware(
+            zone,
+            disk_bytes or dice.choice(self.capacities_tib) * TIB,
+            disk_bytes,
+            frees_holes=dice.random() < 0.6,
+            sync_seconds=dice.choice(self.syncs_seconds),
+            link_bytes_per_second=dice.choice(self.links_mbit) * MBIT,
+        )
+
+
+EQUAL = Fleet()
+UNEQUAL = Fleet((1, 1, 2, 8), (), (0.0005, SYNC_SECONDS, SYNC_SECONDS, 0.015), (math.inf, math.inf, 10_000, 1_000))
