@@ -7,16 +7,22 @@ keeps its promises. A mutant that survives fifty seeds says that the hunter look
 
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from unittest.mock import patch
 
+import msgspec
+
+from mys3d.admin import status
+from mys3d.admin.reports import Reports
 from mys3d.consensus import segments, transport
 from mys3d.consensus.compaction import Compaction
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.raft import Raft
-from mys3d.duties import gc
+from mys3d.duties import absences, gc, membership
 from mys3d.duties.gc import Collector
+from mys3d.duties.rebuilds import Outlook
+from mys3d.duties.voting import Electorate
 from mys3d.engine import intake
 from mys3d.model.names import GcEpoch
 from mys3d.registry import apply, bodies, carried, objects
@@ -212,3 +218,73 @@ def rows_dropped_at_one_copy(stack: ExitStack) -> None:
         return max([found.start, *(stop for _, stop in found.stored)])
 
     stack.enter_context(patch.object(carried, "needed_from", needed_from))
+
+
+# --- status, and healing without an operator
+
+
+def _reporting(stack: ExitStack, **facts: Callable[[Reports], object]) -> None:
+    for name, fact in facts.items():
+        stack.enter_context(patch.object(Reports, name, property(fact)))
+
+
+@mutant("a node counts as working when it answers the one that asks", "partial-partitions")
+def status_trusts_answers(stack: ExitStack) -> None:
+    _reporting(stack, serving=lambda reports: frozenset(reports.answers), cuts=lambda _: frozenset())
+
+
+@mutant("status ignores who reaches whom, as long as all follow the leader", "partial-partitions")
+def status_ignores_links(stack: ExitStack) -> None:
+    _reporting(stack, cuts=lambda _: frozenset())
+
+
+@mutant("status takes a zone for one node", "zones")
+def status_ignores_zones(stack: ExitStack) -> None:
+    real = status.tolerance_of
+
+    def tolerance_of(reports: Reports) -> status.Tolerance:
+        nodes_count = real(reports).nodes
+        return status.Tolerance(nodes_count, min(1, nodes_count))
+
+    stack.enter_context(patch.object(status, "tolerance_of", tolerance_of))
+
+
+@mutant("status ignores that a disk is full", "full-disks")
+def status_ignores_full_disks(stack: ExitStack) -> None:
+    _reporting(stack, full=lambda _: frozenset())
+
+
+@mutant("status takes a home that runs for one that has its copies", "slow-links")
+def status_ignores_repair(stack: ExitStack) -> None:
+    _reporting(stack, lacking=lambda _: {}, unchecked=lambda _: frozenset())
+
+
+@mutant("the copies on a dead node do not count as missing", "zones")
+def status_misses_no_copy(stack: ExitStack) -> None:
+    _reporting(stack, copies_left=lambda _: {})
+
+
+@mutant("status never promises more than one node", "five-voters")
+def status_is_pessimistic(stack: ExitStack) -> None:
+    real = status.losses_survived
+    stack.enter_context(patch.object(status, "losses_survived", lambda *facts: min(1, real(*facts))))
+
+
+@mutant("the first members vote, whatever their zones", "zones")
+def votes_ignore_zones(stack: ExitStack) -> None:
+    real = membership.voting_step
+
+    def voting_step(known: Electorate) -> object:
+        return real(replace(known, members=tuple(msgspec.structs.replace(each, zone="") for each in known.members)))
+
+    stack.enter_context(patch.object(membership, "voting_step", voting_step))
+
+
+@mutant("the copies of a dead node wait for an operator", "no-operator")
+def no_rebuild(stack: ExitStack) -> None:
+    stack.enter_context(patch.object(absences, "absence_step", lambda *_: None))
+
+
+@mutant("a rebuild begins whether or not the other nodes have room", "no-room")
+def rebuild_ignores_room(stack: ExitStack) -> None:
+    stack.enter_context(patch.object(Outlook, "lacking_bytes", lambda *_: 0))
