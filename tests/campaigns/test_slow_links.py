@@ -158,14 +158,14 @@ def test_an_upload_succeeds_when_all_links_are_slow(form: Callable[..., Site], m
 def test_one_slow_node_slows_no_upload_and_gets_each_byte_once(form: Callable[..., Site], megabits: int) -> None:
     site = form(3, ["n3"])
     site.links.limit(["n3"], megabits, QUEUE_SECONDS)
-    term, link_seconds = site.term(), site.size * 8 / (megabits * 1e6)
-    seconds = site.upload("n1")
-    print(f"\nn3 at {megabits} Mbit/s: upload in {seconds:.0f} s; its link needs {link_seconds:.0f} s")
+    term, seconds = site.term(), site.upload("n1")
+    share = site.links.received["n3"].carried_bytes / site.size
+    print(f"\nn3 at {megabits} Mbit/s: upload in {seconds:.0f} s; n3 had received {share:.0%} by then")
     print(f"all copies {site.heal('n3'):.0f} s later")
     factor = site.links.received["n3"].carried_bytes / site.size
     print(f"n3 received {factor:.2f} times the missing bytes")
     site.conclude(term)
-    assert seconds < link_seconds / 2
+    assert share < 0.75, "the upload waited for the slow node"
     assert factor <= TRAFFIC_FACTOR_MAX
 
 
