@@ -39,7 +39,6 @@ from mys3d.node import life, rebirth, running
 from mys3d.peers import identity as identities
 from mys3d.peers import pki
 from tests.simulation import machine, papers, partitions, rocks, threads
-from tests.simulation.network import BLOB_SCALE
 from tests.simulation.threads import HERE
 
 LIMITS = {  # small bodies go through every path of large ones
@@ -61,8 +60,6 @@ LIMITS = {  # small bodies go through every path of large ones
     "punch_bytes_min": 1 * limits.KIB,
     "punches_waiting_max": 100,
     "buffer_budget_bytes": 1 * limits.MIB,
-    "repair_bytes_min": limits.repair_bytes_min // BLOB_SCALE,
-    "repair_bytes_max": limits.repair_bytes_max // BLOB_SCALE,
     "reap_grace_ms": 4_000,
     "reap_tick_seconds": 1.0,
     "staged_lifetime_ms": 20_000,
