@@ -43,6 +43,7 @@ AT_ONCE_SECONDS = 2.0  # the same in a healthy cluster, where a connection may b
 COUNTING_SECONDS = 10.0  # until the copies of a dead node count as missing
 HEALTH_SECONDS = 60.0  # until a cluster without faults says so
 RETRY_SECONDS = 0.5
+CATCH_UP_LOOKS = 10
 ADVERSARY_CHANCE = 0.7  # that the nodes to lose are the worst ones, and not any
 
 
@@ -88,7 +89,7 @@ class Claims:
         with world.hold.on(), world.keeping_down(down):
             world.storm.disarm()
             await trio.sleep_until(world.network.blocked_at + NOTICE_SECONDS)
-            claim = await self._find_claim()
+            claim = await self._find_claim() or await self._find_claim_while_catching_up()
             if claim is None:
                 self.counts["without a claim"] += 1
                 return
@@ -113,6 +114,17 @@ class Claims:
                     if kind == "can lose nodes":
                         kind = f"can lose {len(victims)}"
                     return Claim(kind, node, told, asked_at, victims)
+        return None
+
+    async def _find_claim_while_catching_up(self) -> Claim | None:
+        """On saturated links copies are always missing. The clients pause, and the first claim after that is taken."""
+        if not self._world.profile.is_saturated:
+            return None
+        with self._world.clients_pause.on():
+            for _ in range(CATCH_UP_LOOKS):
+                await trio.sleep(1.0)
+                if claim := await self._find_claim():
+                    return claim
         return None
 
     async def _victims(self, kind: str, speaker: SimulatedNode, told: ClusterStatus) -> Nodes | None:
