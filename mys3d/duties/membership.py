@@ -272,9 +272,15 @@ class Membership:
                 await trio.sleep(limits.membership_rest_seconds)  # the result stays true: only report it again
 
     def _needs_the_change(self, layout: Layout) -> bool:
-        """True for a full home that only gives partitions away, while no home leaves. It gets room for what it lacks
-        only after the change, so it is not waited for. Surplus copies elsewhere stay until it has confirmed its own."""
+        """True for a full home that only gives partitions away, while no member leaves. It gets room for what it lacks
+        only after the change, so it is not waited for. Surplus copies elsewhere stay until it has confirmed its own.
+
+        A drained member counts even if it is no home: it may have been one in a change that this one has replaced.
+        """
         if not layout.target or self._ports.blobs.usage().is_writable:
+            return False
+        members = queries.members(self._ports.registry.view())
+        if not all(member.is_staying() or member.state is MemberState.LEAVING for member in members):
             return False
         return not gains(layout).get(self._ports.node) and nodes_of(layout.base) <= nodes_of(layout.target)
 

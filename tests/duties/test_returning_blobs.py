@@ -106,6 +106,32 @@ async def test_a_node_with_the_only_copy_does_not_leave_before_it_was_fetched(
         assert not town.is_member(1) and 0 in town.grid.holders(blob)
 
 
+@pytest.mark.slow
+async def test_nodes_that_leave_before_their_change_has_ended_wait_for_full_homes(
+    make_town: MakeTown, autojump_clock: MockClock
+) -> None:
+    async with make_town(3) as town:
+        body = b"written while all old homes were full"
+        for number in (3, 4):
+            add_node(town.grid, number)
+        blob = await town.grid.hold(body, [3, 4])
+        for node in town.grid.nodes:
+            node.blobs.refusal = "the disk is full"  # on the new ones too, so that the change stays open
+        for number in (3, 4):
+            await join(town.grid, number, is_active=False)
+            await town.start(number)
+        await trio.sleep(5.0)
+        await put(town.grid, "late", blob)
+        for number in (3, 4):
+            await town.depart(Act.LEAVE, number)
+        await trio.sleep(15.0)
+        assert town.is_member(3) and town.is_member(4), "they have the only copies"
+        for node in town.grid.nodes:
+            node.blobs.refusal = None
+        await trio.sleep(limits.repair_backoff_max_seconds)
+        assert not town.is_member(3) and not town.is_member(4) and {0, 1, 2} <= town.grid.holders(blob)
+
+
 async def test_what_only_a_silent_member_may_hold_is_waited_for_until_it_is_removed(
     make_town: MakeTown, autojump_clock: MockClock
 ) -> None:
