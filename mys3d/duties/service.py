@@ -16,6 +16,7 @@ from mys3d.duties.scrub import Scrub
 from mys3d.engine.admission import admit
 from mys3d.engine.get import read_here
 from mys3d.engine.hashing import names
+from mys3d.engine.survey import is_held_here
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import traffic
 from mys3d.model.audit import Answer, Question
@@ -68,9 +69,10 @@ class Service:
 
     async def on_have(self, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
         """Return which are held. The others are queued for repair: they may have been found damaged just now."""
-        held = [await self._ports.blobs.have(blob.digest, touch) for blob in blobs]
-        for blob, is_held in zip(blobs, held, strict=True):
-            if not is_held:
+        held: list[bool] = []
+        for blob in blobs:
+            held.append(await is_held_here(self._ports, blob, touch))
+            if not held[-1]:
                 self._missing.want(blob)
         return tuple(held)
 

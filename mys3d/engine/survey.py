@@ -15,6 +15,7 @@ from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.digest import Digest
 from mys3d.model.members import Member, MemberState
+from mys3d.model.names import GcEpoch
 from mys3d.ports import DiskUsage, Ports
 from mys3d.registry import queries
 
@@ -41,8 +42,7 @@ class Survey:
         self.is_complete = True
 
     def miss(self, member: Member) -> None:
-        """A removed member is not waited for: the operator has said that it is gone, and its row stays until its
-        blobs are found or given up."""
+        """A removed member is not waited for: the operator has said that it is gone."""
         if member.state is not MemberState.LEAVING:
             self.away.append(member.name)
             self.silent.append(member)
@@ -76,6 +76,14 @@ async def survey_members(ports: Ports, unfound: Sequence[Unfound] = (), *, is_ch
     return survey
 
 
+async def is_held_here(ports: Ports, blob: BlobRef, touch: GcEpoch) -> bool:
+    """As `Blobs.have`. Raises Unavailable for a copy that cannot be read now: after a "no" it may count as lost."""
+    is_held = await ports.blobs.have(blob.digest, touch)
+    if not is_held and ports.blobs.holds(blob.digest):
+        raise Unavailable(f"blob {blob.digest.hex()} cannot be read here at present")
+    return is_held
+
+
 async def held_by_no_one(ports: Ports, survey: Survey, blobs: Sequence[BlobRef]) -> set[Digest]:
     """Those of `blobs` that no member holds. A member that does not answer counts as away."""
     lost = {blob.digest for blob in blobs}
@@ -86,7 +94,7 @@ async def held_by_no_one(ports: Ports, survey: Survey, blobs: Sequence[BlobRef])
             break
         try:
             if member.id == ports.node:
-                held: Sequence[bool] = [await ports.blobs.have(blob.digest, touch) for blob in left]
+                held: Sequence[bool] = [await is_held_here(ports, blob, touch) for blob in left]
             else:
                 held = await ports.peers.have(member.id, left, touch)
         except Unavailable:

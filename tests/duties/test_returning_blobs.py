@@ -13,6 +13,7 @@ from mys3d.admin.damage import find_lost, lost_objects
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc import Collector, Epochs
 from mys3d.duties.layouts import nodes_of
+from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.members import Layout
@@ -130,6 +131,30 @@ async def test_nodes_that_leave_before_their_change_has_ended_wait_for_full_home
             node.blobs.refusal = None
         await trio.sleep(limits.repair_backoff_max_seconds)
         assert not town.is_member(3) and not town.is_member(4) and {0, 1, 2} <= town.grid.holders(blob)
+
+
+async def test_a_node_does_not_leave_with_the_only_copy_while_it_cannot_read_it(
+    make_town: MakeTown, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def cannot_read(*_: object) -> None:
+        raise Unavailable("too many open files")
+
+    async def cannot_verify(*_: object) -> bool:
+        return False
+
+    async with make_town(2) as town:
+        (body,) = await name_absent(town, 1)
+        blob = await town.grid.hold(body, [1])
+        with monkeypatch.context() as short_of_files:
+            short_of_files.setattr(town.grid[1].blobs, "read", cannot_read)
+            short_of_files.setattr(town.grid[1].blobs, "have", cannot_verify)
+            await town.depart(Act.LEAVE, 1)
+            await trio.sleep(15.0)
+            assert town.is_member(1)
+            for node in town.grid.nodes:
+                assert (await find_lost(node.ports, node.missing)).may_hold == ("n2",)
+        await trio.sleep(limits.repair_backoff_max_seconds)
+        assert not town.is_member(1) and 0 in town.grid.holders(blob)
 
 
 async def test_what_only_a_silent_member_may_hold_is_waited_for_until_it_is_removed(
