@@ -10,6 +10,7 @@ from trio.testing import MockClock
 import tests.sites
 from mys3d.admin import calls
 from mys3d.admin.damage import LostObject, _remove, examine, find_lost, lost_objects, scrub_nodes, sentences_of
+from mys3d.duties.throttle import Throttle
 from mys3d.engine.get import read_small
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef, InlineBlobs
@@ -103,7 +104,7 @@ async def lose(grid: Grid, key: str) -> BlobRef:
     for node in grid.nodes:
         node.missing.reconciling = False
         with pytest.raises(Unavailable):
-            await node.missing._bring(blob)
+            await node.missing._bring(blob, [], Throttle(node.ports))
     return blob
 
 
