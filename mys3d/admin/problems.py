@@ -91,6 +91,12 @@ LAGGING: Final = Template(
     _BEHIND_RISK,
     "A node that was away catches up by itself. If its lag does not shrink, check its disk and its network.",
 )
+LEADER_LAGGING: Final = replace(
+    LAGGING,
+    name="leader-lagging",
+    text="The leader, {subject}, does not serve requests in time.",
+    remedy="If this lasts, check its load and the disk of its registry.",
+)
 STALLED: Final = Template(
     "stalled",
     Kind.NODE_BEHIND,
@@ -310,13 +316,17 @@ def _followers(reports: Reports) -> Iterator[Problem]:
     yield from (DIFFERS.problem(reports.named([node])) for node in reports.differing)
     if reports.leader is None or reports.standstill in (Trouble.NO_MAJORITY, Trouble.NO_LEADER):
         return
-    idle = (reports.expected & reports.answers.keys()) - reports.serving - {reports.leader}
+    idle = (reports.expected & reports.answers.keys()) - reports.serving
+    if reports.standstill is Trouble.STALLED:
+        idle -= {reports.leader}
     if reports.standstill is Trouble.LEFT_BEHIND:
         idle |= {reports.node}
     for node in sorted(idle):
         answer, name = reports.answers[node], reports.named([node])
         if answer.raft.is_stalled:
             yield STALLED.problem(name, node=name)
+        elif node == reports.leader:
+            yield LEADER_LAGGING.problem(name, node=name)
         elif follows(answer, reports.leader):
             yield LAGGING.problem(name, node=name)
         else:
