@@ -295,6 +295,7 @@ class MissingCopies:
         if self._ports.blobs.holds(blob.digest) or not self._is_needed(blob):
             return
         data = await self._fetch(blob, pieces, throttle)
+        self._unfound.pop(blob.digest, None)  # also if it cannot be stored here
         # A repair write counts as a touch at the current epoch
         # (docs/decisions/0010-garbage-collection-without-clocks.md).
         await self._ports.blobs.put(blob.digest, data, queries.gc_epoch(self._ports.registry.view()))
@@ -313,9 +314,17 @@ class MissingCopies:
             except Damaged:
                 left = None
             if left is None or len(left) != blob.length:
-                self._unfound.setdefault(blob.digest, Unfound(blob.digest, blob.length, self._ports.clock.now()))
+                if not self._is_cut_off():
+                    self._unfound.setdefault(blob.digest, Unfound(blob.digest, blob.length, self._ports.clock.now()))
                 raise
             return [left]
+
+    def _is_cut_off(self) -> bool:
+        """True when a failed fetch says nothing about its blob. Status would call the whole queue lost, until each
+        blob has had its turn again."""
+        others = [each.id for each in queries.members(self._ports.registry.view()) if each.id != self._ports.node]
+        is_alone = bool(others) and not any(map(self._ports.peers.reachable, others))
+        return is_alone and queries.voters(self._ports.registry.view()) != (self._ports.node,)
 
     async def _fetch_rest(self, blob: BlobRef, pieces: list[Bytes], throttle: Throttle) -> list[Bytes]:
         """Add to `pieces` until the blob is complete; then move them to the result, verified."""

@@ -147,6 +147,34 @@ async def test_a_fetch_that_fails_is_tried_again_with_patience(
     assert grid.holders(blob) == {0, 1}
 
 
+async def test_a_node_that_is_cut_off_does_not_conclude_that_no_one_has_a_blob(
+    make_grid: MakeGrid, pieces: Any, finisher: Any, nursery: Any, autojump_clock: MockClock
+) -> None:
+    grid = await make_grid(3)
+    grid[1].blobs.lose((await put(grid, pieces, finisher, b"bytes")).digest)
+    grid.network.partition(grid.ids[1])
+    await nursery.start(run_duties, grid[1].missing.duties)
+    await trio.sleep(20.0)
+    assert (grid[1].missing.blobs_missing, grid[1].missing.unfound()) == (1, ())
+
+
+async def test_a_blob_that_was_found_and_does_not_fit_is_not_called_lost(
+    make_grid: MakeGrid, pieces: Any, finisher: Any, nursery: Any, autojump_clock: MockClock
+) -> None:
+    grid = await make_grid(3)
+    blob = await put(grid, pieces, finisher, b"bytes")
+    for node in grid.nodes[1:]:
+        node.blobs.lose(blob.digest)
+    grid[1].blobs.refusal = "the disk is full"
+    grid.network.partition(grid.ids[0])
+    await nursery.start(run_duties, grid[1].missing.duties)
+    await trio.sleep(20.0)
+    assert len(grid[1].missing.unfound()) == 1
+    grid.network.heal_all()
+    await trio.sleep(limits.repair_backoff_max_seconds)
+    assert (grid[1].missing.blobs_missing, grid[1].missing.unfound()) == (1, ())
+
+
 async def test_an_unreferenced_blob_is_not_fetched(
     make_grid: MakeGrid, nursery: Any, autojump_clock: MockClock
 ) -> None:
