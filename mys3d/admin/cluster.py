@@ -11,7 +11,7 @@ import msgspec
 from mys3d.admin import calls
 from mys3d.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties.rotation import renew
-from mys3d.engine.admission import create_token, replaceable
+from mys3d.engine.admission import create_token, refuse_if_reached, replaceable
 from mys3d.engine.keychain import Keychain
 from mys3d.model.access import Authority
 from mys3d.ports import Ports
@@ -41,7 +41,9 @@ async def new_token(
     replaces = None
     if request.replace:
         await ports.registry.barrier()
-        replaces = replaceable(ports, request.replace).id
+        member = replaceable(ports, request.replace)
+        await refuse_if_reached(ports, member)
+        replaces = member.id
     secret, expires_at = await create_token(ports, replaces=replaces)
     keys.check(queries.keyring(ports.registry.view()))
     return {"token": join_token(secret), "expires_at": expires_at}

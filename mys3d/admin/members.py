@@ -22,7 +22,7 @@ from mys3d.duties.layouts import begin, gains, nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
 from mys3d.duties.scrub import Scrub
-from mys3d.engine.admission import how_to_replace, is_up, member_called, word_for
+from mys3d.engine.admission import how_to_replace, is_up, member_called, refuse_if_reached, word_for
 from mys3d.engine.keychain import Keychain
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.access import Authority
@@ -73,7 +73,7 @@ async def depart(
     reports = await collect_reports(ports, missing, scrub)
     members = reports.members
     member = member_called(members, request.node or ports.node)
-    _refuse(ports, members, member, request.act)
+    await _refuse(ports, members, member, request.act)
     planned = await _plan(ports, reports, member, request.act)
     if request.dry_run:
         return planned
@@ -84,9 +84,9 @@ async def depart(
     return msgspec.structs.replace(planned, is_begun=True)
 
 
-def _refuse(ports: Ports, members: tuple[Member, ...], member: Member, act: Act) -> None:
+async def _refuse(ports: Ports, members: tuple[Member, ...], member: Member, act: Act) -> None:
     if act is Act.REPLACE:
-        refuse_risk(ports, members, member)
+        await refuse_risk(ports, members, member)
     if act in (Act.DRAIN, Act.LEAVE) and (obstacle := _obstacle_to_draining(ports, members, member)):
         raise Rejected(Reason.STILL_NEEDED, obstacle)
 
@@ -165,17 +165,18 @@ async def remove_member(ports: Ports, request: calls.Remove) -> Leaving:
     if member.id == ports.node:
         raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers this call itself: send it to another node")
     if request.force < INSIST:
-        refuse_risk(ports, members, member)
+        await refuse_risk(ports, members, member)
     if member.state is not MemberState.LEAVING:
         await ports.registry.propose(UpdateMember(member.id, state=MemberState.LEAVING))
     return {"node": member.id, "name": member.name}
 
 
-def refuse_risk(ports: Ports, members: tuple[Member, ...], member: Member) -> None:
+async def refuse_risk(ports: Ports, members: tuple[Member, ...], member: Member) -> None:
     """Raise Rejected for a member that may be needed."""
     view = ports.registry.view()
     if is_up(ports, member):
         raise Rejected(Reason.STILL_NEEDED, _if_it_answers(ports, members, member))
+    await refuse_if_reached(ports, member)
     if _is_one_of_the_last(ports, members, member):
         forced = f"to continue with fewer copies: mys3d remove {word_for(view, member)} --force --force"
         found = f"{_others_count(members, member)} members would remain, and {OTHERS_MIN} hold the copies"

@@ -2,7 +2,7 @@
 
 Law: a token is single-use, expires, and is known to the registry by its digest only. A join is one command: the token
 is consumed and the member added, or neither. A join removes a member only with a token that was made to replace that
-member, and only while it does not answer.
+member, and only while no member reaches it.
 """
 
 import contextlib
@@ -63,6 +63,7 @@ async def admit(ports: Ports, command: JoinMember, options: JoinOptions = PLAIN_
     if predecessor is None:
         await _add(ports, command)
     else:
+        await refuse_if_reached(ports, predecessor)
         await _replace(ports, predecessor, command, options)
     view = ports.registry.view()
     cluster = queries.cluster(view)
@@ -86,6 +87,25 @@ def replaceable(ports: Ports, name: str) -> Member:
     if is_up(ports, member):
         raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers, and only a node that is down can be replaced")
     return member
+
+
+async def refuse_if_reached(ports: Ports, member: Member) -> None:
+    """Raise Rejected if another member reaches this one: it runs, and only its link to this node is broken."""
+    witnesses: list[str] = []
+
+    async def ask(other: Member) -> None:
+        with contextlib.suppress(Unavailable):  # it is no witness
+            if member.id in ((await ports.peers.status(other.id)).reaches or ()):
+                witnesses.append(other.name)
+
+    with trio.move_on_after(limits.status_deadline_seconds):
+        async with trio.open_nursery() as nursery:
+            for other in queries.members(ports.registry.view()):
+                if other.id not in (ports.node, member.id) and ports.peers.reachable(other.id):
+                    nursery.start_soon(ask, other)
+    if witnesses:
+        found = f"{member.name} is running: {min(witnesses)} reaches it, and this node does not"
+        raise Rejected(Reason.STILL_NEEDED, f"{found}: repair the link, or stop {member.name} first")
 
 
 def is_up(ports: Ports, member: Member) -> bool:

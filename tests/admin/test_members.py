@@ -189,6 +189,15 @@ async def test_a_node_that_answers_stays_unless_the_operator_insists_twice(make_
     await remove_member(grid[0].ports, calls.Remove(grid.ids[3], 2))
 
 
+async def test_a_node_behind_a_broken_link_is_neither_removed_nor_replaced(make_grid: Make) -> None:
+    grid = await make_grid(4)
+    grid.network.cut(grid.ids[0], grid.ids[3])
+    assert "n4 is running" in (await refused(grid, grid.ids[3])).detail
+    with pytest.raises(Rejected, match="n4 is running"):
+        await ask(grid, Act.REPLACE, 3, dry_run=True)
+    await remove_member(grid[0].ports, calls.Remove(grid.ids[3], 2))
+
+
 async def test_one_of_the_last_three_stays_unless_the_operator_insists_twice(make_grid: Make) -> None:
     grid = await make_grid(3)
     grid.network.partition(grid.ids[2])

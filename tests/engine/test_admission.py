@@ -232,6 +232,15 @@ async def test_a_token_for_one_dead_member_does_not_evict_another(make_grid: Mak
         await admit(grid[0].ports, join(secret), replacing("n5"))
 
 
+async def test_a_member_that_only_the_admitting_node_does_not_reach_stays(make_grid: MakeGrid) -> None:
+    grid = await make_grid(3)
+    grid.network.cut(grid.ids[1], grid.ids[2])
+    secret, _ = await create_token(grid[0].ports, replaces=grid.ids[2])
+    with pytest.raises(Rejected, match="n3 is running: n1 reaches it"):
+        await admit(grid[1].ports, join(secret), replacing("n3"))
+    assert states(grid)["n3"] is MemberState.ACTIVE
+
+
 async def test_a_member_that_came_back_after_the_token_was_made_stays(make_grid: MakeGrid) -> None:
     grid = await make_grid(3)
     secret, _ = await create_token(grid[0].ports, replaces=grid.ids[2])
