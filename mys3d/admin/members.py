@@ -220,8 +220,12 @@ class StopVerdict(msgspec.Struct, frozen=True):
 
 async def may_stop(ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.MayStop) -> StopVerdict:
     """Decide from what all nodes report now. Raises Rejected when no member has this name, Unavailable."""
-    reports = await collect_reports(ports, missing, scrub)
-    member = member_called(reports.members, request.node or ports.node)
+    return stop_verdict(await collect_reports(ports, missing, scrub), request.node or ports.node)
+
+
+def stop_verdict(reports: Reports, name: str) -> StopVerdict:
+    """Raises Rejected when no member has this name or id."""
+    member = member_called(reports.members, name)
     reasons = set(obstacles(reports.resources, frozenset({member.id})))
     if Trouble.ONLY_COPY in reasons and all(homes & reports.serving - {member.id} for homes in reports.resources.homes):
         reasons = reasons - {Trouble.ONLY_COPY} | {Trouble.OTHERS_LACK}  # the other homes run: it is a matter of time
@@ -230,6 +234,6 @@ async def may_stop(ports: Ports, missing: MissingCopies, scrub: Scrub, request: 
             reasons.add(Trouble.FILLS_OTHERS)
         if any(answer.blobs_missing for node, answer in reports.answers.items() if node != member.id):
             reasons.add(Trouble.OTHERS_LACK)
-    if not reports.is_confirmed and member.id != ports.node:  # what this node knows may be outdated
+    if not reports.is_confirmed and member.id != reports.node:  # what this node knows may be outdated
         reasons.add(Trouble.VOTE_NEEDED if reports.standstill is Trouble.NO_MAJORITY else Trouble.NO_LEADER)
     return StopVerdict(member.id, member.name, not reasons, tuple(each for each in Trouble if each in reasons))

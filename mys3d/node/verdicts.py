@@ -2,24 +2,33 @@
 
 Law: live means that the event loop runs, ready that S3 requests are answered here, cluster that writes are accepted and
 every blob has its copies, stop that this node may be stopped now, writes only that they are accepted. None of them
-waits longer than its deadline.
+waits without a deadline. Anyone may ask, so one collection of reports runs at a time, and waiting checks share it.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import trio
 
 from mys3d import limits
-from mys3d.admin.calls import MayStop
-from mys3d.admin.members import may_stop
+from mys3d.admin.members import stop_verdict
 from mys3d.admin.problems import problems_of, troubles_of
-from mys3d.admin.reports import collect_reports
+from mys3d.admin.reports import Reports, collect_reports
 from mys3d.admin.troubles import Trouble
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Rejected, Unavailable
 from mys3d.ports import Ports
 from mys3d.web.health import Health, Verdict
+
+
+@dataclass(slots=True)
+class _Shared:
+    """The last reports that were collected for a check."""
+
+    turn: trio.Lock = field(default_factory=trio.Lock)
+    begun_count: int = 0  # of collections
+    number: int = 0  # of the one that gave `reports`
+    reports: Reports | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +41,7 @@ class Verdicts:
     scrub: Scrub
     begun: trio.Event
     stopping: trio.Event
+    _shared: _Shared = field(default_factory=_Shared, init=False)
 
     def health(self) -> Health:
         return Health(self.live, self.ready, self.cluster, self.stop, self.writes)
@@ -54,7 +64,7 @@ class Verdicts:
 
     async def cluster(self) -> Verdict:
         try:
-            reports = await collect_reports(self.ports, self.missing, self.scrub)
+            reports = await self._reports()
         except Unavailable:
             return Verdict(False, (Trouble.UNKNOWN_CLUSTER,))
         troubles = troubles_of(reports, problems_of(reports, self.ports.clock.now()))
@@ -62,7 +72,7 @@ class Verdicts:
 
     async def stop(self) -> Verdict:
         try:
-            verdict = await may_stop(self.ports, self.missing, self.scrub, MayStop())
+            verdict = stop_verdict(await self._reports(is_fresh=True), self.ports.node)
         except Unavailable:
             return Verdict(False, (Trouble.UNKNOWN_CLUSTER,))
         except Rejected:
@@ -71,8 +81,20 @@ class Verdicts:
 
     async def writes(self) -> Verdict:
         try:
-            reports = await collect_reports(self.ports, self.missing, self.scrub)
+            reports = await self._reports()
         except Unavailable:
             return Verdict(False, (Trouble.UNKNOWN_CLUSTER,))
         troubles = () if reports.standstill is None else (reports.standstill,)
         return Verdict(not troubles, troubles, reports.resources.write_quorum)
+
+    async def _reports(self, *, is_fresh: bool = False) -> Reports:
+        """Those of the collection that runs now, or else of the next. `is_fresh`: always of the next, because a node
+        may have been stopped just before this call. Raises Unavailable."""
+        shared = self._shared
+        outdated = shared.begun_count if is_fresh else shared.number
+        async with shared.turn:
+            if shared.reports is None or shared.number <= outdated:
+                shared.begun_count += 1
+                shared.reports = await collect_reports(self.ports, self.missing, self.scrub)
+                shared.number = shared.begun_count
+            return shared.reports

@@ -12,6 +12,7 @@ from mys3d.admin.members import may_stop
 from mys3d.admin.reports import collect_reports
 from mys3d.admin.status import cluster_status
 from mys3d.admin.troubles import Trouble
+from mys3d.node.verdicts import Verdicts
 from tests.reports import names, reports
 
 
@@ -88,3 +89,38 @@ def test_a_new_home_counts_once_it_has_verified_its_copies():
     moving = msgspec.structs.replace(state.layout, target=reports(3).layout.base)
     assert len(replace(state, layout=moving).copies_left) == len(state.copies_left) == 768
     assert len(replace(state, layout=msgspec.structs.replace(moving, reported=("n1",))).copies_left) == 512
+
+
+async def test_a_cluster_whose_leader_stays_behind_its_own_log_is_not_healthy(grid, monkeypatch, autojump_clock):
+    lag(monkeypatch, grid[0], 3600)
+    status = await cluster_status(*parts(grid[2]))
+    assert [node.serving for node in status.nodes] == [False, True, True]
+    assert (status.health, [problem.template for problem in status.problems]) == ("degraded", ["leader-lagging"])
+
+
+async def test_health_checks_that_arrive_together_share_their_questions(grid, monkeypatch, autojump_clock):
+    asked, status = [], grid[0].ports.peers.status
+
+    async def slowly(node):
+        asked.append(node)
+        answer = await status(node)
+        await trio.sleep(0.1)
+        return answer
+
+    monkeypatch.setattr(grid[0].ports.peers, "status", slowly)
+    checks, verdicts = Verdicts(*parts(grid[0]), trio.Event(), trio.Event()), []
+
+    async def note(check):
+        verdicts.append(((await check()).is_well, check.__name__))
+
+    async with trio.open_nursery() as nursery:
+        for _ in range(20):
+            nursery.start_soon(note, checks.cluster)
+            nursery.start_soon(note, checks.writes)
+        await trio.sleep(0.05)
+        grid.network.partition(grid.ids[2])  # it has answered already, so `stop` has to ask again
+        for _ in range(20):
+            nursery.start_soon(note, checks.stop)
+    assert len(asked) == 3
+    assert {(True, "writes"), (False, "stop")} <= set(verdicts)
+    assert (True, "stop") not in verdicts
