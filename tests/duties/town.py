@@ -66,6 +66,8 @@ class Town:
     async def join(self) -> None:
         number = len(self.grid.nodes)
         add_node(self.grid, number)
+        for other in self.gone:
+            self.grid.network.partition(self.grid.ids[other])
         await join(self.grid, number, is_active=False, door=self.door())
         await self.start(number)
 
