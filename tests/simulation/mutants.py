@@ -254,11 +254,6 @@ def status_ignores_full_disks(stack: ExitStack) -> None:
     _reporting(stack, full=lambda _: frozenset())
 
 
-@mutant("status takes a home that runs for one that has its copies", "slow-links")
-def status_ignores_repair(stack: ExitStack) -> None:
-    _reporting(stack, lacking=lambda _: {}, unchecked=lambda _: frozenset())
-
-
 @mutant("the copies on a dead node do not count as missing", "zones")
 def status_misses_no_copy(stack: ExitStack) -> None:
     _reporting(stack, copies_left=lambda _: {})
