@@ -55,6 +55,7 @@ class Departure(msgspec.Struct, frozen=True):
     copies_after: int
     may_fail: int  # further nodes, while it goes on, without loss of data or standstill
     is_begun: bool
+    stops_requests: bool = False  # some reads or writes fail while the node is away
 
 
 _INTENTS: Final = {Act.DRAIN: Intent.DRAIN, Act.LEAVE: Intent.LEAVE, Act.PAUSE: Intent.PAUSE, Act.STAY: Intent.STAY}
@@ -136,8 +137,10 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
         needed = write_quorum(copies_after, reports.settings.write_quorum)
         meanwhile = replace(meanwhile, writable=meanwhile.writable - {member.id}, write_quorum=needed)
     may_fail = losses_survived(meanwhile, {node: node for node in reports.answers})
+    lacks = obstacles(meanwhile, frozenset())
+    stops = act is Act.PAUSE and (Trouble.VOTE_NEEDED in lacks or Trouble.SPACE_NEEDED in lacks)
     return Departure(
-        member.id, member.name, act, moved_bytes, seconds, copies_now, copies_after, may_fail, is_begun=False
+        member.id, member.name, act, moved_bytes, seconds, copies_now, copies_after, may_fail, False, stops
     )
 
 

@@ -24,6 +24,8 @@ from mys3d.ports import DirectoryUsage, NodeStatus
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
 _NO_REQUESTS: Final = "Reads and writes fail."
+# A former member cannot tell: the recovered cluster does not talk to it.
+_RECOVERED: Final = " If another node was recovered already, let this one join it with --rejoin instead."
 _ADD_NODE: Final = "add a node: run `mys3d token`, and `mys3d join -` on the new machine."
 
 NO_MAJORITY: Final = Template(
@@ -33,14 +35,14 @@ NO_MAJORITY: Final = Template(
     "Only {up} of {count} voters can vote, and {needed} are needed.",
     _NO_REQUESTS,
     "Start the other nodes, or repair the network. If they are lost for good, stop the nodes that still run, and run "
-    "`mys3d recover` on {best}.",
+    "`mys3d recover` on {best}." + _RECOVERED,
 )
 # The directory of the node that is asked may not be that of the other one.
 NO_MAJORITY_ELSEWHERE: Final = replace(
     NO_MAJORITY,
     name="no-majority-elsewhere",
     remedy="Start the other nodes, or repair the network. If they are lost for good, stop the nodes that still run, "
-    "and run `mys3d recover --data DIR` on {best}.",
+    "and run `mys3d recover --data DIR` on {best}." + _RECOVERED,
 )
 NO_LEADER: Final = Template(
     "no-leader",
@@ -62,9 +64,9 @@ NO_WRITE_QUORUM: Final = Template(
     "no-write-quorum",
     Kind.NO_WRITE_QUORUM,
     _CRITICAL,
-    "Only {up} of the {needed} nodes that a write needs can take its copies.",
+    "Nodes that are up and have room: {up}. A write needs {needed}.",
     "Uploads fail. Reads and deletes continue.",
-    "Start the nodes that are down, and free space on those that are full.",
+    "Start the nodes or free the disks that the other problems name.",
 )
 LINK_DOWN: Final = Template(
     "link-down",
@@ -336,7 +338,7 @@ def _followers(reports: Reports) -> Iterator[Problem]:
 def _copies(reports: Reports, away_count: int) -> Iterator[Problem]:
     gone = [partition for partition, count in reports.copies_left.items() if not count]
     unfound = {each.digest: each for answer in reports.answers.values() for each in answer.unfound}
-    if gone and reports.is_confirmed:
+    if gone:
         homes = reports.named({node for partition in gone for node in reports.layout.base[partition]})
         yield ALL_HOMES_DOWN.problem(percent=max(1, 100 * len(gone) // limits.partitions_count), nodes=homes)
     elif unfound and reports.is_confirmed:
@@ -348,10 +350,15 @@ def _copies(reports: Reports, away_count: int) -> Iterator[Problem]:
         away = {node for partition in reports.copies_left for node in reports.layout.base[partition]} - reports.up
         since = min((each.away_since for each in reports.members if each.id in away and each.away_since), default=0)
         yield COPIES_AWAY.problem("", since, nodes=reports.named(away), **counts)
-    elif reports.lacking:
-        yield COPIES_COMING.problem("", 0, nodes=reports.named(reports.lacking), **counts)
+    elif fetching := [node for node, count in reports.lacking.items() if _can_fetch(reports.answers[node], count)]:
+        yield COPIES_COMING.problem("", 0, nodes=reports.named(fetching), **counts)
     for name in sorted(reports.named([node]) for node in reports.unchecked):
         yield UNCHECKED.problem(name, node=name)
+
+
+def _can_fetch(answer: NodeStatus, lacking_count: int) -> bool:
+    """False when waiting does not help, because no node has the blobs that this one lacks."""
+    return len(answer.unfound) < min(lacking_count, limits.unfound_listed_max)
 
 
 def _zones(reports: Reports) -> Iterator[Problem]:

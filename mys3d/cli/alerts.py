@@ -74,7 +74,7 @@ def alerts_test(data: str | None) -> None:
     tried = call_node(data_directory(data), calls.TryAlerts())
     if tried["trouble"]:
         failed = f"the webhook did not accept the message of {tried['node']}: {tried['trouble']}"
-        raise Failure(failed, "mys3d alerts show", Exit.UNREACHABLE)
+        raise Failure(failed, "check the receiver, or set another URL: mys3d alerts set", Exit.UNREACHABLE)
     echo(f"the webhook accepted the message of {tried['node']}")
 
 

@@ -58,7 +58,8 @@ class Failure(click.ClickException):
 
 
 HOW_TO_REJOIN: Final = (
-    "bring back each former member whose disks still exist: run `mys3d token` here, and `mys3d join - --rejoin` there"
+    "bring back each former member whose disks still exist: run `mys3d token` here, and "
+    "`mys3d join - --rejoin --data DIR` there"
 )
 WITHOUT_MAJORITY: Final = (
     "start the nodes that are down; if they are lost for good, stop those that run, and run `mys3d recover`"

@@ -161,6 +161,8 @@ def _plan_lines(plan: dict[str, Any]) -> list[str]:
             f"  copies of objects  {plan['copies_now']} meanwhile, {plan['copies_after']} afterwards",
             f"  may fail meanwhile {_nodes(plan['may_fail'])}",
         ]
+    if plan.get("stops_requests"):  # releases up to 0.2 do not say
+        lines.append("  the other nodes are too few: requests will fail while it is stopped")
     return lines
 
 

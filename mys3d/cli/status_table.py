@@ -93,7 +93,8 @@ def _space(status: dict[str, Any]) -> list[Text]:
     space = status["space"]
     stored = "still counting" if space["stored_bytes"] is None else f"{size(space['stored_bytes'])} stored"
     reclaimable = size(space["reclaimable_bytes"])
-    return [rich_text(f"space: {stored}, {size(space['usable_bytes'])} usable free, {reclaimable} reclaimable")]
+    line = f"space: {stored}, {size(space['usable_bytes'])} usable free, {reclaimable} reclaimable"
+    return [rich_text(f"{line} (without what was deleted since the last garbage collection)")]
 
 
 def _cell(number: object) -> str:

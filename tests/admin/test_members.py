@@ -265,6 +265,15 @@ async def voting(make_grid: MakeGrid, count: int) -> Any:
     return grid
 
 
+@pytest.mark.parametrize(("count", "stops"), [(2, True), (3, False)])
+async def test_the_plan_of_a_maintenance_says_when_requests_will_fail(make_grid, count, stops):
+    first = (await voting(make_grid, count))[0]
+    plan = await depart(
+        first.ports, first.missing, first.scrub, None, None, calls.Depart(Act.PAUSE, "n2", dry_run=True)
+    )
+    assert plan.stops_requests is stops
+
+
 async def test_a_node_may_not_stop_while_the_others_check_their_copies(make_grid: MakeGrid) -> None:
     grid = await voting(make_grid, 3)
     for node in grid.nodes[1:]:

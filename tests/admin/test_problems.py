@@ -44,7 +44,16 @@ def failing(seconds):
         (reports(3, n2={"blobs_missing": 2, "blobs_coming": 2}), [], []),
         (reports(3, n2={"blobs_missing": 2, **FULL}), ["copies-blocked", "disk-full"], [Trouble.MISSING, Trouble.FULL]),
         (reports(3, n2={"reconciling": True}), ["copies-unchecked"], [Trouble.CHECKING]),
-        (reports(3, n2={"unfound": (Unfound(b"d", 1, 5),)}), ["blobs-unfound"], [Trouble.UNREADABLE]),
+        (
+            reports(1, n1={"unfound": (Unfound(b"d", 1, 5),), "blobs_missing": 1}),
+            ["blobs-unfound"],
+            [Trouble.UNREADABLE],
+        ),
+        (
+            reports(4, down=[2, 3, 4]),
+            ["no-majority", "all-homes-down", *["node-down-silent"] * 3],
+            [Trouble.NO_MAJORITY],
+        ),
         (
             reports("AABBCCC", down=[2, 4, 6], voters=[1, 3, 5]),
             ["all-homes-down", *["node-down-lost"] * 3],
@@ -75,7 +84,7 @@ def test_recover_is_suggested_on_the_survivor_with_the_longest_log():
     state = reports(5, down=[1, 4, 5], at=2)
     ahead = replace(state.answers["n3"], raft=replace(state.answers["n3"].raft, last_index=99))
     problem = problems_of(replace(state, answers={**state.answers, "n3": ahead}), NOW)[0]
-    assert problem.remedy.endswith("`mys3d recover --data DIR` on n3.")
+    assert "`mys3d recover --data DIR` on n3." in problem.remedy
 
 
 def test_a_node_that_is_cut_off_from_the_leader_alone_does_not_suggest_recover():

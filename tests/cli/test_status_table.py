@@ -92,7 +92,7 @@ def test_a_node_that_answers_and_serves_nothing_is_marked() -> None:
 
 
 def test_a_line_says_what_is_stored_and_what_fits() -> None:
-    assert "space: 12.0 GB stored, 500 GB usable free, 45.0 MB reclaimable" in shown().splitlines()
+    assert "space: 12.0 GB stored, 500 GB usable free, 45.0 MB reclaimable (without what was deleted" in shown()
     assert "space: still counting" in shown(space={"stored_bytes": None, "usable_bytes": 0, "reclaimable_bytes": 0})
 
 
