@@ -84,7 +84,7 @@ def _problems(status: dict[str, Any]) -> list[Text]:
         remedy = rich_text(f"    {with_data(problem['remedy'])}")
         remedy.no_wrap, remedy.overflow = True, "ignore"  # a line break of ours would end a command that is copied
         lines.append(remedy)
-    return [Text(), *lines, Text()] if lines else []
+    return [rich_text(""), *lines, rich_text("")] if lines else []
 
 
 def _space(status: dict[str, Any]) -> list[Text]:
