@@ -53,7 +53,7 @@ async def test_the_document_has_the_fields_that_were_promised(make_grid: MakeGri
     assert set(node["disk"]) == {"size_bytes", "free_bytes", "blobs_count", "directories"}
 
 
-async def test_every_node_tells_the_same_of_all_nodes(make_grid: MakeGrid) -> None:
+async def test_every_node_tells_the_same_of_all_nodes(make_grid: MakeGrid, autojump_clock: MockClock) -> None:
     grid = await settled(make_grid, 3)
     told = [await cluster_status(node.ports, node.missing, node.scrub) for node in grid.nodes]
     assert [each.nodes for each in told] == [told[0].nodes] * 3

@@ -59,7 +59,7 @@ def test_a_pair_elects_the_voter_that_kept_its_journal_though_the_other_has_more
 
 def test_the_schedules_let_learners_join_be_promoted_and_demoted(hand):
     changes, joined = set(), 0
-    for seed in (1, 3):
+    for seed in (1, 6):
         fuzz = Fuzz(hand, seed)
         fuzz.run(STEPS)
         tape = fuzz.world.tape(fuzz.nodes[0])

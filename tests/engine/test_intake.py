@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 import trio
+from trio.testing import MockClock
 
 from mys3d import limits
 from mys3d.buffers import Buffers
@@ -166,7 +167,9 @@ async def test_a_body_of_known_length_is_cut_and_hashed_as_any_other(
     assert b"".join([await grid[0].blobs.read(ref.digest, 0, ref.length) for ref in made[0][0]]) == body
 
 
-async def test_a_body_of_known_length_waits_in_one_buffer_that_is_used_again(make_grid: MakeGrid) -> None:
+async def test_a_body_of_known_length_waits_in_one_buffer_that_is_used_again(
+    make_grid: MakeGrid, autojump_clock: MockClock
+) -> None:
     grid, body = await make_grid(1), bytes(3 * limits.blob_bytes_max)
     intake = Intake(grid[0].ports, BufferBudget(buffers=Buffers(1)), Known(body), BodyHashes(frozenset()))
     places = []
