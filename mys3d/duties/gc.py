@@ -65,6 +65,7 @@ class Collector:
         self.walked = GcEpoch(0)  # the epoch of the last walk
         self.kept_bytes = 0  # of garbage that the last walk could not delete, though it was not the first to find it
         self.overdue_bytes = 0  # ... and neither could the walk before. Both count all garbage while none may go
+        self._is_full = False  # when the last walk began
         self._hurried_until = -math.inf  # on the clock of trio
         self._seen: dict[Partition, array[int]] = {}  # what the last walk found unnamed, by `_mark`, in order
         self._kept: dict[Partition, array[int]] = {}  # those of them that count in `kept_bytes`
@@ -94,6 +95,7 @@ class Collector:
     async def walk(self) -> None:
         """Check everything stored here once."""
         epoch = queries.gc_epoch(self._ports.registry.view())
+        self._is_full = not self._ports.blobs.usage().is_writable
         tally = Tally()
         following = 0
         while following < limits.partitions_count:
@@ -146,14 +148,20 @@ class Collector:
         if not self._may_delete() or queries.references_count(view, blob.digest):
             return False
         layout = queries.layout(view)
-        if layout is None or _moves(layout, partition):
+        if layout is None or (_moves(layout, partition) and not self._is_full):
             return False
         return self._ports.blobs.forget(blob.digest, GcEpoch(queries.gc_epoch(view) - _GRACE))
 
     def _may_delete(self) -> bool:
-        """True while this node is up to date: nothing to reconcile, the log applied, the epoch past the start."""
+        """True while this node is up to date: nothing to reconcile, the log applied, the epoch past the start.
+
+        Waiting for the end of reconciling, or of a move, is mere caution. A full node does not, because neither may end
+        before it has room.
+        """
         raft = self._ports.registry.status()
-        if self._missing.reconciling or raft.commit_index - raft.applied_index > limits.gc_lag_entries_max:
+        if raft.commit_index - raft.applied_index > limits.gc_lag_entries_max:
+            return False
+        if self._missing.reconciling and not self._is_full:
             return False
         epoch = queries.gc_epoch(self._ports.registry.view())
         return self._floor is not None and epoch - _GRACE >= self._floor

@@ -170,6 +170,23 @@ async def test_garbage_of_a_partition_that_moves_stays_until_it_rests(
     assert grid.holders(blob) == {0}
 
 
+async def test_a_full_node_collects_although_it_reconciles_and_its_partitions_move(
+    make_grid, pieces, finisher, autojump_clock
+):
+    """Neither ends while it has no room for the blobs that it lacks."""
+    grid = await make_grid(2, grown=False)
+    named, garbage = await put(grid, pieces, finisher, b"named"), await grid.hold(b"garbage", [0])
+    collector = await collector_of(grid)
+    await grid[0].ports.registry.propose(UpdateMember(node_id(1), state=MemberState.ACTIVE))
+    await grid[0].ports.registry.propose(BeginLayout(2, (node_id(0), node_id(1)), ((0, 1),) * 1024))
+    grid[0].missing.doubt()
+    grid[0].blobs.refusal = "full"
+    await pass_epochs(grid, collector, 1)
+    assert grid.holders(garbage) == {0}
+    await pass_epochs(grid, collector, 1)
+    assert (grid.holders(named), grid.holders(garbage)) == ({0}, set())
+
+
 async def surplus(grid: Grid, pieces: Any, finisher: Any) -> tuple[BlobRef, int]:
     """A referenced blob that all four nodes hold, and the one of them that is not a home of it."""
     blob = await put(grid, pieces, finisher, b"bytes")
