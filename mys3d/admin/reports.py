@@ -137,7 +137,8 @@ class Reports:
     @cached_property
     def standstill(self) -> Trouble | None:
         """What prevents writes at `node`. None: nothing does."""
-        if len(self.voters_up) < self.resources.majority:
+        slow = set(self.voters).difference(self.answers) if self.is_confirmed else ()  # some of them have just voted
+        if len(self.voters_up.union(slow)) < self.resources.majority:
             return Trouble.NO_MAJORITY
         if any(node == self.leader and answer.raft.is_stalled for node, answer in self.answers.items()):
             return Trouble.STALLED

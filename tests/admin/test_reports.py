@@ -78,6 +78,11 @@ def test_a_node_that_is_connected_and_does_not_answer_is_down():
     assert (hung.down, hung.cuts) == (names(2), set())
 
 
+def test_voters_that_confirmed_the_leader_and_answer_late_are_not_taken_for_a_lost_majority():
+    state = reports(3)
+    assert replace(state, answers={"n1": state.answers["n1"]}).standstill is Trouble.FEW_TAKERS
+
+
 def test_older_software_that_does_not_say_whom_it_reaches_is_judged_by_its_leader():
     assert reports(3, n2={"reaches": None}).serving == names(1, 2, 3)
     cut = reports(3, at=3, cuts=[(1, 2)], n1={"reaches": None}, n2={"reaches": None})
