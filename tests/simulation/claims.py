@@ -224,7 +224,8 @@ class Claims:
 
     def _excuse(self, claim: Claim, why: str, rotten: set[Digest]) -> str:
         """What status could not know about the blob that a read failed on. Empty: nothing."""
-        for blob in self._stranded(claim.victims):
+        silent = {each.id for each in claim.told.nodes if not each.reachable}
+        for blob in self._stranded([*claim.victims, *(node for node in self._world.nodes if node.id in silent)]):
             if blob.hex() not in why:
                 continue
             if blob in rotten:
