@@ -34,7 +34,9 @@ def suggested(output: str, beginning: str) -> list[str]:
     commands = [found[0] for found in COMMAND.finditer(output)]
     matching = [command for command in commands if f"{command} ".startswith(f"mys3d {beginning} ")]
     assert matching, f"`mys3d {beginning}` is not suggested in:\n{output}"
-    return shlex.split(matching[0])[1:]
+    words = shlex.split(matching[0])[1:]
+    is_elsewhere = words[0] == "join" and words[-2:] == ["--data", "DIR"]  # a machine here names its own directory
+    return words[:-2] if is_elsewhere else words
 
 
 def typed(*words: object, given: str | None = None) -> Result:
