@@ -4,7 +4,7 @@ Law: a node counts only for what it has just shown. To answer is not enough: it 
 leader and applies the log in time.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
@@ -42,6 +42,7 @@ class Reports:
     answers: Mapping[NodeId, NodeStatus]
     is_confirmed: bool  # a majority confirmed a leader to `node`
     late: Nodes = frozenset()  # they follow the leader, and did not apply in time what it had committed
+    waiting: Nodes = frozenset()  # they still wait for the push of a blob that was committed before the question
 
     @cached_property
     def names(self) -> dict[NodeId, str]:
@@ -124,7 +125,7 @@ class Reports:
             write_quorum=write_quorum(self.copies_count, self.settings.write_quorum),
             writable=frozenset(storage & self.answers.keys() - self.full),
             homes=frozenset(map(frozenset, self.layout.base)),
-            complete=(self.serving - self.unchecked).difference(self.lacking, self.differing),
+            complete=(self.serving - self.unchecked - self.waiting).difference(self.lacking, self.differing),
             cuts=self.cuts,
         )
 
@@ -184,8 +185,12 @@ async def collect_reports(ports: Ports, missing: MissingCopies, scrub: Scrub) ->
     answers[ports.node] = own_status(ports, missing, scrub)
     leader = leader_of(answers)
     committed = max(answer.raft.commit_index for answer in answers.values()) if index is None else index
-    behind = [node for node, each in answers.items() if each.raft.applied_index < committed and follows(each, leader)]
-    late = await _wait_for(ports, answers, behind, committed)
+    following = [node for node, each in answers.items() if follows(each, leader)]
+
+    async def ask_again(node: NodeId) -> NodeStatus:
+        return own_status(ports, missing, scrub) if node == ports.node else await ports.peers.status(node)
+
+    await _wait_for(ask_again, answers, following, committed)
     view = ports.registry.view()  # the answers may know of changes that came meanwhile
     members = queries.members(view)
     known = {ports.node, *(member.id for member in members)}
@@ -197,7 +202,8 @@ async def collect_reports(ports: Ports, missing: MissingCopies, scrub: Scrub) ->
         settings=queries.settings(view),
         answers={node: answer for node, answer in answers.items() if node in known},
         is_confirmed=index is not None and leader is not None,
-        late=late,
+        late=frozenset(node for node in following if answers[node].raft.applied_index < committed),
+        waiting=frozenset(node for node, answer in answers.items() if _awaits_push(answer, committed)),
     )
 
 
@@ -229,21 +235,26 @@ async def _ask_all(ports: Ports, members: list[NodeId]) -> tuple[dict[NodeId, No
     return answers, confirmed[0] if confirmed else None
 
 
-async def _wait_for(ports: Ports, answers: dict[NodeId, NodeStatus], behind: list[NodeId], index: LogIndex) -> Nodes:
-    """Ask these nodes again until they have applied `index`, and return those that take too long. A lag in entries
-    says nothing by itself: under load every follower has one."""
-    late = set(behind)
+async def _wait_for(
+    ask: Callable[[NodeId], Awaitable[NodeStatus]],
+    answers: dict[NodeId, NodeStatus],
+    nodes: list[NodeId],
+    index: LogIndex,
+) -> None:
+    """Ask these nodes again, for a limited time, until they have applied `index` and know which of its blobs they lack.
+    A lag in entries says nothing by itself: under load every follower has one."""
 
-    async def ask(node: NodeId) -> None:
-        with suppress(Unavailable):
-            while answers[node].raft.applied_index < index:
+    async def follow(node: NodeId) -> None:
+        with suppress(Unavailable):  # its last answer counts
+            while answers[node].raft.applied_index < index or _awaits_push(answers[node], index):
                 await trio.sleep(limits.status_again_seconds)
-                answers[node] = await ports.peers.status(node)
-            late.discard(node)
+                answers[node] = await ask(node)
 
     with trio.move_on_after(limits.status_lag_seconds):
         async with trio.open_nursery() as nursery:
-            for node in behind:
-                if node != ports.node:  # whose barrier has failed
-                    nursery.start_soon(ask, node)
-    return frozenset(late)
+            for node in nodes:
+                nursery.start_soon(follow, node)
+
+
+def _awaits_push(answer: NodeStatus, index: LogIndex) -> bool:
+    return answer.awaited_index is not None and answer.awaited_index <= index

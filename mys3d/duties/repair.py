@@ -68,7 +68,7 @@ class MissingCopies:
         self._is_level = False  # True once everything is applied that was committed before this start
         self._known: Final[set[Digest]] = set()  # queued or being fetched
         # Of those, the ones whose push may still be on its way, and until when (trio time): the earliest first.
-        self._in_flight: Final[OrderedDict[Digest, float]] = OrderedDict()
+        self._in_flight: Final[OrderedDict[Digest, tuple[float, LogIndex]]] = OrderedDict()
         self._unfound: Final[dict[Digest, Unfound]] = {}  # of those known, the ones that no node that answered had
         self._partials: Final[dict[Digest, list[Bytes]]] = {}  # the first pieces of some whose fetch broke off
         self._order = 0
@@ -97,9 +97,15 @@ class MissingCopies:
         missing = self._known.difference(self._excused())
         return sum(self._ports.node not in layout.base[partition_of(digest)] for digest in missing)
 
+    @property
+    def awaited_index(self) -> LogIndex | None:
+        """The oldest entry with a blob that is neither held nor counted as missing yet. None: there is none."""
+        waiting = (digest for digest in self._excused() if not self._ports.blobs.holds(digest))
+        return next((self._in_flight[digest][1] for digest in waiting), None)
+
     def _excused(self) -> Collection[Digest]:
         """The blobs whose time for a push has not run out. The others count, even while repair is too busy for them."""
-        while self._in_flight and next(iter(self._in_flight.values())) <= trio.current_time():
+        while self._in_flight and next(iter(self._in_flight.values()))[0] <= trio.current_time():
             self._in_flight.popitem(last=False)
         return self._in_flight
 
@@ -109,7 +115,7 @@ class MissingCopies:
 
     def want(self, blob: BlobRef) -> None:
         """Queue a blob that a read found missing or damaged here."""
-        self._note(blob, 0.0)
+        self._note(blob)
 
     def is_wanted(self, blob: BlobRef) -> bool:
         """True while a copy is queued or being fetched."""
@@ -162,7 +168,7 @@ class MissingCopies:
             if isinstance(command, (PutObject, PutPart, StageExtent)):
                 for blob in _named(command):
                     # A push of what was committed before this start is not on its way any more.
-                    self._note(blob, limits.repair_grace_seconds if self._is_level else 0.0)
+                    self._note(blob, entry.index if self._is_level else None)
             elif isinstance(command, (BeginLayout, ReleaseLayout)):
                 self._look_again()
                 self._retry_unfound()
@@ -206,7 +212,8 @@ class MissingCopies:
             self._repairing.note("")
         self._announce()
 
-    def _note(self, blob: BlobRef, delay: float) -> None:
+    def _note(self, blob: BlobRef, pushed_for: LogIndex | None = None) -> None:
+        """`pushed_for`: the entry whose push may still bring the blob. None: it is missing for sure."""
         if blob.digest in self._known or self._ports.blobs.holds(blob.digest):
             return
         try:
@@ -225,8 +232,9 @@ class MissingCopies:
                 self.doubt()
             return
         self._known.add(blob.digest)
-        if delay:
-            self._in_flight[blob.digest] = trio.current_time() + delay
+        delay = 0.0 if pushed_for is None else limits.repair_grace_seconds
+        if pushed_for is not None:
+            self._in_flight[blob.digest] = (trio.current_time() + delay, pushed_for)
         self._queue(blob, 0, delay)
 
     def _queue(self, blob: BlobRef, attempt: int, delay: float) -> None:
@@ -410,7 +418,7 @@ class MissingCopies:
     async def _note_with_room(self, blob: BlobRef) -> None:
         while len(self._known) >= limits.repair_queue_max:
             await self._changed.wait()
-        self._note(blob, 0.0)
+        self._note(blob)
 
 
 def _ascending(blobs: Sequence[BlobRef]) -> list[list[BlobRef]]:

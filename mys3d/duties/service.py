@@ -131,5 +131,6 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         traffic=traffic(),
         up_seconds=int(ports.clock.monotonic() - missing.began),
         reaches=tuple(node for node in others if ports.peers.reachable(node)),
+        awaited_index=missing.awaited_index,
         warnings=ports.warnings.all(),
     )

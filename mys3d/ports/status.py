@@ -89,4 +89,5 @@ class NodeStatus:
     traffic: Traffic = field(default_factory=Traffic)
     up_seconds: int = 0  # since its start
     reaches: tuple[NodeId, ...] | None = None  # the other members that it is connected to; None: of an older version
+    awaited_index: LogIndex | None = None  # the oldest entry with a blob that is neither held nor missing yet
     warnings: tuple[Problem, ...] = ()  # that only this node knows

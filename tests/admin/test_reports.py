@@ -13,6 +13,7 @@ from mys3d.admin.reports import collect_reports
 from mys3d.admin.status import cluster_status
 from mys3d.admin.troubles import Trouble
 from mys3d.node.verdicts import Verdicts
+from tests.admin.test_damage import put
 from tests.reports import names, reports
 
 
@@ -65,6 +66,15 @@ async def test_a_follower_that_stays_behind_does_not_count(grid, monkeypatch, au
     assert (status.health, status.troubles) == ("degraded", (Trouble.BEHIND,))
     verdicts = [await may_stop(*parts(grid[2]), MayStop(name)) for name in ("n1", "n2", "n3")]
     assert [verdict.reasons for verdict in verdicts] == [(Trouble.VOTE_NEEDED,), (), (Trouble.VOTE_NEEDED,)]
+
+
+async def test_a_copy_whose_push_never_comes_is_missed_at_once(grid, autojump_clock):
+    """A node excuses such a blob for a second, also after it has caught up with writes of long ago."""
+    for node in grid.nodes:
+        node.missing._is_level = True
+    await put(grid, "late", await grid.hold(b"late", [0]))
+    status = await cluster_status(*parts(grid[2]))
+    assert (status.copies.missing_blobs, status.tolerance.nodes) == (2, 0)
 
 
 def test_a_node_that_others_reach_is_not_down():
