@@ -4,6 +4,7 @@ Law: health follows from these records alone: a cluster is healthy when it has n
 one node can report has that node's name as its value `node`.
 """
 
+import statistics
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -75,6 +76,14 @@ LINK_DOWN: Final = Template(
     "{one} and {other} are both running, and do not reach each other.",
     "While one of them leads, requests fail at the other.",
     "Check the network and the firewall between {one_address} and {other_address}, in both directions.",
+)
+CLOCK_SKEW: Final = Template(
+    "clock-skew",
+    Kind.CLOCK_SKEW,
+    _DEGRADED,
+    "The clock of {subject} differs from that of {other} by {seconds} s.",
+    "Writes fail at a node whose clock is more than 2 s off that of the leader.",
+    "Synchronise the clocks of all nodes by NTP, for example with timedatectl set-ntp true.",
 )
 _BEHIND_RISK: Final = "Requests fail there, and neither its vote nor its copies can be relied on."
 NOT_FOLLOWING: Final = Template(
@@ -252,6 +261,7 @@ _TROUBLES: Final[dict[str, Trouble]] = {
     Kind.NODE_DOWN: Trouble.AWAY,
     Kind.LINK_DOWN: Trouble.CUT,
     Kind.NODE_BEHIND: Trouble.BEHIND,
+    Kind.CLOCK_SKEW: Trouble.SKEWED,
     Kind.BLOBS_UNREADABLE: Trouble.UNREADABLE,
     Kind.UNDER_REPLICATED: Trouble.MISSING,
     Kind.COPIES_UNCHECKED: Trouble.CHECKING,
@@ -268,6 +278,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
         *absent_members(reports, rebuilds, now),
         *islice(_links(reports), limits.links_listed_max),
         *_followers(reports),
+        *_clocks(reports),
         *_copies(reports, away_count),
         *_zones(reports),
     ]
@@ -312,6 +323,16 @@ def _links(reports: Reports) -> Iterator[Problem]:
     for (one, one_address), (other, other_address) in sorted(sorted(map(ends.__getitem__, c)) for c in reports.cuts):
         subject = f"{one}, {other}"
         yield LINK_DOWN.problem(subject, one=one, other=other, one_address=one_address, other_address=other_address)
+
+
+def _clocks(reports: Reports) -> Iterator[Problem]:
+    """Of two clocks that differ, the one further from the median is named."""
+    middles = {node: sum(bounds) for node, bounds in reports.offsets.items()}
+    median = statistics.median(middles.values() or [0])
+    for pair in sorted(map(sorted, reports.skewed)):
+        other, node = sorted(pair, key=lambda each: abs(middles[each] - median))
+        name, seconds = reports.named([node]), f"{reports.skew_ms(node, other) / 1000:.1f}"
+        yield CLOCK_SKEW.problem(name, node=name, other=reports.named([other]), seconds=seconds)
 
 
 def _followers(reports: Reports) -> Iterator[Problem]:

@@ -6,7 +6,7 @@ leader and applies the log in time.
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import combinations
 
@@ -29,6 +29,9 @@ from mys3d.placement import replicas_count, write_quorum
 from mys3d.ports import NodeStatus, Ports
 from mys3d.registry import queries
 
+# How far the clock of each node is ahead of that of the asking one, in milliseconds: at least, and at most.
+Offsets = dict[NodeId, tuple[int, int]]
+
 
 @dataclass(frozen=True)
 class Reports:
@@ -43,6 +46,7 @@ class Reports:
     is_confirmed: bool  # a majority confirmed a leader to `node`
     late: Nodes = frozenset()  # they follow the leader, and did not apply in time what it had committed
     waiting: Nodes = frozenset()  # they still wait for the push of a blob that was committed before the question
+    offsets: Offsets = field(default_factory=dict)
 
     @cached_property
     def names(self) -> dict[NodeId, str]:
@@ -92,6 +96,18 @@ class Reports:
             if other not in reaches.get(one, (other,)) or one not in reaches.get(other, (one,))
         )
 
+    def skew_ms(self, one: NodeId, other: NodeId) -> int:
+        """By how much two clocks differ at least. 0 also when that is not known."""
+        if one not in self.offsets or other not in self.offsets:
+            return 0
+        (one_least, one_most), (other_least, other_most) = self.offsets[one], self.offsets[other]
+        return max(0, one_least - other_most, other_least - one_most)
+
+    @cached_property
+    def skewed(self) -> frozenset[Nodes]:
+        pairs = combinations(self.answers, 2)
+        return frozenset(frozenset(pair) for pair in pairs if self.skew_ms(*pair) > limits.clock_skew_reported_ms)
+
     @cached_property
     def differing(self) -> tuple[NodeId, ...]:
         return differing_nodes({node: answer.raft.compared for node, answer in self.answers.items()})
@@ -127,6 +143,7 @@ class Reports:
             homes=frozenset(map(frozenset, self.layout.base)),
             complete=(self.serving - self.unchecked - self.waiting).difference(self.lacking, self.differing),
             cuts=self.cuts,
+            skewed=self.skewed,
         )
 
     @property
@@ -147,6 +164,8 @@ class Reports:
             is_led = len(self.resources.voting - {self.node}) >= self.resources.majority
             is_cut_off = self.leader is not None and frozenset((self.node, self.leader)) in self.cuts
             return Trouble.LEFT_BEHIND if is_led or is_cut_off or self.is_confirmed else Trouble.NO_LEADER
+        if self.leader is not None and self.skew_ms(self.node, self.leader) > limits.clock_skew_max_ms:
+            return Trouble.WRONG_CLOCK
         return Trouble.FEW_TAKERS if len(self.resources.writable) < self.resources.write_quorum else None
 
     @cached_property
@@ -181,7 +200,8 @@ async def collect_reports(ports: Ports, missing: MissingCopies, scrub: Scrub) ->
     layout = queries.layout(view)
     if layout is None or queries.cluster(view) is None:
         raise Unavailable(Trouble.UNKNOWN_CLUSTER)
-    answers, index = await _ask_all(ports, [member.id for member in queries.members(view)])
+    offsets: Offsets = {ports.node: (0, 0)}
+    answers, index = await _ask_all(ports, [member.id for member in queries.members(view)], offsets)
     answers[ports.node] = own_status(ports, missing, scrub)
     leader = leader_of(answers)
     committed = max(answer.raft.commit_index for answer in answers.values()) if index is None else index
@@ -203,14 +223,18 @@ async def collect_reports(ports: Ports, missing: MissingCopies, scrub: Scrub) ->
         answers={node: answer for node, answer in answers.items() if node in known},
         is_confirmed=index is not None and leader is not None,
         late=frozenset(node for node in following if answers[node].raft.applied_index < committed),
+        offsets=offsets,
         waiting=frozenset(node for node, answer in answers.items() if _awaits_push(answer, committed)),
     )
 
 
-async def _ask_all(ports: Ports, members: list[NodeId]) -> tuple[dict[NodeId, NodeStatus], LogIndex | None]:
+async def _ask_all(
+    ports: Ports, members: list[NodeId], offsets: Offsets
+) -> tuple[dict[NodeId, NodeStatus], LogIndex | None]:
     """The answers of the other nodes that gave one in time, and the index of a barrier. None: it failed.
 
-    Once half of the nodes have answered the others have a second: one that hangs does not delay the answer.
+    Once half of the nodes have answered the others have a second: one that hangs does not delay the answer. Their
+    clocks are noted in `offsets`.
     """
     answers: dict[NodeId, NodeStatus] = {}
     others = [node for node in members if node != ports.node and ports.peers.reachable(node)]
@@ -218,7 +242,10 @@ async def _ask_all(ports: Ports, members: list[NodeId]) -> tuple[dict[NodeId, No
 
     async def ask(node: NodeId, scope: trio.CancelScope) -> None:
         with suppress(Unavailable):  # shown as not reachable: it is absent from the answers
-            answers[node] = await ports.peers.status(node)
+            asked_at = ports.clock.now()
+            answer = answers[node] = await ports.peers.status(node)
+            if answer.now:
+                offsets[node] = (answer.now - ports.clock.now(), answer.now - asked_at)
             if 2 * (len(answers) + 1) > len(others):
                 scope.deadline = min(scope.deadline, trio.current_time() + limits.status_grace_seconds)
 

@@ -259,6 +259,8 @@ def _losses(reports: Reports, count: int) -> str:
         return _can_lose(count, "node")
     if reports.cuts:
         return "cannot lose a node: some nodes do not reach each other"
+    if reports.skewed:
+        return "cannot lose a node: the clocks differ"
     if behind:
         return f"cannot lose a node: {reports.named(behind)} cannot serve requests"
     if reports.lacking:
@@ -280,6 +282,8 @@ def _standstill(reports: Reports) -> str:
             return "reads and writes stand still: no leader is known"
         case Trouble.LEFT_BEHIND:
             return "requests fail at this node: it does not keep up with the leader"
+        case Trouble.WRONG_CLOCK:
+            return "writes fail at this node: its clock differs from that of the leader"
         case Trouble.STALLED:
             return "writes stand still: the leader cannot write its registry: is its disk full?"
         case _:

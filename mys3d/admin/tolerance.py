@@ -25,28 +25,35 @@ class Resources:
     homes: frozenset[Nodes]  # the different sets of homes that partitions have
     complete: Nodes  # known to hold every blob of their partitions
     cuts: frozenset[Nodes] = frozenset()  # pairs of running nodes that do not reach each other
+    skewed: frozenset[Nodes] = frozenset()  # pairs whose clocks differ so much that one refuses writes of the other
 
     @property
     def majority(self) -> int:
         return self.voters_count // 2 + 1
 
     def without(self, lost: Nodes) -> "Resources":
-        cuts = frozenset(pair for pair in self.cuts if pair.isdisjoint(lost))
         return replace(
-            self, voting=self.voting - lost, writable=self.writable - lost, complete=self.complete - lost, cuts=cuts
+            self,
+            voting=self.voting - lost,
+            writable=self.writable - lost,
+            complete=self.complete - lost,
+            cuts=frozenset(filter(lost.isdisjoint, self.cuts)),
+            skewed=frozenset(filter(lost.isdisjoint, self.skewed)),
         )
 
 
 def obstacles(resources: Resources, lost: Nodes) -> tuple[Trouble, ...]:
     """Why the loss of these nodes may not be survived. Empty: it is.
 
-    A cut link always counts: either of its ends may be elected, and the other one then serves nothing.
+    A cut link always counts: either of its ends may be elected, and the other one then serves nothing. So do
+    clocks that differ.
     """
     rest = resources.without(lost)
     found = {
         Trouble.VOTE_NEEDED: len(rest.voting) < rest.majority,
         Trouble.SPACE_NEEDED: len(rest.writable) < rest.write_quorum,
         Trouble.LINK_NEEDED: bool(rest.cuts),
+        Trouble.CLOCK_NEEDED: bool(rest.skewed),
         Trouble.ONLY_COPY: any(map(rest.complete.isdisjoint, rest.homes)),
     }
     return tuple(trouble for trouble, applies in found.items() if applies)
@@ -54,7 +61,7 @@ def obstacles(resources: Resources, lost: Nodes) -> tuple[Trouble, ...]:
 
 def losses_survived(resources: Resources, domain_of: Mapping[NodeId, str]) -> int:
     """The largest N for which the loss of any N failure domains (nodes, or zones) is survived."""
-    if resources.cuts:
+    if resources.cuts or resources.skewed:
         return 0
 
     def spare(nodes: Iterable[NodeId], needed: int) -> int:

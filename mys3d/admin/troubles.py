@@ -20,12 +20,14 @@ class Trouble(enum.StrEnum):
     NO_LEADER = "no leader is known"
     STALLED = "the leader cannot write its registry"
     LEFT_BEHIND = "this node does not keep up with the leader"
+    WRONG_CLOCK = "the clock of this node differs from that of the leader"
     FEW_TAKERS = "too few nodes can take copies"
 
     # It takes them, and is not as safe as it should be.
     AWAY = "a node does not answer"
     CUT = "two nodes do not reach each other"
     BEHIND = "a node does not keep up with the leader"
+    SKEWED = "the clocks of two nodes differ"
     UNREADABLE = "some objects cannot be read"
     MISSING = "copies are missing, and are made again"
     CHECKING = "copies are being checked"
@@ -36,6 +38,7 @@ class Trouble(enum.StrEnum):
     VOTE_NEEDED = "the other voters that answer are no majority: nothing could be written or read"
     SPACE_NEEDED = "too few other nodes could take copies: nothing could be written"
     LINK_NEEDED = "two other nodes do not reach each other"
+    CLOCK_NEEDED = "the clocks of two other nodes differ"
     FILLS_OTHERS = "the layout changes: new homes are being filled from it"
     OTHERS_LACK = "other nodes lack copies, which may be on it"
     ONLY_COPY = "some objects would have no copy within reach"

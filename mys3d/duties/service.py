@@ -132,5 +132,6 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         up_seconds=int(ports.clock.monotonic() - missing.began),
         reaches=tuple(node for node in others if ports.peers.reachable(node)),
         awaited_index=missing.awaited_index,
+        now=ports.clock.now(),
         warnings=ports.warnings.all(),
     )

@@ -44,6 +44,7 @@ no_majority_seconds: Final = 1.0  # with no majority connected for this long, re
 clock_error_max_ms: Final = 10_000  # a leader further off the majority's time hands over; allows for late replies
 clock_skew_max_ms: Final = 2_000  # the leader refuses proposals whose time differs more from its own
 apply_slice_seconds: Final = 0.002  # the applier yields to the loop after this long
+clock_skew_reported_ms: Final = 1_500  # between two nodes, in status: a proposal also takes time to reach the leader
 entries_ahead: Final = 8  # applied between two checks of the clock, with their rows read together
 leader_sync_seconds_max: Final = 0.5  # a leader whose sync takes longer hands over ...
 faster_disk_factor: Final = 2.0  # ... to a voter whose slowest recent sync was so many times faster

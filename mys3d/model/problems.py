@@ -36,6 +36,7 @@ class Kind(enum.StrEnum):
     NODE_DOWN = "node-down"
     NODE_BEHIND = "node-behind"
     LINK_DOWN = "link-down"
+    CLOCK_SKEW = "clock-skew"
     UNDER_REPLICATED = "under-replicated"
     COPIES_UNCHECKED = "copies-unchecked"
     DISK_FULL = "disk-full"

@@ -90,4 +90,5 @@ class NodeStatus:
     up_seconds: int = 0  # since its start
     reaches: tuple[NodeId, ...] | None = None  # the other members that it is connected to; None: of an older version
     awaited_index: LogIndex | None = None  # the oldest entry with a blob that is neither held nor missing yet
+    now: int = 0  # its wall clock, in milliseconds; 0: of an older version
     warnings: tuple[Problem, ...] = ()  # that only this node knows

@@ -77,6 +77,23 @@ async def test_a_copy_whose_push_never_comes_is_missed_at_once(grid, autojump_cl
     assert (status.copies.missing_blobs, status.tolerance.nodes) == (2, 0)
 
 
+async def test_a_clock_that_makes_writes_fail_is_named_by_every_node(grid, autojump_clock):
+    grid[1].ports.clock.date += limits.clock_skew_max_ms + 500
+    told = [await cluster_status(*parts(node)) for node in grid.nodes]
+    assert [status.health for status in told] == ["degraded", "unavailable", "degraded"]
+    for status in told:
+        assert [(problem.kind, problem.subject) for problem in status.problems] == [("clock-skew", "n2")]
+        assert status.tolerance.nodes == 0
+    verdicts = [await may_stop(*parts(grid[0]), MayStop(name)) for name in ("n2", "n3")]
+    assert [verdict.reasons for verdict in verdicts] == [(), (Trouble.CLOCK_NEEDED,)]
+
+
+async def test_a_slow_answer_is_not_taken_for_a_wrong_clock(grid, autojump_clock):
+    grid.network.delay(grid.ids[0], grid.ids[1], 0.9)
+    grid[1].ports.clock.date += 1_000
+    assert (await collect_reports(*parts(grid[0]))).skewed == set()
+
+
 def test_a_node_that_others_reach_is_not_down():
     state = reports(3, cuts=[(1, 2)])
     assert (state.down, state.cuts, state.copies_left) == (set(), {names(1, 2)}, {})
