@@ -72,7 +72,9 @@ class Throttle:
         paid = min(owed, limits.repair_yield_factor * size)
         self._owed_bytes = owed - paid
         if paid and seconds >= limits.repair_congested_seconds:
-            self._next_at = max(self._next_at, trio.current_time()) + seconds * paid / in_flight
+            now = trio.current_time()
+            until = max(self._next_at, now) + seconds * paid / in_flight
+            self._next_at = max(self._next_at, min(until, now + limits.repair_pause_seconds_max))
 
     def _limit(self) -> int:
         """0: there is none."""

@@ -114,6 +114,7 @@ repair_bytes_max: Final = 32 * MIB  # ... and large ones do not fill the memory
 repair_bytes_min: Final = 256 * KIB  # in flight at first, and on the slowest links: 2 s at 1 Mbit/s
 repair_window_seconds: Final = 1.0  # more is in flight when fetches are quicker, less when they take twice as long
 repair_congested_seconds: Final = 0.25  # a fetch that takes longer competes with requests for the link ...
+repair_pause_seconds_max: Final = 10.0  # for requests: the pauses of many fetches on a link that slowed down add up
 repair_yield_factor: Final = 3  # ... and repair then pauses for up to this many times as long as it fetched
 repair_partials_max: Final = 4  # blobs whose first part is kept for the next attempt
 lost_named_max: Final = 20  # objects without a good copy that a doctor names

@@ -9,6 +9,7 @@ from trio.testing import MockClock
 
 from mys3d import limits
 from mys3d.duties.duty import run_duties
+from mys3d.duties.throttle import Throttle
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
 from mys3d.engine.put import put_object
@@ -144,3 +145,14 @@ async def test_a_repair_that_cannot_progress_says_so_until_it_does(lacking: Lack
     grid.network.heal_all()
     await repaired(grid)
     assert (work.trouble, work.failing_since) == ("", 0)
+
+
+async def test_the_pauses_of_many_slow_fetches_do_not_add_up_to_minutes(make_grid, autojump_clock):
+    ports = (await make_grid(1))[0].ports
+    throttle = Throttle(ports)
+    for _ in range(20):
+        ports.pace.requested_bytes += limits.blob_bytes_max
+        throttle.fetched(limits.blob_bytes_max, 40.0)
+    began = trio.current_time()
+    await throttle.wait(1)
+    assert trio.current_time() - began == pytest.approx(limits.repair_pause_seconds_max)
