@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from itertools import combinations
+from itertools import combinations, count
 from random import Random
 from typing import TYPE_CHECKING, TypeVar
 
@@ -210,8 +210,10 @@ class Claims:
         steps = {"a new object": partial(world.archive.put, node)}
         steps |= {key: partial(attempt, node, read) for key, read in reads.items()}
         for name, step in steps.items():
-            while True:
+            for attempt_number in count():
                 is_last, why = trio.current_time() >= until, await step()
+                # Connections keep breaking at random, and on a slow link even a first attempt may begin late.
+                is_last = is_last and (attempt_number > 0 or "broke" not in why)
                 if not why or node.is_retired:  # it has left the cluster
                     break
                 if excuse := self._excuse(claim, why, rotten) if name in reads else self._filled(claim):
