@@ -258,7 +258,10 @@ class SimulatedNode:
 
     def is_full(self) -> bool:
         """True when it is up, and takes no blobs."""
-        return self.node is not None and not self.node.blobs.usage().is_writable
+        try:
+            return self.node is not None and not self.node.blobs.usage().is_writable
+        except PowerCut:  # it is going down, and its disk cannot be asked
+            return False
 
     def journal(self) -> list[tuple[str, File]]:
         """The files of the journal, in the order of their names."""
