@@ -78,6 +78,15 @@ class Sample:
         return sum(self.nodes[node] - net * self.idle[node] for node in nodes) / self.bytes * 1e9
 
 
+def stop_all(sides: list[Side]) -> None:
+    """Stop the clusters that `start` started."""
+    for side in sides:
+        assert side.process.stdin is not None, "it was opened as a pipe"
+        side.process.stdin.close()
+    for side in sides:
+        side.process.wait(60)
+
+
 def start(text: str, folder: Path, nodes_count: int = NODES_COUNT, **settings: str) -> Side:
     """Start the cluster that NAME=CHECKOUT[,plain] describes. Raises SystemExit."""
     name, _, rest = text.partition("=")
@@ -181,11 +190,7 @@ def one_round(words: argparse.Namespace, number: int) -> Iterator[tuple[Cell, st
                         yield cell, side.name, measure(side, cell, prefix, count)
                     delete(side, prefix, count)
     finally:
-        for side in sides:
-            assert side.process.stdin is not None, "it was opened as a pipe"
-            side.process.stdin.close()
-        for side in sides:
-            side.process.wait(60)
+        stop_all(sides)
         shutil.rmtree(folder, ignore_errors=True)
 
 

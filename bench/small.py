@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from bench.large import Side, start
+from bench.large import Side, start, stop_all
 from mys3d.bench.kinds import KINDS
 from mys3d.bench.load import Bounds, run
 from mys3d.bench.measure import family_of
@@ -85,11 +85,7 @@ def main(arguments: Sequence[str]) -> None:
                         found[side.name].append(cost(side, loads[side.name], words.concurrency, words.slice))
                 print(line(operation, list(found), list(found.values())), flush=True)
         finally:
-            for side in sides:
-                assert side.process.stdin is not None, "it was opened as a pipe"
-                side.process.stdin.close()
-            for side in sides:
-                side.process.wait(60)
+            stop_all(sides)
 
 
 if __name__ == "__main__":

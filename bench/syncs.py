@@ -26,7 +26,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Final
 
-from bench.large import Side, start
+from bench.large import Side, start, stop_all
 from mys3d.bench.sign import Signer
 
 BODY_BYTES: Final = 1000
@@ -142,11 +142,7 @@ def main(arguments: Sequence[str]) -> None:
             with ThreadPoolExecutor() as pool:
                 list(pool.map(lambda side: measure(side, Path(folder), words), sides))
         finally:
-            for side in sides:
-                assert side.process.stdin is not None, "it was opened as a pipe"
-                side.process.stdin.close()
-            for side in sides:
-                side.process.wait(60)
+            stop_all(sides)
 
 
 if __name__ == "__main__":
