@@ -30,6 +30,13 @@ class WriteQuorum(enum.StrEnum):
     ALL = "all"
 
 
+class SingleMachineWrites(enum.StrEnum):
+    """Whether one of two storage machines acknowledges writes while the other is down."""
+
+    OFF = "off"
+    ON = "on"
+
+
 @dataclass(frozen=True, slots=True)
 class About:
     """What a setting does, and its valid values. Stored rows are not checked against it, so bounds may become
@@ -120,6 +127,21 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
             "the bandwidth that each node may use to fetch copies, for repair and rebalancing. 0: no limit", most=2**40
         ),
     ] = 0
+    survive: Annotated[
+        int,
+        About(
+            "how many failures at once lose nothing. With fewer than three machines, the further copies go to other "
+            "disks. 0: each machine keeps one copy. `mys3d survive` shows the cost first",
+            most=limits.replicas_max - 1,
+        ),
+    ] = 0
+    single_machine_writes: Annotated[
+        SingleMachineWrites,
+        About(
+            "`on`: in a cluster of two machines and a witness, one machine acknowledges writes while the other is "
+            "down. Until that one returns, they are on one machine only. It never applies with `write_quorum=all`"
+        ),
+    ] = SingleMachineWrites.OFF
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,6 +31,23 @@ def write_quorum(replicas: int, wanted: WriteQuorum = WriteQuorum.MAJORITY) -> i
     return replicas if wanted is WriteQuorum.ALL else replicas // 2 + 1
 
 
+def copies_per_node(replicas: int, survive: int) -> int:
+    """On how many of its disks each of a blob's homes keeps it, so that `survive` failures lose nothing.
+
+    One of the failures may be a whole machine, if there is another one.
+    """
+    return max(1, survive + 2 - replicas)
+
+
+def mirrors_per_node(replicas: int, survive: int) -> int:
+    """On how many of its disks a node keeps its identity, keys, journal and registry.
+
+    Each of two machines is needed for writes, so it must outlast a disk even if it keeps only one copy of each blob.
+    """
+    copies = copies_per_node(replicas, survive)
+    return max(copies, 2) if survive and replicas < limits.replicas_max else copies
+
+
 def next_layout(
     members: Sequence[Member], previous: Sequence[Sequence[NodeId]], absent: frozenset[NodeId] = frozenset()
 ) -> Table:

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from mys3d.limits import partitions_count
 from mys3d.model.members import Addresses, Member, MemberState
 from mys3d.model.names import LogIndex, NodeId
-from mys3d.placement import next_layout, replicas_count, write_quorum
+from mys3d.placement import copies_per_node, mirrors_per_node, next_layout, replicas_count, write_quorum
 
 
 def member(name, zone, capacity=1):
@@ -168,3 +168,11 @@ def _cpu(work):
     started = time.process_time()
     work()
     return time.process_time() - started
+
+
+@pytest.mark.parametrize(
+    ("replicas", "survive", "copies", "mirrors"),
+    [(1, 0, 1, 1), (1, 1, 2, 2), (1, 2, 3, 3), (2, 0, 1, 1), (2, 1, 1, 2), (2, 2, 2, 2), (3, 1, 1, 1), (3, 2, 1, 1)],
+)
+def test_disks_take_the_copies_for_which_there_is_no_machine(replicas, survive, copies, mirrors) -> None:
+    assert (copies_per_node(replicas, survive), mirrors_per_node(replicas, survive)) == (copies, mirrors)

@@ -134,4 +134,6 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         awaited_index=missing.awaited_index,
         now=ports.clock.now(),
         warnings=ports.warnings.all(),
+        copies=replace(ports.copies),
+        mirrors=ports.mirrors(),
     )

@@ -36,7 +36,10 @@ from mys3d.ports.outside import Streamed as Streamed
 from mys3d.ports.outside import WrappingKey as WrappingKey
 from mys3d.ports.status import Compared as Compared
 from mys3d.ports.status import DirectoryUsage as DirectoryUsage
+from mys3d.ports.status import DiskCopies as DiskCopies
 from mys3d.ports.status import DiskUsage as DiskUsage
+from mys3d.ports.status import Mirror as Mirror
+from mys3d.ports.status import Mirrors as Mirrors
 from mys3d.ports.status import NodeStatus as NodeStatus
 from mys3d.ports.status import RaftStatus as RaftStatus
 from mys3d.registry.codec import RowDamaged
@@ -520,6 +523,8 @@ class Ports:
     carrier: Carrier = field(default_factory=NoCarrier)
     pace: Pace = field(default_factory=Pace)
     garbage: Garbage = field(default_factory=Garbage)
+    copies: DiskCopies = field(default_factory=DiskCopies)
+    mirrors: Callable[[], Mirrors] = Mirrors
     duties: dict[str, Work] = field(default_factory=dict)  # by name
     warnings: Warnings = field(default_factory=Warnings)
     watched: dict[str, tuple[int | str, ...]] = field(default_factory=dict)  # see duties/watchlist

@@ -56,6 +56,8 @@ class DirectoryUsage:
     spare_bytes: int | None = None  # what the configured capacity leaves; None: there is none
     room_bytes: int = 0  # of new blobs that it can still take; older software does not say it
     reclaimable_bytes: int = 0  # of deleted blobs that still take room in its volumes
+    disk: str = ""  # the same for directories that fail together (`devices.disk_of`); empty: it is not known
+    is_leaving: bool = False  # an operator removes it: it takes no new blobs, and gives its own to the others
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,6 +69,37 @@ class DiskUsage:
     blobs_count: int
     is_writable: bool
     directories: tuple[DirectoryUsage, ...] = ()
+
+
+@dataclass(slots=True)
+class DiskCopies:
+    """On how many of its own disks a node keeps each blob that it holds."""
+
+    wanted_count: int = 1  # by `survive`, even if the node has fewer disks
+    least_count: int = 1  # every blob is known to be on so many disks in service; 1 until that was checked
+    is_checking: bool = False  # the disks are being compared, so `least_count` may be too low
+    blobs_lacking: int = 0  # known to be on fewer disks than wanted
+    bytes_lacking: int = 0  # of the copies that they lack
+    bytes_moving: int = 0  # still to be moved between disks, to rebalance or to empty one
+    obstacle: str = ""  # why copies cannot be made or moved now
+
+
+@dataclass(frozen=True, slots=True)
+class Mirror:
+    """One directory with the identity, keys, journal and registry of a node."""
+
+    path: str
+    disks: tuple[str, ...]  # as `DirectoryUsage.disk`; two if its registry lies on another one
+    is_current: bool  # it has every acknowledged write
+    trouble: str = ""  # why it is out of service; empty if it is current, or being filled
+
+
+@dataclass(frozen=True, slots=True)
+class Mirrors:
+    """On which of its disks a node keeps its metadata."""
+
+    wanted_count: int = 1  # by `survive`, even if the node has fewer disks
+    each: tuple[Mirror, ...] = ()  # empty: of an older version, which has one in its data directory
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,3 +125,5 @@ class NodeStatus:
     awaited_index: LogIndex | None = None  # the oldest entry with a blob that is neither held nor missing yet
     now: int = 0  # its wall clock, in milliseconds; 0: of an older version
     warnings: tuple[Problem, ...] = ()  # that only this node knows
+    copies: DiskCopies = field(default_factory=DiskCopies)
+    mirrors: Mirrors = Mirrors()

@@ -7,7 +7,7 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
-from mys3d.cluster_settings import AuditReads, ClusterSettings, WriteQuorum, fault_of
+from mys3d.cluster_settings import AuditReads, ClusterSettings, SingleMachineWrites, WriteQuorum, fault_of
 from mys3d.errors import Reason, Rejected
 from mys3d.model.members import Addresses, Intent, Layout, Member, MemberState
 from mys3d.model.names import Epoch, GcEpoch, Instant, LogIndex, NodeId
@@ -236,6 +236,8 @@ class ChangeSettings(msgspec.Struct, frozen=True, array_like=True, tag="set"):
     small_body_bytes: int | None = None
     rebuild_after_ms: int | None = None
     repair_bytes_per_second: int | None = None
+    survive: int | None = None
+    single_machine_writes: SingleMachineWrites | None = None
 
     def fault(self) -> str:
         return next(filter(None, (fault_of(name, value) for name, value in _given(self).items())), "")

@@ -22,6 +22,8 @@ async def test_settings_are_shown_and_changed_one_by_one(make_grid: MakeGrid) ->
         "small_body_bytes": 8192,
         "rebuild_after_ms": 1_800_000,
         "repair_bytes_per_second": 0,
+        "survive": 0,
+        "single_machine_writes": "off",
     }  # fmt: skip
     await change_settings(grid[0].ports, calls.Settings(straggler_ms=100))
     changed = await change_settings(grid[2].ports, calls.Settings(WriteQuorum.ALL))
