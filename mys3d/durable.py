@@ -8,8 +8,9 @@ Source: fsync(2) and fcntl(2) of macOS: fsync hands data to the drive, F_FULLFSY
 import errno
 import fcntl
 import os
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, Protocol
 
 _FULL_SYNC: Final[int | None] = getattr(fcntl, "F_FULLFSYNC", None)  # None: fsync does it, as on Linux
 _NO_FULL_SYNC: Final = (errno.ENOTSUP, errno.EINVAL, errno.ENOTTY)  # what network file systems answer
@@ -93,3 +94,28 @@ def _write_and_sync(fd: int, data: bytes) -> None:
         sync_file(fd)
     finally:
         os.close(fd)
+
+
+class Files(Protocol):
+    """The small files of a node, by their paths within its data directory. Every method waits for the disk."""
+
+    def read(self, name: str) -> bytes:
+        """Raises FileNotFoundError, or another OSError."""
+        ...
+
+    def write(self, name: str, data: bytes) -> None:
+        """As `write_aside`."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class Folder:
+    """Files in one directory."""
+
+    path: Path
+
+    def read(self, name: str) -> bytes:
+        return (self.path / name).read_bytes()
+
+    def write(self, name: str, data: bytes) -> None:
+        write_aside(self.path / name, data)

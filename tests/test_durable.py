@@ -108,3 +108,11 @@ def test_a_process_for_tests_waits_for_no_disk(tmp_path: Path, monkeypatch: pyte
     with (tmp_path / "note").open("rb") as file:
         durable.sync_data(file.fileno())
         assert file.read() == b"text"
+
+
+def test_a_folder_reads_what_it_wrote(tmp_path: Path) -> None:
+    files = durable.Folder(tmp_path)
+    with pytest.raises(FileNotFoundError):
+        files.read("note")
+    files.write("note", b"text")
+    assert files.read("note") == (tmp_path / "note").read_bytes() == b"text"
