@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from mys3d.cluster_settings import CLUSTER_SETTINGS
 from mys3d.config.minio_server import Read, Reading, Texts, console_address, options, s3_address, volumes
 from mys3d.config.record import Problem, Webhook
 from mys3d.config.sources import DOTENV_NAME
@@ -22,6 +23,7 @@ _SECRETS: Final = Path("/run/secrets")  # where engines mount them; a name witho
 _USUAL: Final = ("access_key", "secret_key")  # the image names these, whether they are mounted or not
 _KNOWN_TO_ALL: Final = "minioadmin"
 _WITH_PATH: Final = re.compile(r"(https?://[^/]+)(/.*[^/].*)")
+_PARITY: Final = re.compile(r"EC:([0-9]{1,2})")
 _BETWEEN: Final = re.compile(r"[,;\s]+")
 
 
@@ -54,6 +56,21 @@ def _prometheus(text: str, _: Reading) -> Texts:
     return {"s3_metrics_open": str(text.lower() == "public").lower()}
 
 
+def _parity(text: str, reading: Reading) -> Texts:
+    """`EC:2` means that two disks may fail. So it does here, with whole copies."""
+    found = _PARITY.fullmatch(text)
+    if found is None:
+        reading.remarks.append("MINIO_STORAGE_CLASS_STANDARD changes nothing: expected EC:N, for N disks that may fail")
+        return {}
+    survive = min(int(found[1]), CLUSTER_SETTINGS["survive"].about.most)
+    most = ", the most that is possible" if survive < int(found[1]) else ""
+    reading.remarks.append(
+        f"MINIO_STORAGE_CLASS_STANDARD={text} gives a new cluster survive {survive}{most}, with whole copies in place "
+        "of parity; `mys3d survive` shows the usable space"
+    )
+    return {"survive": str(survive)}
+
+
 def _default_buckets(text: str, _: Reading) -> Texts:
     """`a,b:public`, also with blanks or semicolons between them."""
     return {"buckets": ",".join(word for word in _BETWEEN.split(text) if word)}
@@ -80,6 +97,7 @@ VARIABLES: Final[dict[str, Read]] = {
     "MINIO_API_CORS_ALLOW_ORIGIN": _as("cors_origins"),
     "MINIO_PROMETHEUS_AUTH_TYPE": _prometheus,
     "MINIO_DEFAULT_BUCKETS": _default_buckets,
+    "MINIO_STORAGE_CLASS_STANDARD": _parity,
 }
 IN_FILES: Final = ("MINIO_ACCESS_KEY", "MINIO_ROOT_USER", "MINIO_SECRET_KEY", "MINIO_ROOT_PASSWORD")
 
@@ -92,8 +110,8 @@ REASONS: Final = (
     ("MINIO_NOTIFY_", "define the target with `mys3d target add`; its events wait in the registry"),
     ("MINIO_AUDIT_", "the audit log is kept in the data directory: `mys3d audit`"),
     ("MINIO_LOGGER_", "the log goes to standard error"),
-    ("MINIO_STORAGE_CLASS_", "every object has a copy on each of three nodes"),
-    ("MINIO_ERASURE_", "every object has a copy on each of three nodes"),
+    ("MINIO_STORAGE_CLASS_", "objects of all storage classes have the same copies: `mys3d survive`"),
+    ("MINIO_ERASURE_", "there are no erasure sets: whole copies go to any disks, see `mys3d survive`"),
     ("MINIO_COMPRESSION_", "objects are stored as they are"),
     ("MINIO_CACHE_", "there is no cache to configure"),
     ("MINIO_ETCD_", "the cluster keeps its own registry"),

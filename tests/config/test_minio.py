@@ -57,6 +57,21 @@ def test_roots_key_has_two_pairs_of_names(config: Any, names: tuple[str, str]) -
     assert any("which everyone knows" in warning for warning in found.warnings)
 
 
+@pytest.mark.parametrize(
+    ("value", "cluster", "remark"),
+    [
+        ("EC:0", {"survive": 0}, "survive 0, with whole copies"),
+        ("EC:1", {"survive": 1}, "survive 1, with whole copies"),
+        ("EC:4", {"survive": 2}, "survive 2, the most that is possible"),
+        ("two", {}, "changes nothing: expected EC:N"),
+    ],
+)
+def test_parity_is_the_number_of_failures_to_survive(config: Any, value: str, cluster: object, remark: str) -> None:
+    found = config(environ={"MINIO_STORAGE_CLASS_STANDARD": value})
+    assert found.cluster == cluster and any(remark in warning for warning in found.warnings)
+    assert config(environ={"MINIO_STORAGE_CLASS_STANDARD": value, "MYS3D_SURVIVE": "1"}).cluster == {"survive": 1}
+
+
 def test_keys_that_others_use_as_placeholders_are_taken(config: Any) -> None:
     assert config(environ=KEYS | {"MINIO_ROOT_PASSWORD": "changeme"}).secret_key == "changeme"
 
@@ -66,7 +81,7 @@ def test_every_variable_stands_for_settings_of_the_table() -> None:
 
     samples = {
         "MINIO_ADDRESS": "h:1", "MINIO_CONSOLE_ADDRESS": "h:1", "MINIO_OPTS": "/d", "MINIO_PROMETHEUS_AUTH_TYPE": "jwt",
-        "MINIO_BROWSER": "off",
+        "MINIO_BROWSER": "off", "MINIO_STORAGE_CLASS_STANDARD": "EC:1",
     }  # fmt: skip
     known = {setting.name for setting in SETTINGS}
     for name, read in VARIABLES.items():
