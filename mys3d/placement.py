@@ -31,6 +31,11 @@ def write_quorum(replicas: int, wanted: WriteQuorum = WriteQuorum.MAJORITY) -> i
     return replicas if wanted is WriteQuorum.ALL else replicas // 2 + 1
 
 
+def default_survive(disks_count: int) -> int:
+    """How many failures a new single machine is set up for: one on two or three disks, two on more."""
+    return min(disks_count // 2, limits.replicas_max - 1)
+
+
 def copies_per_node(replicas: int, survive: int) -> int:
     """On how many of its disks each of a blob's homes keeps it, so that `survive` failures lose nothing.
 

@@ -54,7 +54,7 @@ def server(paths: tuple[str, ...], new_cluster: bool, temporary: bool, until_std
     ./mys3d-data. All variables of MinIO that have a meaning here work, with every command. With MYS3D_TOKEN_FILE a new
     node joins the cluster of the token.
 
-    One node keeps one copy of each object, also on several disks, and the first disk holds the metadata.
+    A new node with two or three disks survives the loss of one, and with more disks of two: see `mys3d survive`.
     """
     reading = Reading(lambda path: path.expanduser().is_file())
     try:

@@ -10,10 +10,11 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
+import msgspec
 import structlog
 import trio
 
-from mys3d import limits
+from mys3d import devices, limits
 from mys3d.config import Credentials, NodeConfig, generate_credentials, read_credentials, write_credentials
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.consensus.consensus import Consensus
@@ -27,6 +28,7 @@ from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name
 from mys3d.node import founding
 from mys3d.node.acquaintances import Acquaintances
 from mys3d.peers.identity import Identity
+from mys3d.placement import default_survive
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings, Command, CreateBucket, InitialiseCluster, PutCredential
@@ -69,26 +71,7 @@ async def become_ready(
     await compare_root_key(config, ports, keys.vault)
     for difference in settings_that_differ(ports, settings_of(config)):
         log.warning("a setting of the cluster differs from this node's configuration", setting=difference)
-    warn_of_one_copy(config, ports)
     return name
-
-
-def warn_of_one_copy(config: NodeConfig, ports: Ports) -> None:
-    """Warn when several disks look like redundancy and are none: this node is the only home of every blob.
-
-    MinIO spreads erasure codes over the disks of `server /d{1...4}`, so people who come from it expect to survive one.
-    """
-    layout = queries.layout(ports.registry.view())
-    if len(config.blobs) < 2 or layout is None:
-        return
-    if any(homes != (ports.node,) for homes in (*layout.base, *layout.target)):
-        return
-    log.warning(
-        f"each object has one copy, although this node has {len(config.blobs)} directories: losing a disk loses the "
-        "objects on it, and losing the disk with the metadata loses all objects",
-        metadata=str(config.data),
-        remedy="add two nodes (`mys3d token`, `mys3d join`), or use one directory on a RAID; and run `mys3d backup`",
-    )
 
 
 async def catch_up(ports: Ports) -> None:
@@ -118,7 +101,7 @@ def first_start_of(config: NodeConfig, identity: Identity) -> FirstStart:
         access_key=AccessKey(access_key),
         secret=secret_key,
         bucket=parse_bucket_name(config.bucket) if config.bucket is not None else None,
-        settings=settings_of(config),
+        settings=first_settings(config),
         certificate=identity.certificate,
     )
 
@@ -168,6 +151,20 @@ def settings_that_differ(ports: Ports, wanted: ChangeSettings) -> list[str]:
 def settings_of(config: NodeConfig) -> ChangeSettings:
     """The configured settings of the whole cluster."""
     return ChangeSettings(**config.cluster)
+
+
+def first_settings(config: NodeConfig) -> ChangeSettings:
+    """The settings of a new cluster: several disks protect each other, unless `survive` is configured."""
+    configured = settings_of(config)
+    if configured.survive is not None:
+        return configured
+    disks = set()
+    for folder in config.blobs:
+        try:
+            disks.add(devices.disk_of(folder.path))
+        except OSError as error:
+            log.warning("a directory does not count as a disk", path=str(folder.path), why=str(error))
+    return msgspec.structs.replace(configured, survive=default_survive(len(disks)) or None)
 
 
 def _root_key(config: NodeConfig) -> tuple[str, str]:

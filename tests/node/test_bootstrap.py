@@ -3,6 +3,7 @@
 import json
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
 
@@ -11,9 +12,9 @@ import structlog.testing
 import trio.testing
 from structlog.testing import capture_logs
 
-from mys3d import limits
+from mys3d import devices, limits
 from mys3d.cluster_settings import WriteQuorum
-from mys3d.config import Credentials, NodeConfig, read_credentials, write_credentials
+from mys3d.config import BlobsFolder, Credentials, NodeConfig, read_credentials, write_credentials
 from mys3d.config.remembered import REMEMBERED_NAME
 from mys3d.consensus.memory import MemoryCluster, MemoryRegistry
 from mys3d.engine.admission import Description
@@ -27,6 +28,7 @@ from mys3d.node.bootstrap import (
     catch_up,
     compare_root_key,
     ensure_bucket,
+    first_settings,
     first_start,
     introduce,
     is_other_root_key,
@@ -243,3 +245,35 @@ async def test_a_node_without_a_majority_rests_between_its_looks(autojump_clock:
     with trio.move_on_after(10 * limits.membership_tick_seconds + 0.01):
         await catch_up(ports)
     assert registry.looks_count == 11
+
+
+@pytest.mark.parametrize(
+    ("disks", "configured", "survive"),
+    [
+        ("a", None, None),
+        ("aaaa", None, None),
+        ("ab", None, 1),
+        ("abca", None, 1),
+        ("abcd", None, 2),
+        ("abcdefgh", None, 2),
+        ("abc!", None, 1),
+        ("abcd", 0, 0),
+        ("a", 2, 2),
+    ],
+)
+def test_a_new_cluster_survives_by_the_number_of_its_disks_unless_configured(
+    config_of: Callable[..., NodeConfig],
+    monkeypatch: pytest.MonkeyPatch,
+    disks: str,
+    configured: int | None,
+    survive: int | None,
+) -> None:
+    def disk_of(path: Path) -> str:
+        if path.parent.name == "!":
+            raise OSError("Input/output error")
+        return path.parent.name
+
+    monkeypatch.setattr(devices, "disk_of", disk_of)
+    folders = tuple(BlobsFolder(Path(disk, str(number)), None) for number, disk in enumerate(disks))
+    config = config_of(blobs=folders, cluster={} if configured is None else {"survive": configured})
+    assert first_settings(config).survive == survive

@@ -18,7 +18,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from structlog.testing import capture_logs
 
-from mys3d import limits
+from mys3d import devices, limits
 from mys3d.cli import admin_client
 from mys3d.cli.nodes import read_node
 from mys3d.config import BlobsFolder, NodeConfig
@@ -181,33 +181,22 @@ async def test_a_second_node_joins_by_token(config_of: Build, nursery: trio.Nurs
     await life.stop()
 
 
-async def test_a_node_with_several_disks_warns_at_each_start_while_it_keeps_the_only_copy(
-    config_of: Build, nursery: trio.Nursery, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+async def test_a_new_node_protects_its_disks_and_an_existing_one_stays_as_it_is(
+    config_of: Build, nursery: trio.Nursery, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    async def survive_after_a_start(config: NodeConfig) -> int:
+        life = await started(nursery, config)
+        _, settings = await trio.to_thread.run_sync(ask, config, "POST", "/_mys3d/api/v1/settings")
+        await life.stop()
+        return int(settings["survive"])
+
     def with_disks(name: str) -> NodeConfig:
-        folders = tuple(BlobsFolder(tmp_path / f"{name}-disk{number}", None) for number in range(4))
-        return config_of(name, blobs=folders, log_level="warning")
+        return config_of(name, blobs=tuple(BlobsFolder(tmp_path / f"{name}-d{number}", None) for number in range(2)))
 
-    def warnings() -> list[str]:
-        return [line for line in capsys.readouterr().err.splitlines() if "one copy" in line]
-
-    await (await started(nursery, config_of("one-disk", log_level="warning"))).stop()
-    assert warnings() == []
-    first, second = with_disks("n1"), with_disks("n2")
-    for _ in range(2):
-        await (await started(nursery, first)).stop()
-        (warning,) = warnings()
-        assert "level='warning'" in warning and "4 directories" in warning and f"metadata='{first.data}'" in warning
-    life = await started(nursery, first)
-    await join_cluster(second, await token_of(first))
-    assert len(warnings()) == 1
-    joined = await started(nursery, second)
-    await status_when(first, lambda body: body["copies"]["target"] == 2 and not body["layout"]["in_transition"])
-    await life.stop()
-    life = await started(nursery, first)
-    assert warnings() == []
-    await joined.stop()
-    await life.stop()
+    assert await survive_after_a_start(with_disks("old")) == 0  # on one file system
+    monkeypatch.setattr(devices, "disk_of", lambda path: path.relative_to(tmp_path).parts[0])
+    assert await survive_after_a_start(with_disks("old")) == 0
+    assert await survive_after_a_start(with_disks("new")) == 1
 
 
 async def test_an_invalid_token_writes_nothing(config_of: Build) -> None:
