@@ -13,6 +13,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.admin.absent import absent_members
+from mys3d.admin.disks import disk_problems
 from mys3d.admin.reports import Reports, follows
 from mys3d.admin.tolerance import obstacles
 from mys3d.admin.troubles import Trouble
@@ -20,14 +21,12 @@ from mys3d.duties.rebuilds import Rebuild
 from mys3d.model.members import MemberState
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template, by_urgency
-from mys3d.model.units import size
-from mys3d.ports import DirectoryUsage, NodeStatus
+from mys3d.ports import NodeStatus
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
 _NO_REQUESTS: Final = "Reads and writes fail."
 # A former member cannot tell: the recovered cluster does not talk to it.
 _RECOVERED: Final = " If another node was recovered already, let this one join it with --rejoin instead."
-_ADD_NODE: Final = "add a node: run `mys3d token`, and `mys3d join -` on the new machine."
 
 NO_MAJORITY: Final = Template(
     "no-majority",
@@ -158,54 +157,6 @@ UNCHECKED: Final = Template(
     "",
     "Wait. A node does this after a start, and after it has lost a copy.",
 )
-_FULL_RISK: Final = "It takes no new blobs. Reads and deletes continue."
-DISK_FULL: Final = Template(
-    "disk-full",
-    Kind.DISK_FULL,
-    _DEGRADED,
-    "{subject} is full: the remaining {free} are kept in reserve.",
-    _FULL_RISK,
-    f"Delete objects and run `mys3d reclaim`, or {_ADD_NODE}",
-)
-AT_CAPACITY: Final = Template(
-    "at-capacity",
-    Kind.DISK_FULL,
-    _DEGRADED,
-    "{subject} holds as much as its configured capacity allows.",
-    _FULL_RISK,
-    f"Raise node.capacity, delete objects and run `mys3d reclaim`, or {_ADD_NODE}",
-)
-# With fewer than three nodes, one more takes nothing off the others.
-DISK_FULL_OF_FEW: Final = replace(
-    DISK_FULL, name="disk-full-of-few", remedy="Delete objects and run `mys3d reclaim`, or give it more space."
-)
-AT_CAPACITY_OF_FEW: Final = replace(
-    AT_CAPACITY, name="at-capacity-of-few", remedy="Raise node.capacity, or delete objects and run `mys3d reclaim`."
-)
-OFFLINE: Final = Template(
-    "disk-offline",
-    Kind.DISK_OFFLINE,
-    _DEGRADED,
-    "{subject} is out of service: {why}.",
-    "Its copies are fetched again from other nodes, if there are any and another directory has room.",
-    "Mount, repair or replace the disk, and restart {node}.",
-)
-DAMAGES: Final = Template(
-    "disk-damages",
-    Kind.DISK_ERRORS,
-    _WARNING,
-    "Damaged blobs in {subject} since the node started: {count}.",
-    "The disk may be failing.",
-    "Check the disk. `mys3d scrub start` verifies all copies now. A restart of {node} resets the count.",
-)
-UNREADABLE_VOLUMES: Final = Template(
-    "unreadable-volumes",
-    Kind.DISK_ERRORS,
-    _WARNING,
-    "Volumes in {subject} that cannot be read: {count}.",
-    "Their blobs count as missing.",
-    "The files are kept for a rescue, and the log of {node} names them. Check the disk.",
-)
 DUTY_FAILS: Final = Template(
     "duty-fails",
     Kind.DUTY_FAILS,
@@ -283,7 +234,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
         *_zones(reports),
     ]
     for node, answer in reports.answers.items():
-        problems += _of_disks(reports.named([node]), answer, reports.copies_count < limits.replicas_max)
+        problems += disk_problems(reports.named([node]), answer, reports.copies_count < limits.replicas_max)
         if reports.standstill is None:  # else they all fail, for a reason that is listed
             problems += _of_duties(reports.named([node]), answer, now)
         problems += answer.warnings
@@ -399,32 +350,6 @@ def _zones(reports: Reports) -> Iterator[Problem]:
             yield ZONE_VOTES.problem(zone, votes=len(lost & at_best.voting), count=at_best.voters_count)
         elif Trouble.SPACE_NEEDED in reasons:
             yield ZONE_QUORUM.problem(zone, needed=at_best.write_quorum)
-
-
-def _of_disks(name: str, answer: NodeStatus, is_of_few: bool) -> Iterator[Problem]:
-    """A directory that takes no blobs is only a warning while the node has another one that does."""
-    disk = answer.disk
-    unusable = [_unusable(name, directory, is_of_few) for directory in disk.directories if not directory.is_writable]
-    if disk.is_writable:
-        yield from (problem.as_warning() for problem in unusable)
-    else:
-        full = DISK_FULL_OF_FEW if is_of_few else DISK_FULL
-        yield from unusable or [full.problem(name, node=name, free=size(disk.free_bytes))]
-    for directory in disk.directories:
-        subject = f"{name}:{directory.path}"
-        if directory.unreadable_volumes_count:
-            yield UNREADABLE_VOLUMES.problem(subject, node=name, count=directory.unreadable_volumes_count)
-        elif directory.damages_count:
-            yield DAMAGES.problem(subject, node=name, count=directory.damages_count)
-
-
-def _unusable(name: str, directory: DirectoryUsage, is_of_few: bool) -> Problem:
-    subject = f"{name}:{directory.path}"
-    if directory.offline:
-        return OFFLINE.problem(subject, node=name, why=directory.offline)
-    is_capped = directory.spare_bytes is not None and directory.spare_bytes < directory.free_bytes
-    capped, full = (AT_CAPACITY_OF_FEW, DISK_FULL_OF_FEW) if is_of_few else (AT_CAPACITY, DISK_FULL)
-    return (capped if is_capped else full).problem(subject, node=name, free=size(directory.free_bytes))
 
 
 def _of_duties(name: str, answer: NodeStatus, now: int) -> Iterator[Problem]:

@@ -94,9 +94,3 @@ def test_a_node_that_is_cut_off_from_the_leader_alone_does_not_suggest_recover()
 def test_broken_links_are_listed_up_to_a_limit():
     cuts = [(one, other) for one in range(2, 10) for other in range(one + 1, 10)]
     assert len(problems_of(reports(9, cuts=cuts), NOW)) == limits.links_listed_max < len(cuts)
-
-
-@pytest.mark.parametrize(("count", "commands"), [(1, ()), (2, ()), (3, ("mys3d token", "mys3d join -"))])
-def test_another_node_is_suggested_for_a_full_disk_only_where_it_would_take_copies_off_it(count, commands):
-    (problem,) = [each for each in problems_of(reports(count, n1=FULL), 0) if each.kind == "disk-full"]
-    assert problem.commands == ("mys3d reclaim", *commands)

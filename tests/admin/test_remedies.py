@@ -11,7 +11,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mys3d.admin import absent, problems
+from mys3d.admin import absent, disks, problems
 from mys3d.admin.calls import Act
 from mys3d.cli import damage
 from mys3d.cli.start import join as join_command
@@ -325,6 +325,6 @@ async def test_the_commands_succeed_and_the_problem_ends(
 
 
 def test_every_remedy_that_names_a_command_has_a_scenario() -> None:
-    declared = [*vars(problems).values(), *vars(absent).values(), *absent._BY_STAGE.values()]
+    declared = [*vars(problems).values(), *vars(disks).values(), *vars(absent).values(), *absent._BY_STAGE.values()]
     with_commands = {each.name for each in declared if isinstance(each, Template) and "`" in each.remedy}
     assert with_commands == SCENARIOS.keys() | ON_REAL_PROCESSES.keys()

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import msgspec
 
 import mys3d.duties
-from mys3d.admin import absent, problems
+from mys3d.admin import absent, disks
 from mys3d.admin.moving import Progress
 from mys3d.model.problems import TEMPLATES
 from mys3d.web.console.problems import notices_of
@@ -33,7 +33,7 @@ def test_one_node_and_a_rebalance_are_mentioned():
 def test_a_button_is_offered_only_where_its_command_is():
     waiting = TEMPLATES["node-down-waiting"].problem("a&b", word="a&b", wait="3 min")
     too_few = TEMPLATES["node-down-too-few"].problem("n3", word="n3")
-    full = problems.DISK_FULL.problem("n1:/d", node="n1", free="1 GB")
+    full = disks.DISK_FULL.problem("n1:/d", node="n1", free="1 GB")
     pages = [notice.page for notice in notices(waiting, too_few, absent.SILENT.problem("n2"), full)]
     assert pages == ["plan?node=a%26b&act=replace", "", "", "nodes?open=add"]
 
