@@ -7,7 +7,7 @@ from mys3d.admin.reports import Reports
 from mys3d.cluster_settings import ClusterSettings
 from mys3d.model.members import Addresses, Layout, Member, MemberState
 from mys3d.placement import next_layout
-from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus, RaftStatus
+from mys3d.ports import DirectoryUsage, DiskCopies, DiskUsage, Mirror, Mirrors, NodeStatus, RaftStatus
 from mys3d.registry.levels import LEVEL
 
 
@@ -21,6 +21,31 @@ def disk(*directories):
 
 
 FULL = {"disk": disk(directory(is_writable=False, room_bytes=0, free_bytes=10**9))}
+
+
+def machine(count, copies=1, mirrors=None, *, out=(), full=(), **progress):
+    """The fields of a node with the disks /d1, /d2 and so on, whose blobs are on `copies` of them. The first
+    `mirrors` (as many, if not given) have the metadata. `progress`: further fields of DiskCopies."""
+
+    def blobs(number):
+        path = f"/d{number}/blobs"
+        if number in out:
+            return DirectoryUsage(path, 0, 0, 0, 0, False, "EIO")
+        return directory(path=path, device=number, disk=f"d{number}", is_writable=number not in full)
+
+    def mirror(number):
+        path = "/d1" if number == 1 else f"/d{number}/blobs/mirror"
+        return Mirror(path, (f"d{number}",), number not in out, "EIO" if number in out else "")
+
+    return {
+        "disk": disk(*map(blobs, range(1, count + 1))),
+        "copies": DiskCopies(copies, copies, **progress),
+        "mirrors": Mirrors(mirrors or copies, tuple(map(mirror, range(1, 1 + (mirrors or copies))))),
+    }
+
+
+def survive(count, **others):
+    return ClusterSettings(survive=count, **others)
 
 
 def names(*numbers):

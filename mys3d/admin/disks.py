@@ -5,11 +5,18 @@ Law: the next step of a disk is the remedy of its problem, so all surfaces give 
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Final
+from pathlib import PurePath
+from typing import Final, Literal
 
-from mys3d.model.problems import Kind, Problem, Severity, Template
+import msgspec
+
+from mys3d import limits
+from mys3d.admin.redundancy import disk_name
+from mys3d.admin.reports import Reports
+from mys3d.model.names import NodeId
+from mys3d.model.problems import Kind, Problem, Severity, Template, by_urgency
 from mys3d.model.units import size
-from mys3d.ports import DirectoryUsage, NodeStatus
+from mys3d.ports import DirectoryUsage, Mirror, NodeStatus
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
 _ADD_NODE: Final = "add a node: run `mys3d token`, and `mys3d join -` on the new machine."
@@ -63,11 +70,84 @@ UNREADABLE_VOLUMES: Final = Template(
 )
 
 
-def disk_problems(name: str, answer: NodeStatus, is_of_few: bool) -> Iterator[Problem]:
+State = Literal["ok", "full", "leaving", "offline"]
+Metadata = Literal["none", "current", "copying", "failed"]
+
+
+class DiskState(msgspec.Struct, frozen=True):
+    """A directory with blobs, or one with metadata whose disk has none. Sizes are 0 where they are not known."""
+
+    path: str
+    disk: str  # equal for the directories of a node that fail together; empty: it is not known
+    state: State
+    metadata: Metadata  # the node's identity, keys, journal and registry
+    holds_blobs: bool = True
+    size_bytes: int = 0
+    free_bytes: int = 0
+    blobs_count: int = 0
+    errors_count: int = 0  # damaged blobs since the node started, and unreadable volumes
+    reason: str = ""  # why it is offline, or its metadata has failed
+    next_step: str = ""  # the remedy of the problem whose subject is NODE:PATH; empty: there is none
+
+
+def disk_states(reports: Reports, node: NodeId) -> tuple[DiskState, ...]:
+    """By path. Empty for a node that did not answer."""
+    answer = reports.answers.get(node)
+    if answer is None:
+        return ()
+    steps = {each.subject: each.remedy for each in reversed(by_urgency(list(disk_problems(reports, node))))}
+    prefix = f"{reports.named([node])}:"
+    return tuple(msgspec.structs.replace(each, next_step=steps.get(prefix + each.path, "")) for each in _states(answer))
+
+
+def _states(answer: NodeStatus) -> list[DiskState]:
+    directories = answer.disk.directories
+    places = {mirror: _directory_beside(mirror, directories) for mirror in answer.mirrors.each}
+    states = [_of_directory(each, [one for one in places if places[one] is each]) for each in directories]
+    states += [_of_mirror(mirror) for mirror, directory in places.items() if directory is None]
+    return sorted(states, key=lambda each: each.path)
+
+
+def _directory_beside(mirror: Mirror, directories: tuple[DirectoryUsage, ...]) -> DirectoryUsage | None:
+    """A directory on the disk of this mirror. Where a disk is gone and has no name any more, the paths tell."""
+    path = PurePath(mirror.path)
+    nested = [each for each in directories if PurePath(each.path) == path.parent or PurePath(each.path).parent == path]
+    same = [each for each in (*nested, *directories) if each.disk and each.disk in mirror.disks[:1]]
+    unnamed = [each for each in nested if not each.disk or not any(mirror.disks)]
+    return next(iter((*(each for each in nested if each in same or each in unnamed), *same)), None)
+
+
+def _of_directory(directory: DirectoryUsage, mirrors: list[Mirror]) -> DiskState:
+    mirror = min(mirrors, key=lambda each: (not each.is_current, bool(each.trouble)), default=None)
+    in_service: State = "ok" if directory.is_writable else "full"
+    return DiskState(
+        path=directory.path,
+        disk=directory.disk if directory.offline else disk_name(directory),
+        state="leaving" if directory.is_leaving else "offline" if directory.offline else in_service,
+        metadata="none" if mirror is None else _metadata(mirror),
+        size_bytes=directory.size_bytes,
+        free_bytes=directory.free_bytes,
+        blobs_count=directory.blobs_count,
+        errors_count=directory.damages_count + directory.unreadable_volumes_count,
+        reason=directory.offline or (mirror.trouble if mirror is not None else ""),
+    )
+
+
+def _of_mirror(mirror: Mirror) -> DiskState:
+    state: State = "offline" if mirror.trouble else "ok"
+    return DiskState(mirror.path, next(iter(mirror.disks), ""), state, _metadata(mirror), False, reason=mirror.trouble)
+
+
+def _metadata(mirror: Mirror) -> Metadata:
+    return "current" if mirror.is_current else "failed" if mirror.trouble else "copying"
+
+
+def disk_problems(reports: Reports, node: NodeId) -> Iterator[Problem]:
     """A directory that takes no blobs is only a warning while the node has another one that does."""
+    name, answer, is_of_few = reports.named([node]), reports.answers[node], reports.copies_count < limits.replicas_max
     disk = answer.disk
     unusable = [_unusable(name, directory, is_of_few) for directory in disk.directories if not directory.is_writable]
-    if disk.is_writable:
+    if node not in reports.full:
         yield from (problem.as_warning() for problem in unusable)
     else:
         full = DISK_FULL_OF_FEW if is_of_few else DISK_FULL

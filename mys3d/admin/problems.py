@@ -234,7 +234,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
         *_zones(reports),
     ]
     for node, answer in reports.answers.items():
-        problems += disk_problems(reports.named([node]), answer, reports.copies_count < limits.replicas_max)
+        problems += disk_problems(reports, node)
         if reports.standstill is None:  # else they all fail, for a reason that is listed
             problems += _of_duties(reports.named([node]), answer, now)
         problems += answer.warnings

@@ -13,7 +13,8 @@ from itertools import combinations
 import trio
 
 from mys3d import limits
-from mys3d.admin.tolerance import Nodes, Resources
+from mys3d.admin.redundancy import redundancy_of
+from mys3d.admin.tolerance import Nodes, Redundancy, Resources, Tolerance, tolerance
 from mys3d.admin.troubles import Trouble
 from mys3d.cluster_settings import ClusterSettings
 from mys3d.duties.comparison import differing_nodes
@@ -25,7 +26,7 @@ from mys3d.duties.service import own_status
 from mys3d.errors import Unavailable
 from mys3d.model.members import Layout, Member, MemberState
 from mys3d.model.names import LogIndex, NodeId, Partition
-from mys3d.placement import replicas_count, write_quorum
+from mys3d.placement import copies_per_node, mirrors_per_node, replicas_count, write_quorum
 from mys3d.ports import NodeStatus, Ports
 from mys3d.registry import queries
 
@@ -125,11 +126,34 @@ class Reports:
 
     @property
     def full(self) -> Nodes:
-        return frozenset(node for node, answer in self.answers.items() if not answer.disk.is_writable)
+        return frozenset(node for node, inside in self.redundancy.items() if not inside.writes)
 
     @property
     def copies_count(self) -> int:
         return replicas_count(len(nodes_of(self.layout.base)))
+
+    @cached_property
+    def machines_count(self) -> int:
+        """Up to three. While the layout changes, the lower of the two counts decides what each node keeps."""
+        return min(len(table[0]) for table in (self.layout.base, self.layout.target) if table)
+
+    @property
+    def disk_copies_count(self) -> int:
+        """On how many of its disks a home should keep each blob."""
+        return copies_per_node(self.machines_count, self.settings.survive)
+
+    @property
+    def mirrors_count(self) -> int:
+        """On how many of its disks a home should keep its metadata, if it has so many."""
+        return mirrors_per_node(self.machines_count, self.settings.survive)
+
+    @cached_property
+    def redundancy(self) -> dict[NodeId, Redundancy]:
+        hosts = {member.id: member.addresses.peers.rpartition(":")[0] for member in self.members}
+        return {
+            node: redundancy_of(answer, hosts.get(node, node), self.disk_copies_count, self.settings.survive)
+            for node, answer in self.answers.items()
+        }
 
     @cached_property
     def resources(self) -> Resources:
@@ -166,7 +190,7 @@ class Reports:
             return Trouble.LEFT_BEHIND if is_led or is_cut_off or self.is_confirmed else Trouble.NO_LEADER
         if self.leader is not None and self.skew_ms(self.node, self.leader) > limits.clock_skew_max_ms:
             return Trouble.WRONG_CLOCK
-        return Trouble.FEW_TAKERS if len(self.resources.writable) < self.resources.write_quorum else None
+        return Trouble.FEW_TAKERS if len(self.resources.writable) < self.resources.writers_needed else None
 
     @cached_property
     def copies_left(self) -> dict[Partition, int]:
@@ -179,6 +203,14 @@ class Reports:
             if count < len(homes):
                 counts[Partition(number)] = count
         return counts
+
+
+def tolerance_of(reports: Reports) -> Tolerance:
+    """What is survived now. While uploads fail for lack of room or machines, only the weaker promises remain."""
+    if reports.standstill not in (None, Trouble.FEW_TAKERS):
+        return Tolerance()
+    zones = dict.fromkeys(reports.answers, "") | {member.id: member.zone for member in reports.members}
+    return tolerance(reports.resources, zones, reports.redundancy)
 
 
 def leader_of(answers: Mapping[NodeId, NodeStatus]) -> NodeId | None:

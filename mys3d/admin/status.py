@@ -10,12 +10,13 @@ from typing import Final, Literal
 
 import msgspec
 
+from mys3d.admin.disks import DiskState, disk_states
 from mys3d.admin.moving import Progress, progress_of
 from mys3d.admin.problems import UPGRADE, problems_of, troubles_of
-from mys3d.admin.reports import Reports, collect_reports
+from mys3d.admin.reports import Reports, collect_reports, tolerance_of
 from mys3d.admin.space import Space, space_of
 from mys3d.admin.targets import Waiting, all_waiting
-from mys3d.admin.tolerance import losses_survived
+from mys3d.admin.tolerance import Tolerance
 from mys3d.admin.troubles import Trouble
 from mys3d.admin.warnings import cluster_warnings
 from mys3d.duties.membership import holds_nothing
@@ -27,7 +28,7 @@ from mys3d.model.members import Intent, Layout, Member, MemberState
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Problem, by_urgency
 from mys3d.model.scrub import ScrubReport
-from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus, Ports
+from mys3d.ports import DirectoryUsage, DiskCopies, DiskUsage, NodeStatus, Ports
 from mys3d.registry import levels, queries, usage
 
 FORMAT: Final = 1
@@ -42,13 +43,8 @@ class ClusterName(msgspec.Struct, frozen=True):
 class Copies(msgspec.Struct, frozen=True):
     target: int
     missing_blobs: int  # under-replicated blobs; one that two running nodes lack counts twice
-
-
-class Tolerance(msgspec.Struct, frozen=True):
-    """How many nodes, or else how many zones, may be lost now."""
-
-    nodes: int = 0
-    zones: int = 0
+    survive: int = 0  # the setting
+    per_node: int = 1  # on how many of its disks each home should keep a blob
 
 
 class LayoutState(msgspec.Struct, frozen=True):
@@ -97,6 +93,8 @@ class NodeState(msgspec.Struct, frozen=True):
     traffic: Traffic = msgspec.field(default_factory=Traffic)
     up_seconds: int = 0  # since its start
     serving: bool = False  # it follows the leader and applies the log in time, so requests succeed there
+    disks: tuple[DiskState, ...] = ()
+    disk_copies: DiskCopies | None = None
 
 
 class ClusterStatus(msgspec.Struct, frozen=True):
@@ -138,7 +136,7 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
         health="unavailable" if reports.standstill else "degraded" if troubles else "healthy",
         writable=reports.standstill is None,
         sentence=sentence_of(reports, tolerance),
-        copies=Copies(reports.copies_count, away_count + sum(reports.lacking.values())),
+        copies=_copies(reports, away_count),
         layout=LayoutState(layout.epoch, layout.sealed, bool(layout.target), progress),
         garbage=_garbage(reports.answers.values(), now),
         nodes=tuple(_node(reports, member) for member in reports.members),
@@ -169,12 +167,9 @@ async def _rebuilds(ports: Ports, reports: Reports) -> tuple[Rebuild, ...]:
     return rebuilds(Outlook(reports.members, reports.layout, reports.settings, now, reports.up, disks, partition))
 
 
-def tolerance_of(reports: Reports) -> Tolerance:
-    if reports.standstill is not None:
-        return Tolerance()
-    zones = dict.fromkeys(reports.answers, "") | {member.id: member.zone for member in reports.members}
-    nodes = {node: str(node) for node in zones}
-    return Tolerance(losses_survived(reports.resources, nodes), losses_survived(reports.resources, zones))
+def _copies(reports: Reports, away_count: int) -> Copies:
+    missing_count = away_count + sum(reports.lacking.values())
+    return Copies(reports.copies_count, missing_count, reports.settings.survive, reports.disk_copies_count)
 
 
 def _garbage(answers: Iterable[NodeStatus], now: int) -> GarbageState:
@@ -224,6 +219,8 @@ def _node(reports: Reports, member: Member) -> NodeState:
         traffic=answer.traffic if answer is not None else Traffic(),
         up_seconds=answer.up_seconds if answer is not None else 0,
         serving=member.id in reports.serving and (reports.is_confirmed or member.id != reports.node),
+        disks=disk_states(reports, member.id),
+        disk_copies=answer.copies if answer is not None else None,
     )
 
 

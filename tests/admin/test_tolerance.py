@@ -2,9 +2,20 @@
 
 import random
 from dataclasses import replace
-from itertools import combinations
+from itertools import chain, combinations
 
-from mys3d.admin.tolerance import Resources, losses_survived, obstacles
+import pytest
+
+from mys3d.admin.tolerance import (
+    Redundancy,
+    Resources,
+    Tolerance,
+    disks_to_destroy,
+    losses_survived,
+    obstacles,
+    planned_tolerance,
+    tolerance,
+)
 from mys3d.admin.troubles import Trouble
 from tests.reports import names
 
@@ -45,3 +56,74 @@ def test_the_number_of_losses_is_what_trying_every_loss_gives():
         assert losses_survived(resources, domain_of) == count
         seen.add(count)
     assert seen == {0, 1, 2}
+
+
+def test_one_of_two_machines_writes_alone_only_while_the_other_is_down():
+    two = replace(THREE, writable=names(1, 2), homes=frozenset({names(1, 2)}))
+    assert obstacles(two, names(1)) == (Trouble.SPACE_NEEDED,)
+    partners = replace(two, partners=names(1, 2))
+    assert obstacles(partners, names(1)) == ()
+    one_is_full = replace(partners, writable=names(1))
+    assert [bool(obstacles(one_is_full, lost)) for lost in (names(), names(1), names(2))] == [True, True, False]
+    assert losses_survived(one_is_full, {node: node for node in names(1, 2, 3)}) == 0
+
+
+@pytest.mark.parametrize(
+    ("disks", "survive", "options", "expected"),
+    [
+        ([1], 0, {}, Tolerance()),
+        ([4], 0, {}, Tolerance()),
+        ([2], 1, {}, Tolerance(disks=1, disks_without_loss=1, failures_without_loss=1)),
+        ([2], 2, {}, Tolerance(disks=1, disks_without_loss=1, failures_without_loss=1)),
+        ([4], 2, {}, Tolerance(disks=2, disks_without_loss=2, failures_without_loss=2)),
+        ([1, 1], 0, {}, Tolerance(0, 0, 0, 0, 1, 1, 1)),
+        ([4, 4], 1, {}, Tolerance(0, 0, 1, 0, 1, 1, 1)),
+        ([4, 4], 2, {}, Tolerance(0, 0, 1, 0, 1, 3, 2)),
+        ([4, 1], 2, {}, Tolerance(0, 0, 0, 0, 1, 2, 1)),
+        ([1, 1], 0, {"has_witness": True}, Tolerance(0, 0, 0, 1, 1, 1, 1)),
+        ([1, 1], 0, {"has_witness": True, "writes_alone": True}, Tolerance(1, 1, 1, 1, 1, 1, 1)),
+        ([1, 1], 0, {"has_witness": True, "writes_alone": True, "needs_all": True}, Tolerance(0, 0, 0, 1, 1, 1, 1)),
+        ([1, 1], 0, {"writes_alone": True}, Tolerance(0, 0, 0, 0, 1, 1, 1)),
+        ([1, 1, 1], 2, {}, Tolerance(1, 1, 1, 1, 2, 2, 2)),
+        ([4] * 5, 0, {}, Tolerance(2, 2, 2, 2, 2, 2, 2)),
+    ],
+)
+def test_a_planned_setup_has_its_figures(disks, survive, options, expected):
+    assert planned_tolerance(disks, survive, **options) == expected
+
+
+def test_a_mirror_on_two_disks_is_lost_with_either():
+    assert [disks_to_destroy(each) for each in ([], ["a", "a"], ["a", "b"], ["ac", "bc"], ["ab", "c"])] == [
+        0,
+        1,
+        2,
+        1,
+        2,
+    ]
+
+
+def test_the_number_of_disks_is_what_trying_every_loss_gives():
+    """Each node has three disks. The worst blob, and the mirrors, are on its first ones."""
+    dice, seen = random.Random(11), set()
+    for _ in range(60):
+        nodes = sorted(names(*range(dice.randint(1, 3))))
+        disks = {node: [f"{node}/{number}" for number in range(3)] for node in nodes}
+        inside = {node: Redundancy(frozenset(disks[node]), *(dice.randint(1, 3) for _ in "bmw")) for node in nodes}
+        everyone, complete = frozenset(nodes), frozenset(nodes[: dice.randint(1, 3)])
+        resources = Resources(len(nodes), everyone, len(nodes) // 2 + 1, everyone, frozenset({everyone}), complete)
+
+        def after(lost, resources=resources, inside=inside, disks=disks):
+            def without(field):
+                return frozenset(node for node in inside if {*disks[node][: getattr(inside[node], field)]} <= {*lost})
+
+            rest = resources.without(without("metadata"))
+            rest = replace(rest, writable=rest.writable - without("writes"), complete=rest.complete - without("blobs"))
+            return obstacles(rest, frozenset())
+
+        losses = [lost for count in range(10) for lost in combinations(list(chain(*disks.values())), count)]
+        stopping = next(len(lost) for lost in losses if after(lost))
+        losing = next(len(lost) for lost in losses if Trouble.ONLY_COPY in after(lost))
+        found = tolerance(resources, dict.fromkeys(nodes, "z"), inside)
+        assert (found.disks, found.disks_without_loss) == (stopping - 1, losing - 1)
+        seen.add(found.disks)
+    assert seen >= {0, 1, 2}
