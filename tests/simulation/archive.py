@@ -98,7 +98,8 @@ class Archive:
         for key in keys[:count]:
             if await attempt(self._node(), _deleting(key)):
                 return
-            keys.remove(key)
+            if key in keys:  # two callers may delete the same key
+                keys.remove(key)
 
     def _key(self, kind: str) -> str:
         self._sent_count += 1
