@@ -184,6 +184,10 @@ class Trouble:
 class Disk:
     """Everything one node has stored, from `root` on."""
 
+    device = 1  # its `st_dev`
+    may_hang = False  # True: a thread may have to wait in the middle of a call
+    is_unreadable = False
+
     def __init__(self, root: str, dice: Random, size_bytes: int = 1 << 40) -> None:
         self.root = root
         self.dice = dice
@@ -198,6 +202,10 @@ class Disk:
         self.on_power_cut: Callable[[], None] = lambda: None
         self.top = Folder()
         self.flush_chance = 0.0  # that a write of rows is followed by a flush of all of them
+
+    def at(self, path: str) -> "Disk":
+        """The file system that a path lies on."""
+        return self
 
     # --- lives
 
@@ -269,8 +277,8 @@ class Disk:
         try:
             self.begin("sync", area)
         except OSError:
-            assert isinstance(node, File), "errors are injected by area, and folders have none"
-            node.fail_sync(self.dice)
+            if isinstance(node, File):
+                node.fail_sync(self.dice)
             raise
         node.sync()
 

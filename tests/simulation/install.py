@@ -11,9 +11,11 @@ import pkgutil
 import secrets
 import shutil
 import sys
+import threading
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
+from pathlib import Path
 from random import Random
 from types import ModuleType
 
@@ -38,7 +40,7 @@ from mys3d.model.names import GcEpoch
 from mys3d.node import life, rebirth, running
 from mys3d.peers import identity as identities
 from mys3d.peers import pki
-from tests.simulation import machine, papers, partitions, rocks, threads
+from tests.simulation import machine, papers, parking, partitions, rocks, threads
 from tests.simulation.threads import HERE
 
 LIMITS = {  # small bodies go through every path of large ones
@@ -136,6 +138,8 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
     patches = Patches()
     exchanged = {
         id(os): machine.OS,
+        id(Path): machine.AnyPath,
+        id(threading): parking.SimulatedThreading(),
         id(shutil): machine.SimulatedShutil(),
         id(secrets): SeededSecrets(),
         id(fcntl): FreeLocks(),

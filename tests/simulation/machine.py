@@ -4,6 +4,7 @@ Law: a path below `/simulated` and a file number from `FIRST_FD` on belong to a 
 to the real system. Only names inside the product's modules are exchanged, and only while a simulation runs.
 """
 
+import contextlib
 import errno
 import fnmatch
 import io
@@ -34,11 +35,26 @@ class _Handle:
 
 def disk_of(path: object) -> Disk | None:
     text = os.fspath(path)
-    return DISKS[text[len(ROOT) :].split("/", 1)[0]] if isinstance(text, str) and text.startswith(ROOT) else None
+    if not isinstance(text, str) or not text.startswith(ROOT):
+        return None
+    return DISKS[text[len(ROOT) :].split("/", 1)[0]].at(text)
+
+
+class _SimulatedOsPath:
+    """Module `os.path`."""
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(os.path, name)
+
+    def ismount(self, path: object) -> bool:
+        disk = disk_of(path)
+        return os.path.ismount(path) if disk is None else disk.root == os.fspath(path)
 
 
 class SimulatedOs:
     """Module `os`, with simulated disks mounted below `/simulated`."""
+
+    path = _SimulatedOsPath()
 
     def __init__(self) -> None:
         self._handles: dict[int, _Handle] = {}
@@ -79,7 +95,7 @@ class SimulatedOs:
         disk = disk_of(path)
         if disk is None:
             return os.stat(path, **rest)
-        return _status(disk.find(os.fspath(path)), device=2 if disk.is_apart(_area_below(disk, path)) else 1)
+        return _status(disk.find(os.fspath(path)), disk.device + disk.is_apart(_area_below(disk, path)))
 
     def mkdir(self, path: object, mode: int = 0o777, **rest: object) -> None:
         disk = disk_of(path)
@@ -97,6 +113,7 @@ class SimulatedOs:
         if disk is None:
             os.rename(source, target, **rest)
             return
+        _refuse_other_disk(disk, target)
         node = disk.find(os.fspath(source))
         (old, before), (new, after) = disk.place(os.fspath(source)), disk.place(os.fspath(target))
         disk.begin("name", "")
@@ -113,6 +130,7 @@ class SimulatedOs:
         if disk is None:
             os.link(source, target, **rest)
             return
+        _refuse_other_disk(disk, target)
         folder, name = disk.place(os.fspath(target))
         disk.begin("name", "")
         folder.change(**{name: disk.find(os.fspath(source))})
@@ -137,6 +155,8 @@ class SimulatedOs:
         disk = disk_of(path)
         if disk is None:
             return os.statvfs(path)
+        if disk.is_unreadable:
+            disk.find(os.fspath(path))
         area = _area_below(disk, path)
         free = 0 if disk.trouble.is_full or disk.trouble.is_brimming else disk.free_bytes(area) // 4096
         return SimpleNamespace(
@@ -163,7 +183,7 @@ class SimulatedOs:
 
     def fstat(self, fd: int) -> object:
         handle = self._handle(fd)
-        return os.fstat(fd) if handle is None else _status(handle.node)
+        return os.fstat(fd) if handle is None else _status(handle.node, handle.disk.device)
 
     def write(self, fd: int, data: bytes) -> int:
         handle = self._handle(fd)
@@ -264,11 +284,16 @@ class SimulatedOs:
             os.fchmod(fd, mode)
 
 
+def _refuse_other_disk(disk: Disk, target: object) -> None:
+    if disk_of(target) is not disk:
+        raise OSError(errno.EXDEV, os.strerror(errno.EXDEV), os.fspath(target))
+
+
 def _area_below(disk: Disk, folder: object) -> str:
     return disk.area_of(f"{os.fspath(folder)}/file")
 
 
-def _status(node: object, device: int = 1) -> object:
+def _status(node: object, device: int) -> object:
     is_folder = isinstance(node, Folder)
     size = node.cached.size if isinstance(node, File) else 0
     blocks = node.cached.allocated_bytes() // 512 if isinstance(node, File) else 0
@@ -286,6 +311,10 @@ class SimulatedPath(type(Path())):
 
     def stat(self, *, follow_symlinks: bool = True) -> object:
         return OS.stat(self)
+
+    def resolve(self, strict: bool = False) -> "SimulatedPath":
+        """There are no links."""
+        return self
 
     def exists(self) -> bool:
         try:
@@ -373,18 +402,41 @@ class SimulatedPath(type(Path())):
     replace = rename
 
 
+class _MakingPaths(type):
+    def __call__(cls, *parts: object) -> Path:
+        path = Path(*parts)
+        return SimulatedPath(path) if str(path).startswith(ROOT) else path
+
+    def __instancecheck__(cls, instance: object) -> bool:
+        return isinstance(instance, Path)
+
+    def __getattr__(cls, name: str) -> object:
+        return getattr(Path, name)
+
+
+class AnyPath(metaclass=_MakingPaths):
+    """Class `Path`: a path that is made of a text leads to a simulated disk too."""
+
+
 class SimulatedShutil:
     def __getattr__(self, name: str) -> object:
         return getattr(shutil, name)
 
-    def rmtree(self, path: object, *rest: object, **options: object) -> None:
+    def rmtree(self, path: object, ignore_errors: bool = False) -> None:
         if disk_of(path) is None:
-            shutil.rmtree(path, *rest, **options)
+            shutil.rmtree(path, ignore_errors)
             return
-        if isinstance(disk_of(path).find(os.fspath(path)), Folder):
-            for name in OS.listdir(path):
-                self.rmtree(SimulatedPath(path) / name)
-        OS.unlink(path)
+        with contextlib.suppress(*[OSError] * ignore_errors):
+            if isinstance(disk_of(path).find(os.fspath(path)), Folder):
+                for name in OS.listdir(path):
+                    self.rmtree(SimulatedPath(path) / name, ignore_errors)
+            OS.unlink(path)
+
+    def copyfile(self, source: object, target: object) -> None:
+        if disk_of(source) is None:
+            shutil.copyfile(source, target)
+        else:
+            SimulatedPath(target).write_bytes(SimulatedPath(source).read_bytes())
 
     def disk_usage(self, path: object) -> object:
         disk = disk_of(path)

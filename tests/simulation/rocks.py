@@ -12,10 +12,12 @@ from random import Random
 
 import msgspec
 
+from tests.simulation.drives import Drive, Failure
 from tests.simulation.files import Disk, File, Folder, PowerCut
 from tests.simulation.machine import OS, disk_of
 
 COPY_NAME = "000001.sst"  # the rows of a checkpoint
+UNCACHED_CHANCE = 0.1  # that a row has to be read from the disk
 Write = tuple[bytes, bytes | None]
 
 ON_WRITE: list[Callable[["Rdict"], None]] = []  # called after each batch of any store
@@ -93,6 +95,7 @@ class Rdict:
         self._rows = dict(self._table.durable)
         self._keys = sorted(self._rows)
         self._is_shared = False  # an iterator looks at the rows: copy them before the next change
+        self._is_stopped = False  # writes go to memory, and fail only after a flush has failed
         self.fingerprint = 0
         for key, value in self._rows.items():
             self.fingerprint ^= _print(key, value)
@@ -104,6 +107,8 @@ class Rdict:
         return self._row(key)
 
     def _row(self, key: bytes) -> bytes | None:
+        if self.disk.is_unreadable and self.disk.dice.random() < UNCACHED_CHANCE:
+            _begin(self.disk, "read", "registry")
         if key in self._table.rotten:
             raise Exception("Corruption: block checksum mismatch")  # noqa: TRY002 # what rocksdict raises
         return self._rows.get(key)
@@ -112,7 +117,8 @@ class Rdict:
         return key in self._rows
 
     def write(self, batch: WriteBatch, options: Options | None = None) -> None:
-        self._begin("write")
+        if not _is_failing(self.disk) or self._is_stopped:
+            self._begin("write")
         if self._is_shared:
             self._rows, self._keys, self._is_shared = dict(self._rows), list(self._keys), False
         for key, value in batch.writes:
@@ -127,9 +133,15 @@ class Rdict:
             self._table.rotten.discard(key)
         self._table.unflushed.append(batch.writes)
         if self.disk.dice.random() < self.disk.flush_chance:
-            self._table.flush()
+            self._flush_by_itself()
         for hear in ON_WRITE:
             hear(self)
+
+    def _flush_by_itself(self) -> None:
+        if not _is_failing(self.disk):
+            self._table.flush()
+        elif self.disk.failure is not Failure.HUNG:
+            self._is_stopped = True
 
     def flush(self, *_: object) -> None:
         self._begin("sync")
@@ -152,7 +164,7 @@ class Rdict:
     def _begin(self, kind: str) -> None:
         if self.life != self.disk.life:
             raise PowerCut
-        self.disk.begin(kind, self.disk.area_of(self.path + "/x"))
+        _begin(self.disk, "sync" if self._is_stopped else kind, self.disk.area_of(self.path + "/x"))
 
     def close(self) -> None:
         """As RocksDB: what was not flushed is lost."""
@@ -257,7 +269,7 @@ class Checkpoint:
     def create_checkpoint(self, path: str) -> None:
         """A copy in a folder of its own, whose files are on the disk; its name is not synced."""
         disk = self._source.disk
-        disk.begin("sync", "registry")
+        _begin(disk, "sync", "registry")
         parent, name = disk.place(path)
         assert name not in parent.entries, f"{path} exists"
         self._source._table.flush()
@@ -271,8 +283,22 @@ class Checkpoint:
         folder.sync()
 
 
+def _is_failing(disk: Disk) -> bool:
+    return isinstance(disk, Drive) and disk.is_on and disk.failure is not None
+
+
+def _begin(disk: Disk, kind: str, area: str) -> None:
+    """A drive that has failed is reported in the words of RocksDB."""
+    try:
+        disk.begin(kind, area)
+    except OSError as error:
+        if _is_failing(disk):
+            raise Exception(f"IO error: {error.strerror}") from error  # noqa: TRY002 # what rocksdict raises
+        raise
+
+
 def _open_table(disk: Disk, path: str) -> Table:
-    disk.begin("sync", "registry")
+    _begin(disk, "sync", "registry")
     try:
         folder = disk.find(path)
     except FileNotFoundError:
@@ -289,7 +315,7 @@ def _open_table(disk: Disk, path: str) -> Table:
 
 def _read_table(disk: Disk, path: str) -> Table:
     """A closed store, looked at and left as it is."""
-    disk.begin("read", "registry")
+    _begin(disk, "read", "registry")
     entries = disk.find(path).entries
     return entries.get("LIVE") or Table(_unpack(entries[COPY_NAME]))
 

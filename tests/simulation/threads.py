@@ -6,8 +6,9 @@ crash finds it done or not.
 """
 
 import queue
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextvars import ContextVar
+from functools import partial
 from typing import Protocol
 
 import outcome
@@ -15,9 +16,11 @@ import trio
 
 from mys3d.blobs.committer import Committer
 from mys3d.blobs.directory import NewBlob
+from tests.simulation import parking
 from tests.simulation.files import Disk, PowerCut
 
 START_SECONDS = 0.0002  # mean time until a thread runs
+PARKED_SECONDS = 0.1  # between two looks at whether a thread may continue
 
 
 class Host(Protocol):
@@ -31,16 +34,41 @@ class Host(Protocol):
 HERE: ContextVar[Host | None] = ContextVar("HERE", default=None)
 
 
-async def run_sync(function: Callable[..., object], *arguments: object, limiter: object = None, **_: object) -> object:
+async def run_sync(
+    function: Callable[..., object],
+    *arguments: object,
+    limiter: object = None,
+    abandon_on_cancel: bool = False,
+    **_: object,
+) -> object:
     """`trio.to_thread.run_sync`."""
     host = HERE.get()
     if host is None:
         await trio.lowlevel.checkpoint()
         return function(*arguments)
+    if abandon_on_cancel:
+        return await _abandonable(host, partial(run_sync, function, *arguments, limiter=limiter))
     if isinstance(limiter, trio.CapacityLimiter):
         async with limiter:
             return await _run(host, lambda: function(*arguments))
     return await _run(host, lambda: function(*arguments))
+
+
+async def _abandonable(host: Host, run: Callable[[], Awaitable[object]]) -> object:
+    """The thread continues when its caller is cancelled."""
+    await trio.lowlevel.checkpoint_if_cancelled()
+    results, done = [], trio.Event()
+
+    async def work() -> None:
+        HERE.set(host)
+        results.append(await outcome.acapture(run))
+        done.set()
+
+    host.nursery.start_soon(work)
+    await done.wait()
+    if isinstance(results[0], outcome.Error) and isinstance(results[0].error, trio.Cancelled):
+        raise PowerCut
+    return results[0].unwrap()
 
 
 async def _run(host: Host, function: Callable[[], object]) -> object:
@@ -48,11 +76,26 @@ async def _run(host: Host, function: Callable[[], object]) -> object:
     disk = host.disk
     await _pass(host, disk.dice.random() * disk.dice.expovariate(1 / disk.trouble.sync_seconds))
     disk.owed_seconds = 0.0
-    result = outcome.capture(function)
+    result = await _parking(host, function) if disk.may_hang else outcome.capture(function)
     if isinstance(result, outcome.Error) and isinstance(result.error, PowerCut):
         raise PowerCut
     await _pass(host, disk.dice.random() * disk.owed_seconds)
     return result.unwrap()
+
+
+async def _parking(host: Host, function: Callable[[], object]) -> outcome.Maybe[object]:
+    work = parking.Work(function)
+    host.disk.parked_count += 1
+    try:
+        work.advance()
+        while work.result is None:
+            await _pass(host, PARKED_SECONDS)
+            if work.is_ready():
+                work.advance()
+    finally:
+        work.abort()
+        host.disk.parked_count -= 1
+    return work.result
 
 
 async def _pass(host: Host, seconds: float) -> None:
