@@ -12,11 +12,12 @@ from re import DOTALL, findall, search
 
 from mys3d.bench.sign import Keys, head
 
-__all__ = ["Answer", "Connection", "Keys", "NoAnswer", "NotSent"]
+__all__ = ["Answer", "Connection", "Keys", "NoAnswer", "NotSent", "etag_of_parts", "parts_of"]
 
 CONNECT_SECONDS = 1.0
 ANSWER_SECONDS = 12.0  # a proposal is given up after 10 s: wait for what the node says then
 RECEIVE_BYTES = 256 * 1024
+PART_BYTES = 5 << 20  # of every part but the last: the least that S3 allows
 
 
 class NotSent(Exception):
@@ -36,17 +37,32 @@ class Answer:
     @property
     def code(self) -> str:
         """The code of an S3 error document."""
-        found = search(rb"<Code>(\w+)</Code>", self.body)
-        return found.group(1).decode() if found else ""
+        return self.element("Code")
 
     @property
     def body_etag(self) -> str:
-        return md5(self.body, usedforsecurity=False).hexdigest()
+        """The etag that the body has if it was uploaded as its own etag says: whole, or in parts."""
+        return etag_of_parts(self.body) if "-" in self.etag else md5(self.body, usedforsecurity=False).hexdigest()
+
+    def element(self, name: str) -> str:
+        """The text of the first such element of a document, without quotes."""
+        found = search(f"<{name}>(.*?)</{name}>".encode(), self.body)
+        return found.group(1).decode().replace("&quot;", "").strip('"') if found else ""
 
     def listed(self) -> dict[str, str]:
         """key -> etag of a list document whose keys need no escaping."""
-        entries = findall(rb"<Contents>.*?<Key>(.*?)</Key>.*?<ETag>(?:&quot;|\")(\w+).*?</Contents>", self.body, DOTALL)
+        entry = rb"<Contents>.*?<Key>(.*?)</Key>.*?<ETag>(?:&quot;|\")([\w-]+).*?</Contents>"
+        entries = findall(entry, self.body, DOTALL)
         return {key.decode(): etag.decode() for key, etag in entries}
+
+
+def parts_of(body: bytes) -> list[bytes]:
+    return [body[start : start + PART_BYTES] for start in range(0, len(body), PART_BYTES)]
+
+
+def etag_of_parts(body: bytes) -> str:
+    digests = [md5(part, usedforsecurity=False).digest() for part in parts_of(body)]
+    return f"{md5(b''.join(digests), usedforsecurity=False).hexdigest()}-{len(digests)}"
 
 
 class Connection:

@@ -124,3 +124,9 @@ def test_a_node_that_ends_unexpectedly_is_recorded_and_restarted(tmp_path: Path)
     assert cluster.nodes["n1"].starts_count == 2
     assert "n1 ended with 3" in cluster.crashes[0]
     assert "fault" in cluster.crashes[0]
+
+
+def test_an_object_in_parts_is_checked_against_the_etag_of_its_parts() -> None:
+    etag = f"{md5(md5(b'body').digest()).hexdigest()}-1"
+    assert wrong_get("k", Answer(200, etag, b"body")) is None
+    assert wrong_get("k", Answer(200, etag, b"bodz")) is not None

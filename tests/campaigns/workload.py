@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from hashlib import md5
 from random import Random
 
-from tests.campaigns.client import Answer, Connection, NoAnswer, NotSent
+from tests.campaigns.client import PART_BYTES, Answer, Connection, NoAnswer, NotSent, etag_of_parts, parts_of
 from tests.campaigns.cluster import BUCKET, KEYS, Cluster
 from tests.simulation.linear import Operation
 
@@ -24,6 +24,7 @@ RETRY_SECONDS = 0.2
 REGISTERS = "r/"
 MIXED = {"get": 34, "put": 22, "once": 14, "delete": 8, "create": 8, "replace": 8, "list": 6}
 WRITES = {"once": 70, "put": 12, "delete": 6, "get": 12}
+TWO_PARTS_PERCENT = 5  # of the multipart uploads
 SIZES = (1, 100, 100, 1_000, 1_000, 4_000, 4_000, 30_000, 70_000, 150_000)
 
 
@@ -93,6 +94,12 @@ class Client(threading.Thread):
                 own = f"o/{self._number}/{self._count:06}"
                 if self._write("put", own):
                     self._mine.append(own)
+            case "parts":
+                own = f"o/{self._number}/{self._count:06}"
+                if self._dice.random() < 0.5:
+                    self._write_parts(key)
+                elif self._write_parts(own):
+                    self._mine.append(own)
             case "replace" if key not in self._seen:
                 self._get(key)
             case _:
@@ -157,6 +164,37 @@ class Client(threading.Thread):
         self._seen[key] = etag
         self.recorder.acknowledged.append(returned)
         return True
+
+    def _write_parts(self, key: str) -> bool:
+        """A multipart upload of one part or two. True: acknowledged."""
+        body, path = self._body(key), f"/{BUCKET}/{key}"
+        if self._dice.random() * 100 < TWO_PARTS_PERCENT:
+            body += NOISE[:PART_BYTES]
+        if (begun := self._prepare(key, "POST", path, (("uploads", ""),))) is None:
+            return False
+        upload, listed = ("uploadId", begun.element("UploadId")), ""
+        for number, part in enumerate(parts_of(body), 1):
+            if (stored := self._prepare(key, "PUT", path, (("partNumber", str(number)), upload), (), part)) is None:
+                return False
+            listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{stored.etag}</ETag></Part>"
+        document, etag = f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode(), etag_of_parts(body)
+        answer, called, returned = self._ask("complete", "POST", path, (upload,), (), document)
+        if answer is not None and answer.element("ETag") != etag:
+            self.recorder.unexpected.append(f"complete {key}: {answer.status} {answer.body[:300]!r}, expected {etag}")
+            answer, returned = None, float("inf")
+        if returned:
+            self._record(key, Operation("put", etag, called, returned))
+        if answer is not None:
+            self.recorder.acknowledged.append(returned)
+        return answer is not None
+
+    def _prepare(self, key: str, *words: object) -> Answer | None:
+        """A request of a multipart upload that makes nothing visible. None: it failed."""
+        answer, _, _ = self._ask("part", *words)
+        if answer is not None and answer.status != 200:
+            self.recorder.unexpected.append(f"part of {key}: {answer.status} {answer.code}")
+            return None
+        return answer
 
     def _remove(self, key: str) -> None:
         answer, called, returned = self._ask("delete", "DELETE", f"/{BUCKET}/{key}")
@@ -249,6 +287,12 @@ class Workload:
     def requests_count(self) -> int:
         """Without those that were not sent, or refused because a majority is out of reach: they prove nothing."""
         return sum(proving(recorder.answers) for recorder in self.recorders)
+
+    @property
+    def failed_count(self) -> int:
+        """Requests that were not sent, got no answer, or got a 503."""
+        answers = [each for recorder in self.recorders for each in list(recorder.answers.items())]
+        return sum(count for what, count in answers if what.endswith(("not sent", "unknown")) or " 503" in what)
 
     @property
     def keys(self) -> list[str]:
