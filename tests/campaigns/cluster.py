@@ -44,6 +44,13 @@ class Place:
     log: Path
     wrapper: tuple[str, ...] = ()
     zone: str = ""  # empty: one of its own
+    volumes: str = ""  # as `/mnt/d{1...4}`: it is started by `server`, and `data` is the first of them
+    state: Path | None = None  # where its machine keeps notes; None: the default
+
+    @property
+    def settings(self) -> dict[str, str]:
+        """The variables of its machine, for the node and for commands."""
+        return {} if self.state is None else {"MYS3D_STATE": str(self.state)}
 
 
 @dataclass(slots=True)
@@ -122,22 +129,30 @@ class Cluster:
 
     # --- processes ---------------------------------------------------------------------------------------------
 
-    def launch(self, name: str, token: str | None = None) -> None:
-        """Start the process: `join` with a token, `start` without. Main thread only: it dies with this thread."""
+    def launch(self, name: str, token: str | None = None, options: tuple[str, ...] = ()) -> None:
+        """Start the process, which joins if it gets a token. Main thread only: it dies with this thread."""
         node = self.nodes[name]
         place = node.place
         place.data.mkdir(parents=True, exist_ok=True)
-        words = ["start"] if token is None else ["join", token]
-        words += ["--data", str(place.data), "--name", name, "--zone", place.zone or name, "--port", str(place.port)]
-        words += ["--bind", place.host, "--advertise", place.host, *self.extra, "--until-stdin-closes"]
+        flags = {"name": name, "zone": place.zone or name, "port": str(place.port)}
+        flags |= {"bind": place.host, "advertise": place.host}
         if token is None and name == self.places[0].name:
-            words += ["--bucket", BUCKET]
+            flags["bucket"] = BUCKET
+        settings = KEY_SETTINGS | HASTE | place.settings | {"MYS3D_ADMIN_BIND": place.host}
+        if place.volumes:
+            words = ["server", place.volumes]
+            flags |= {} if token is None else {"token": token}
+            settings |= {f"MYS3D_{flag.upper()}": value for flag, value in flags.items()}
+        else:
+            words = [*(["start"] if token is None else ["join", token]), "--data", str(place.data)]
+            words += [word for flag, value in flags.items() for word in (f"--{flag}", value)]
+        words += [*self.extra, *options, "--until-stdin-closes"]
         guard = ["setpriv", "--pdeathsig", "KILL"] if shutil.which("setpriv") else []
         self._forget(node)
         with place.log.open("ab") as log:
             node.process = subprocess.Popen(
                 [*place.wrapper, *guard, *node.software.words(*words)],
-                env=node.software.environment(**KEY_SETTINGS, **HASTE, MYS3D_ADMIN_BIND=place.host) | self.environment,
+                env=node.software.environment(**settings) | self.environment,
                 stdin=subprocess.PIPE, stdout=log, stderr=log,
             )  # fmt: skip
         node.is_wanted = True

@@ -1,13 +1,17 @@
-"""A disk that can lose its power, be slow, or be full.        Floor: tests. Called by: campaigns.
+"""A disk that can fail, hang, lose its power, or be slow.       Floor: tests. Called by: campaigns.
 
-Law: processes are killed first, then the file system is shut down without flushing anything. The other way round
-would report losses that are none: a sync in flight may return 0.
+Law: in a power cut processes are killed first, then the file system is shut down without flushing anything. The other
+way round would report losses that are none: a sync in flight may return 0. A frozen file system is thawed however this
+process ends.
 """
 
 import fcntl
 import os
+import shutil
 import struct
 import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from random import Random
 
@@ -25,10 +29,16 @@ class LoopDisk:
     def __init__(self, image: Path, folder: Path, size_bytes: int) -> None:
         self.image = image
         self.folder = folder
+        self.size_bytes = size_bytes
         folder.mkdir(parents=True)
-        with image.open("wb") as file:
-            file.truncate(size_bytes)
-        run("mkfs.ext4", "-q", str(image))
+        self.renew()
+
+    def renew(self) -> None:
+        """Mount a new, empty disk in place of this one, which is unmounted."""
+        self.image.unlink(missing_ok=True)
+        with self.image.open("wb") as file:
+            file.truncate(self.size_bytes)
+        run("mkfs.ext4", "-q", str(self.image))
         self.mount()
 
     def mount(self) -> None:
@@ -40,18 +50,60 @@ class LoopDisk:
 
     def cut_power(self) -> None:
         """Lose what was not written yet. No process may have a file open."""
+        self.fail()
+        self.unmount()
+        self.mount()
+
+    def fail(self) -> None:
+        """Lose what was not written yet, and answer further calls with EIO."""
         descriptor = os.open(self.folder, os.O_RDONLY)
         fcntl.ioctl(descriptor, SHUTDOWN, struct.pack("I", WITHOUT_FLUSHING))
         os.close(descriptor)
-        run("umount", str(self.folder))
-        self.mount()
 
-    def write_back_some(self, dice: Random) -> None:
-        """Let random ranges of its files reach the disk early, as a kernel may: writes arrive in any order."""
+    @property
+    def is_mounted(self) -> bool:
+        return f" {self.folder} " in Path("/proc/thread-self/mountinfo").read_text()
+
+    def unmount(self) -> None:
+        run("umount", str(self.folder))
+
+    def try_unmount(self) -> bool:
+        """False: a process still has a file of it open."""
+        return subprocess.run(["umount", str(self.folder)], capture_output=True, check=False).returncode == 0
+
+    def detach(self) -> None:
+        """Unmount it lazily: its paths are gone, and open files continue to work."""
+        run("umount", "--lazy", str(self.folder))
+
+    def erase(self) -> None:
+        """Delete all files, as `rm -rf` does."""
+        for path in self.folder.iterdir():
+            if path.is_dir():
+                shutil.rmtree(path, ignore_errors=True)  # a running node may add or remove a file meanwhile
+            else:
+                path.unlink(missing_ok=True)
+
+    @contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Every write to it hangs, and no signal ends the process that waits."""
+        script = 'fsfreeze --freeze "$0" && echo && read line; fsfreeze --unfreeze "$0"'
+        pipe = subprocess.PIPE
+        with subprocess.Popen(
+            ["sh", "-c", script, str(self.folder)], stdin=pipe, stdout=pipe, start_new_session=True
+        ) as guard:
+            assert guard.stdout is not None
+            assert guard.stdout.readline(), f"{self.folder} cannot be frozen"
+            yield
+
+    def write_back_some(self, dice: Random, share: float = 0.5) -> None:
+        """Let random ranges of a share of its files reach the disk early: a kernel writes in any order."""
         for path in sorted(self.folder.rglob("*")):
-            if not path.is_file() or dice.random() < 0.5:
+            if not path.is_file() or dice.random() >= share:
                 continue
-            descriptor = os.open(path, os.O_RDONLY)
+            try:
+                descriptor = os.open(path, os.O_RDONLY)
+            except FileNotFoundError:  # the node has just removed it
+                continue
             size = max(1, os.fstat(descriptor).st_size)
             for _ in range(dice.randrange(1, 4)):
                 start = dice.randrange(size)

@@ -66,10 +66,10 @@ class Software:
             kept["MYS3D_GATEWAYS"] = os.environ["MYS3D_GATEWAYS"]  # any campaign can be run through gateways
         return kept | {"PYTHONPATH": str(self.root), "PYTHONSAFEPATH": "1", "PYTHONUNBUFFERED": "1"} | settings
 
-    def run(self, *words: str, data: Path, timeout: float = 120) -> subprocess.CompletedProcess[str]:
+    def run(self, *words: str, data: Path, timeout: float = 120, **settings: str) -> subprocess.CompletedProcess[str]:
         """A command for the node that runs in `data`."""
         return subprocess.run(
-            self.words(*words, "--data", str(data)), env=self.environment(), stdin=subprocess.DEVNULL,
+            self.words(*words, "--data", str(data)), env=self.environment(**settings), stdin=subprocess.DEVNULL,
             capture_output=True, text=True, timeout=timeout, check=False,
         )  # fmt: skip
 
