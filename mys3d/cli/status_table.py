@@ -21,11 +21,11 @@ _SEVERITIES = {"critical": ("✗", "red"), "degraded": ("▲", "yellow"), "warni
 
 
 def status_view(status: dict[str, Any]) -> RenderableType:
-    """Return the headline, one row per node, the problems, and the lines about space, copies and scrubs."""
+    """Return the headline, one row per node, the disks, the problems, and the lines about space, copies and scrubs."""
     nodes = sorted(status["nodes"], key=lambda node: (len(node["name"]), node["name"]))
     events = (rich_text(backlog_line(waiting)) for waiting in status.get("events", ()))
     lines = (*events, *_space(status), _garbage(status["garbage"]), _copies(status), _scrubs(nodes))
-    return Group(_headline(status), _table(nodes), *_problems(status), *lines)
+    return Group(_headline(status), _table(nodes), *_disks(nodes), *_problems(status), *lines)
 
 
 def _headline(status: dict[str, Any]) -> Text:
@@ -71,6 +71,43 @@ def _row(node: dict[str, Any]) -> list[str]:
     ]
 
 
+def _disks(nodes: list[dict[str, Any]]) -> list[RenderableType]:
+    """The row of a node says all about a single disk that is well. Releases up to 0.2 report no disks."""
+    listed = [
+        node
+        for node in nodes
+        if len(disks := node.get("disks", ())) > 1
+        or any(each["state"] != "ok" or each["errors_count"] for each in disks)
+    ]
+    return [rich_text(""), disks_table(listed)] if listed else []
+
+
+def disks_table(nodes: list[dict[str, Any]]) -> Table:
+    """One row for each disk of these nodes. Directories with the same number under DISK fail together."""
+    table = Table(box=None, pad_edge=False, header_style="bold")
+    for title in ("NODE", "DISK", "PATH", "STATE", "METADATA"):
+        table.add_column(title, no_wrap=True)
+    for title in ("FREE", "BLOBS", "ERRORS"):
+        table.add_column(title, justify="right", no_wrap=True)
+    for node in nodes:
+        names = list(dict.fromkeys(each["disk"] or each["path"] for each in node["disks"]))
+        for each in node["disks"]:
+            number = str(1 + names.index(each["disk"] or each["path"]))
+            table.add_row(*map(rich_text, (node["name"], number, each["path"], *_disk_cells(each))))
+    return table
+
+
+def _disk_cells(disk: dict[str, Any]) -> list[str]:
+    is_known = disk["size_bytes"] > 0
+    return [
+        disk["state"],
+        {"none": "-", "current": "yes"}.get(disk["metadata"], disk["metadata"]),
+        f"{size(disk['free_bytes'])} of {size(disk['size_bytes'])}" if is_known else "-",
+        str(disk["blobs_count"]) if is_known and disk["holds_blobs"] else "-",
+        str(disk["errors_count"]),
+    ]
+
+
 def _problems(status: dict[str, Any]) -> list[Text]:
     """Two lines for each: what is wrong, and what to do. Releases up to 0.2 report none."""
     if "problems" not in status:
@@ -105,6 +142,9 @@ def _copies(status: dict[str, Any]) -> Text:
     copies, layout = status["copies"], status["layout"]
     target = copies["target"]
     wanted = f"{target} {'copy' if target == 1 else 'copies'} of every blob wanted"
+    if copies.get("per_node", 1) > 1:
+        total = target * copies["per_node"]
+        wanted = f"{total} copies of every blob wanted, on {copies['per_node']} disks of each node"
     text = f"{wanted}, {copies['missing_blobs']} under-replicated"
     return rich_text(f"{text}; layout {layout['epoch']}{_moving(layout)}")
 

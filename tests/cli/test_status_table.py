@@ -8,7 +8,9 @@ import msgspec
 from rich.console import Console
 
 from mys3d.admin.absent import LOST
+from mys3d.admin.disks import disk_states
 from mys3d.cli.status_table import status_view
+from tests.reports import directory, disk, machine, reports, survive
 
 
 def node(name: str, **changes: Any) -> dict[str, Any]:
@@ -109,3 +111,25 @@ def test_a_line_says_how_much_garbage_there_is() -> None:
 def test_a_remedy_is_not_broken_into_lines_so_its_commands_can_be_copied() -> None:
     problem = msgspec.to_builtins(LOST.problem("n2", word="n" * 200))
     assert f"    {problem['remedy']}" in shown(problems=[problem]).splitlines()
+
+
+def disks_of(**fields: Any) -> list[dict[str, Any]]:
+    return msgspec.to_builtins(disk_states(reports(1, settings=survive(1), n1=fields), "n1"))
+
+
+def test_several_disks_are_listed_and_a_single_one_that_is_well_is_not() -> None:
+    nodes = [node("n1", disks=disks_of(**machine(3, 2, 3, out=[1]))), node("n2", disks=disks_of(**machine(1)))]
+    assert [" ".join(line.split()) for line in shown(nodes=nodes).splitlines()[5:9]] == [
+        "NODE DISK PATH STATE METADATA FREE BLOBS ERRORS",
+        "n1 1 /d1/blobs offline failed - - 0",
+        "n1 2 /d2/blobs ok yes 100 GB of 1.0 TB 0 0",
+        "n1 3 /d3/blobs ok yes 100 GB of 1.0 TB 0 0",
+    ]
+    assert "PATH" not in shown(nodes=nodes[1:])
+
+
+def test_directories_on_one_disk_have_one_number_and_a_path_is_plain_text() -> None:
+    listed = disks_of(disk=disk(directory(path="/a [red]\x1b[2J"), directory(path="/b")))
+    rows = shown(nodes=[node("n1", disks=listed)]).splitlines()[5:7]
+    assert [row.split()[1] for row in rows] == ["1", "1"]
+    assert "[red]" in rows[0] and "\x1b" not in rows[0]
