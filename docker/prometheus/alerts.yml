@@ -90,7 +90,7 @@ groups:
             Add a disk or join a node, or delete objects and run `mys3d reclaim`.
 
       - alert: Mys3dDiskTakesNothing
-        expr: mys3d_disk_writable == 0 and mys3d_disk_offline == 0
+        expr: (mys3d_disk_writable == 0 and mys3d_disk_offline == 0) unless mys3d_disk_leaving == 1
         for: 10m
         labels: {severity: warning}
         annotations:

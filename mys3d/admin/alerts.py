@@ -14,6 +14,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.status import cluster_status
 from mys3d.admin.targets import mistake_in_authority
+from mys3d.admin.tolerance import Tolerance
 from mys3d.duties import webhook
 from mys3d.duties.alerts import Survey
 from mys3d.duties.repair import MissingCopies
@@ -31,6 +32,12 @@ from mys3d.registry import members, queries, targets
 from mys3d.registry.commands import PutTarget, RemoveTarget
 
 PROBLEMS: Final = Gauge("mys3d_problems", "Problems that need a person, as this node sees them.", "kind", "severity")
+TOLERATED: Final = Gauge(
+    "mys3d_tolerated_failures",
+    "How many nodes, zones or disks may fail now while `keeps` holds: requests, reads or data.",
+    "of",
+    "keeps",
+)
 
 NO_STATUS: Final = Template(
     "no-status",
@@ -139,7 +146,7 @@ async def survey(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Survey:
 
 
 class ProblemMetrics:
-    """Sets `mys3d_problems` for a scrape. A status asks every member, so scrapes that follow each other share one."""
+    """Sets the metrics that follow from a status. That asks every member, so scrapes in quick succession share one."""
 
     def __init__(self, ports: Ports, missing: MissingCopies, scrub: Scrub) -> None:
         self._parts: Final = (ports, missing, scrub)
@@ -151,10 +158,20 @@ class ProblemMetrics:
         async with self._turn:
             if trio.current_time() < self._fresh_until:
                 return
-            problems = (await survey(*self._parts)).problems
+            try:
+                status = await cluster_status(*self._parts)
+                problems, tolerance = status.problems, status.tolerance
+            except Unavailable as error:
+                problems, tolerance = (NO_STATUS.problem(name=own_name(self._ports), reason=error),), Tolerance()
             members_count = len(queries.members(self._ports.registry.view()))
             self._fresh_until = trio.current_time() + max(limits.problems_metric_seconds, members_count)
         counts = collections.Counter((each.kind, each.severity) for each in problems)
         PROBLEMS.clear()
         for kind, severity in dict.fromkeys([*((each.kind, each.severity) for each in TEMPLATES.values()), *counts]):
             PROBLEMS.set(counts[kind, severity], str(kind), severity.value)
+        TOLERATED.set(tolerance.nodes, "nodes", "requests")
+        TOLERATED.set(tolerance.zones, "zones", "requests")
+        TOLERATED.set(tolerance.disks, "disks", "requests")
+        TOLERATED.set(tolerance.nodes_for_reads, "nodes", "reads")
+        TOLERATED.set(tolerance.nodes_without_loss, "nodes", "data")
+        TOLERATED.set(tolerance.disks_without_loss, "disks", "data")

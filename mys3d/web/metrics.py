@@ -43,6 +43,16 @@ DISK_BLOBS = Gauge("mys3d_disk_blobs", "Blobs in a directory.", "directory")
 DISK_OFFLINE = Gauge("mys3d_disk_offline", "1 for a directory for blobs that is out of service.", "directory")
 DISK_WRITABLE = Gauge("mys3d_disk_writable", "1 for a directory that takes new blobs.", "directory")
 DISK_DAMAGED = Counter("mys3d_disk_damaged_blobs_total", "Blobs found damaged.", "directory")
+DISK_LEAVING = Gauge("mys3d_disk_leaving", "1 for a directory that is being emptied for its removal.", "directory")
+MIRROR_CURRENT = Gauge(
+    "mys3d_mirror_current",
+    "1 for a directory that has all metadata of the node; 0: it is filled, or failed.",
+    "directory",
+)
+COPIES_WANTED = Gauge("mys3d_disk_copies_wanted", "On how many of its disks this node should keep each blob.")
+COPIES_LEAST = Gauge("mys3d_disk_copies_least", "On how many of its disks each blob is known to be.")
+COPIES_LACKING = Gauge("mys3d_disk_copies_lacking_bytes", "Bytes that are still to be copied to further disks.")
+DISKS_MOVING = Gauge("mys3d_disk_moving_bytes", "Bytes that are still to be moved between the disks of this node.")
 MISSING = Gauge("mys3d_missing_blobs", "Blobs that this node should hold and does not hold yet.")
 COMING = Gauge("mys3d_coming_blobs", "Missing blobs that have all their copies elsewhere: nodes join or leave.")
 UNFOUND = Gauge("mys3d_unfound_blobs", "Missing blobs of which no node has a copy.")
@@ -51,6 +61,10 @@ SCRUB_FINISHED = Gauge("mys3d_scrub_finished_timestamp_seconds", "When the last 
 SCRUB_OPEN = Gauge("mys3d_scrub_open_blobs", "Damaged copies that were found and are not replaced yet.")
 GARBAGE = Gauge("mys3d_garbage_bytes", "Bytes of blobs that nothing names any more, as the last walk left them.")
 GARBAGE_DELETED = Counter("mys3d_garbage_deleted_bytes_total", "Bytes of such blobs that were deleted.")
+_OF_DIRECTORIES: Final[tuple[Counter | Gauge, ...]] = (
+    DISK_SIZE, DISK_FREE, DISK_RECLAIMABLE, DISK_BLOBS, DISK_OFFLINE, DISK_WRITABLE, DISK_LEAVING, DISK_DAMAGED,
+    MIRROR_CURRENT,
+)  # fmt: skip
 
 DUTY_DONE = Gauge("mys3d_duty_done_timestamp_seconds", "When a duty last did its work; 0: not yet.", "duty")
 DUTY_FAILING = Gauge("mys3d_duty_failing", "1 for a duty whose last step failed.", "duty")
@@ -111,6 +125,17 @@ def _read(status: NodeStatus) -> None:
         DUTY_DONE.set(work.looked_at / 1000, name)
         DUTY_FAILING.set(bool(work.trouble), name)
         DUTY_PROGRESS.set(1 if work.share is None else work.share, name)
+    _read_disks(status)
+    if scrub is not None:
+        SCRUB_PROGRESS.set(scrub.progress)
+        SCRUB_FINISHED.set(scrub.finished_at / 1000)
+        SCRUB_OPEN.set(scrub.open_count)
+
+
+def _read_disks(status: NodeStatus) -> None:
+    """A directory that was removed has no series, or its last values would keep alerts firing."""
+    for meter in _OF_DIRECTORIES:
+        meter.series.clear()
     for each in status.disk.directories:
         DISK_SIZE.set(each.size_bytes, each.path)
         DISK_FREE.set(each.free_bytes, each.path)
@@ -118,11 +143,14 @@ def _read(status: NodeStatus) -> None:
         DISK_BLOBS.set(each.blobs_count, each.path)
         DISK_OFFLINE.set(bool(each.offline), each.path)
         DISK_WRITABLE.set(each.is_writable, each.path)
+        DISK_LEAVING.set(each.is_leaving, each.path)
         DISK_DAMAGED.reach(each.damages_count, each.path)
-    if scrub is not None:
-        SCRUB_PROGRESS.set(scrub.progress)
-        SCRUB_FINISHED.set(scrub.finished_at / 1000)
-        SCRUB_OPEN.set(scrub.open_count)
+    for mirror in status.mirrors.each:
+        MIRROR_CURRENT.set(mirror.is_current, mirror.path)
+    COPIES_WANTED.set(status.copies.wanted_count)
+    COPIES_LEAST.set(status.copies.least_count)
+    COPIES_LACKING.set(status.copies.bytes_lacking)
+    DISKS_MOVING.set(status.copies.bytes_moving)
 
 
 _Series = Mapping[Labels, float | list[float]]

@@ -121,3 +121,12 @@ async def test_every_kind_is_counted_without_names_and_scrapes_share_a_status(no
     await trio.sleep(limits.problems_metric_seconds)
     await metrics.measure()
     assert alerts.PROBLEMS.series["key-server-fails", "warning"] == 1
+
+
+async def test_what_may_fail_is_a_metric(make_grid: Any) -> None:
+    """Only the first of these nodes votes, so requests depend on its disk."""
+    grid = await make_grid(3)
+    for node in grid.nodes:
+        node.missing.reconciling = False
+    await alerts.ProblemMetrics(grid[0].ports, grid[0].missing, grid[0].scrub).measure()
+    assert (alerts.TOLERATED.series["disks", "requests"], alerts.TOLERATED.series["disks", "data"]) == (0, 2)

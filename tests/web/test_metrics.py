@@ -3,6 +3,7 @@
 import subprocess
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -13,6 +14,7 @@ from mys3d.meters import Work
 from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus, RaftStatus
 from mys3d.web.metrics import Scrape
+from tests.reports import machine
 
 NODE = NodeId("1" * 32)
 TOKEN = "a-token-of-your-own"
@@ -91,3 +93,13 @@ async def test_metrics_may_be_open(open_house: Any) -> None:
 def test_the_library_is_loaded_by_the_first_scrape_alone() -> None:
     code = "import sys, mys3d.node.life; sys.exit('prometheus_client' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+
+
+async def test_disks_have_their_series_until_they_are_removed(open_house: Any, value: Any) -> None:
+    states = [replace(status(), **machine(3, 2, out=[1], bytes_lacking=9)), status()]
+    house = await open_house(scrape=Scrape(lambda: states.pop(0), is_open=True))
+    _, text = await ask(house)
+    assert [value(text, "mys3d_mirror_current", directory=path) for path in ("/d1", "/d2/blobs/mirror")] == [0, 1]
+    assert (value(text, "mys3d_disk_copies_wanted"), value(text, "mys3d_disk_copies_lacking_bytes")) == (2, 9)
+    assert value(text, "mys3d_disk_offline", directory="/d1/blobs") == 1
+    assert "/d1" not in (await ask(house))[1]
