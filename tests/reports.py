@@ -80,3 +80,12 @@ def reports(zones, *, at=1, down=(), cuts=(), late=(), stalled=(), voters=(), se
     is_confirmed = answers[f"n{at}"].raft.leader is not None
     settings = settings or ClusterSettings()
     return Reports(f"n{at}", members, voting, layout, settings, answers, is_confirmed, names(*late))
+
+
+def one(survived, fields):
+    """A single machine with these fields, under the setting `survive`."""
+    return reports(1, settings=survive(survived), n1=fields)
+
+
+def two(survived, fields):
+    return reports(2, settings=survive(survived), n1=fields, n2=fields)

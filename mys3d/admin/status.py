@@ -10,9 +10,11 @@ from typing import Final, Literal
 
 import msgspec
 
+from mys3d import limits
 from mys3d.admin.disks import DiskState, disk_states
 from mys3d.admin.moving import Progress, progress_of
 from mys3d.admin.problems import UPGRADE, problems_of, troubles_of
+from mys3d.admin.redundancy import mirrored_count, staying_disks
 from mys3d.admin.reports import Reports, collect_reports, tolerance_of
 from mys3d.admin.space import Space, space_of
 from mys3d.admin.targets import Waiting, all_waiting
@@ -239,21 +241,60 @@ def sentence_of(reports: Reports, tolerance: Tolerance) -> str:
         f"{reports.named(hurt)} has a directory out of service": hurt,
         f"{unfound_count} blobs have no good copy: mys3d lost": unfound_count,
         "data moves to other nodes": reports.layout.target,
+        "data moves between disks": any(answer.copies.bytes_moving for answer in answers.values()),
     }
-    return "; ".join([*first, _losses(reports, tolerance.nodes), *(text for text, holds in clauses.items() if holds)])
+    return "; ".join([*first, *_promises(reports, tolerance), *(text for text, holds in clauses.items() if holds)])
 
 
 def _can_lose(count: int, noun: str) -> str:
     return f"can lose {count} {noun}{'s' if count > 1 else ''}"
 
 
-def _losses(reports: Reports, count: int) -> str:
+def _promises(reports: Reports, tolerance: Tolerance) -> list[str]:
+    """With fewer than three machines, disks matter, and so do failures that stop requests but lose nothing."""
+    if len(reports.expected.union(reports.answers)) == 1:
+        return [_disk_losses(reports, tolerance), *_kept(tolerance)]
+    if reports.copies_count >= limits.replicas_max:
+        return [_node_losses(reports, tolerance)]
+    disks = [_can_lose(tolerance.disks, "disk")] if tolerance.disks > tolerance.nodes else []
+    return [_node_losses(reports, tolerance), *disks, *_kept(tolerance)]
+
+
+def _kept(tolerance: Tolerance) -> list[str]:
+    """The largest loss that the data outlasts, where that is more than requests do."""
+    if tolerance.nodes_without_loss and tolerance.failures_without_loss > 1:
+        return ["no data is lost if 1 node and 1 disk fail"]
+    if tolerance.nodes_without_loss > tolerance.nodes_for_reads:
+        return ["no data is lost if 1 node fails"]
+    count = tolerance.disks_without_loss
+    if count > max(tolerance.disks, tolerance.nodes_without_loss):
+        return [f"no data is lost if {count} disks fail" if count > 1 else "no data is lost if 1 disk fails"]
+    return []
+
+
+def _disk_losses(reports: Reports, tolerance: Tolerance) -> str:
+    """Of a single node."""
+    answer = reports.answers[reports.node]
+    if tolerance.disks:
+        return _can_lose(tolerance.disks, "disk")
+    if tolerance.disks_without_loss:
+        return "cannot lose a disk: too few of the others have room"
+    if any(each.offline for each in answer.disk.directories) and reports.settings.survive:
+        return "cannot lose another disk"
+    if not reports.settings.survive or len(staying_disks(answer)) < 2:
+        return "no redundancy: one node holds the only copy"
+    if answer.copies.blobs_lacking or mirrored_count(answer) == 1:
+        return "cannot lose a disk: copies are being made"
+    if reports.lacking:
+        return f"cannot lose a disk: {sum(reports.lacking.values())} blobs are missing"
+    return "the copies on its disks are being checked"
+
+
+def _node_losses(reports: Reports, tolerance: Tolerance) -> str:
     members = reports.expected.union(reports.answers)
     behind = (reports.expected & reports.answers.keys()) - reports.serving
-    if len(members) == 1:
-        return "no redundancy: one node holds the only copy"
-    if count:
-        return _can_lose(count, "node")
+    if tolerance.nodes:
+        return _can_lose(tolerance.nodes, "node")
     if reports.cuts:
         return "cannot lose a node: some nodes do not reach each other"
     if reports.skewed:
@@ -266,7 +307,7 @@ def _losses(reports: Reports, count: int) -> str:
         return f"cannot lose another node: {len(reports.down)} of {len(members)} are down"
     if reports.unchecked:
         return "cannot lose a node: copies are being checked"
-    return "cannot lose a node: writes need both" if len(members) == 2 else "cannot lose a node"
+    return "cannot lose a node: reads and writes need both" if len(members) == 2 else "cannot lose a node"
 
 
 def _standstill(reports: Reports) -> str:
@@ -283,6 +324,8 @@ def _standstill(reports: Reports) -> str:
             return "writes fail at this node: its clock differs from that of the leader"
         case Trouble.STALLED:
             return "writes stand still: the leader cannot write its registry: is its disk full?"
+        case _ if reports.copies_count == 1 and reports.disk_copies_count > 1:
+            return "writes stand still: too few disks have room"
         case _:
             takers = f"{len(resources.writable)} nodes can take blobs"
-            return f"writes stand still: {takers}, {resources.write_quorum} are needed"
+            return f"writes stand still: {takers}, {resources.writers_needed} are needed"

@@ -21,7 +21,7 @@ from mys3d.model.members import MemberState
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.commands import CompareRows
 from mys3d.web.console.words import retold
-from tests.reports import FULL, directory, disk, reports
+from tests.reports import FULL, directory, disk, machine, one, reports, two
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 
@@ -198,6 +198,7 @@ async def test_the_blobs_of_a_dead_node_are_counted_at_once(make_grid, finisher,
 
 
 ALL = ClusterSettings(write_quorum=WriteQuorum.ALL)
+BOTH = "cannot lose a node: reads and writes need both"
 HURT = {"disk": disk(directory(), directory(offline="EIO", is_writable=False))}
 
 
@@ -207,7 +208,22 @@ HURT = {"disk": disk(directory(), directory(offline="EIO", is_writable=False))}
         (reports(3), "can lose 1 node"),
         (reports(5), "can lose 2 nodes"),
         (reports(1), "no redundancy: one node holds the only copy"),
-        (reports(2), "cannot lose a node: writes need both"),
+        (reports(2), f"{BOTH}; no data is lost if 1 node fails"),
+        (two(1, machine(2, 1, 2)), f"{BOTH}; can lose 1 disk; no data is lost if 1 node fails"),
+        (two(2, machine(4, 2)), f"{BOTH}; can lose 1 disk; no data is lost if 1 node and 1 disk fail"),
+        (one(0, machine(4)), "no redundancy: one node holds the only copy"),
+        (one(1, machine(1)), "no redundancy: one node holds the only copy"),
+        (one(1, machine(2, 2)), "can lose 1 disk"),
+        (one(2, machine(4, 3, bytes_moving=5)), "can lose 2 disks; data moves between disks"),
+        (one(1, machine(2, 2, out=[1])), "cannot lose another disk; n1 has a directory out of service"),
+        (one(1, machine(2, 1, 2, blobs_lacking=3)), "cannot lose a disk: copies are being made"),
+        (one(1, machine(2, 1, 2, is_checking=True)), "the copies on its disks are being checked"),
+        (one(1, machine(2, 2) | {"blobs_missing": 3}), "cannot lose a disk: 3 blobs are missing"),
+        (one(1, machine(2, 2, full=[1])), "writes stand still: too few disks have room"),
+        (
+            one(2, machine(4, 3, full=[4])),
+            "cannot lose a disk: too few of the others have room; no data is lost if 2 disks fail",
+        ),
         (reports(3, down=[3]), "cannot lose another node: 1 of 3 are down"),
         (reports(5, down=[3]), "can lose 1 node"),
         (reports(3, n2={"blobs_missing": 7}), "can lose 1 node"),
