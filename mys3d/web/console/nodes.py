@@ -18,6 +18,7 @@ from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable
 from mys3d.model.scrub import ScrubAction
 from mys3d.web.console.drawing import picture_of
 from mys3d.web.console.frame import Visit, page
+from mys3d.web.console.problems import remedies_of
 
 
 @page("/nodes")
@@ -45,7 +46,7 @@ async def _map(visit: Visit) -> dict[str, Any]:
     zones: dict[str, list[NodeState]] = defaultdict(list)
     for node in sorted(status.nodes, key=lambda node: (len(node.name), node.name)):
         zones[node.zone].append(node)
-    return {"status": status, "zones": dict(sorted(zones.items()))}
+    return {"status": status, "zones": dict(sorted(zones.items())), "remedies": remedies_of(status, visit.language)}
 
 
 @page("/new-token", "POST")

@@ -5,7 +5,10 @@ from typing import Any
 import msgspec
 from quart import Response
 
+from mys3d import limits
 from mys3d.admin.calls import Forecast, History, Status
+from mys3d.admin.disks import DiskState
+from mys3d.admin.status import ClusterStatus, NodeState
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.problems import notices_of
 
@@ -27,7 +30,18 @@ async def show_state(visit: Visit) -> Response:
 async def _state(visit: Visit) -> dict[str, Any]:
     status = await visit.visitor.ask(Status())
     forecast = None if visit.visitor.lacks(Forecast) else await visit.visitor.ask(Forecast())
-    return {"status": status, "notices": notices_of(status, visit.language), "forecast": forecast}
+    notices = notices_of(status, visit.language)
+    return {"status": status, "notices": notices, "forecast": forecast, "listed": _disks(status)}
+
+
+def _disks(status: ClusterStatus) -> list[tuple[NodeState, list[DiskState]]]:
+    """All disks where redundancy depends on them, and in larger clusters those that are not well."""
+    is_small = status.copies.target < limits.replicas_max
+    listed = (
+        (node, [each for each in node.disks if (is_small and len(node.disks) > 1) or each.next_step])
+        for node in sorted(status.nodes, key=lambda node: (len(node.name), node.name))
+    )
+    return [(node, disks) for node, disks in listed if disks]
 
 
 @page("/history")

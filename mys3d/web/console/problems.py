@@ -1,6 +1,7 @@
 """The problems of a status in the reader's language, each with the button that helps.        Floor: web (pure).
 
-Called by: overview. Law: a button does what a command of the remedy does, so it is offered only where that works.
+Called by: overview, nodes.
+Law: a button does what a command of the remedy does, so it is offered only where that works.
 """
 
 import shlex
@@ -30,12 +31,17 @@ def notices_of(status: ClusterStatus, language: str) -> list[Notice]:
     """The most urgent first."""
     notices = [_notice(problem, language) for problem in status.problems]
     if len(status.nodes) == 1:
-        text = "This cluster has one node: when its disk is lost, everything is lost."
+        text = "This cluster has one node: when that machine is lost, everything is lost."
         notices.append(Notice(translate(language, text, {}), "", *_ADD))
     if status.layout.progress is not None:
         text = "Copies move to other nodes: about {percent} % is done."
         notices.append(Notice(translate(language, text, {"percent": status.layout.progress.percent})))
     return notices
+
+
+def remedies_of(status: ClusterStatus, language: str) -> dict[str, str]:
+    """By subject: the remedy of its most urgent problem."""
+    return {problem.subject: _notice(problem, language).remedy for problem in reversed(status.problems)}
 
 
 def _notice(problem: Problem, language: str) -> Notice:

@@ -6,6 +6,7 @@ import pytest
 
 from mys3d.errors import NO_MAJORITY, Unavailable
 from mys3d.web.console import drawing
+from tests.reports import directory, disk
 
 
 @pytest.fixture
@@ -98,3 +99,13 @@ async def test_replace_without_a_majority_names_recover(
     monkeypatch.setattr(grids[0][0].ports.registry, "barrier", barrier)
     answer = await root.get("plan?node=n2&act=replace")
     assert (answer.status, "mys3d recover --data /srv/s3" in answer.text) == (503, True)
+
+
+async def test_each_disk_is_shown_with_its_state_and_its_next_step(root: Any, grids: list[Any]) -> None:
+    failed = directory(path="/<b>{x}", offline="EIO <i>", is_writable=False, size_bytes=0)
+    grids[0][0].blobs.usage = lambda: disk(failed, directory(path="/d2", device=2, damages_count=3))
+    for page in ("nodes", ""):
+        answer = await root.get(page)
+        for words in ("/<b>{x}", "out of service", "EIO <i>", "restart n1", "/d2", "Errors: 3", "100 GB of 1.0 TB"):
+            assert words in answer.text, (page, words)
+        assert "<b>" not in answer.html and "<i>" not in answer.html
