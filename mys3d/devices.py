@@ -1,16 +1,164 @@
-"""Which disk a directory lies on.        Floor: ground. Called by: blobs, node.
+"""Which disk a directory lies on, and what is mounted where.        Floor: ground. Called by: blobs, node.
 
-Law: directories on one file system are on the same disk.
+Law: directories that fail together get the same name: those of one file system, ZFS pool or drive. Where the system
+does not say what lies below a file system (other systems than Linux, some containers), each one counts as a disk.
+LIMIT: virtual disks, loop devices and ZFS pools count as separate disks even if they share a drive.
+Source: proc_pid_mountinfo(5), fstab(5): fields are separated by blanks, and blanks within them are octal. sysfs(5).
 """
 
 import os
+import re
+from collections.abc import Iterable
 from pathlib import Path
+from typing import Final, NamedTuple
+
+MOUNTED: Final = Path("/proc/self/mountinfo")
+WANTED: Final = Path("/etc/fstab")
+SYSTEM: Final = Path("/sys")
+_ROOT: Final = Path("/")
+_OCTAL: Final = re.compile(r"\\([0-7]{3})")
+_JOINT: Final = "+"  # between the drives of one volume
 
 
-def disk_of(path: Path) -> str:
-    """A name for the disk that `path` lies on, or would lie on. It may change when the machine restarts.
+class _Mount(NamedTuple):
+    """One line of mountinfo."""
+
+    parent: str
+    device: str  # major:minor
+    root: Path
+    point: Path
+    kind: str
+    source: str
+
+
+def disk_of(path: Path, mounted: Path = MOUNTED, system: Path = SYSTEM) -> str:
+    """A name for the disk that `path` lies on, or would lie on: `sda`, or `sda+sdb` for a volume over two drives. It
+    may change when the machine restarts.
 
     Raises OSError.
     """
-    existing = next(place for place in (path, *path.parents) if place.exists())
-    return str(os.stat(existing).st_dev)
+    device, mount = _file_system_of(path, mounted)
+    if drives := _drives_of(device, mount, system):
+        return _JOINT.join(drives)
+    if mount is None:
+        return device
+    return f"zfs-{mount.source.partition('/')[0]}" if mount.kind == "zfs" else f"{mount.kind}-{mount.device}"
+
+
+def is_rotational(path: Path, mounted: Path = MOUNTED, system: Path = SYSTEM) -> bool:
+    """True if `path` is known to lie on a hard disk. Raises OSError."""
+    drives = _drives_of(*_file_system_of(path, mounted), system)
+    return any(_text_of(system / "class" / "block" / drive / "queue" / "rotational") == "1" for drive in drives)
+
+
+def merged(names: Iterable[str]) -> dict[str, str]:
+    """For each of these disks a name that it shares with all others with which it has a drive in common."""
+    drives = {name: set(name.split(_JOINT)) for name in names}
+    groups: list[set[str]] = []
+    for own in drives.values():
+        touched = [group for group in groups if group & own]
+        groups = [*(group for group in groups if not group & own), own.union(*touched)]
+    return {name: _JOINT.join(sorted(next(group for group in groups if own <= group))) for name, own in drives.items()}
+
+
+def mount_of(path: Path, mounted: Path = MOUNTED) -> Path:
+    """The mount point of the file system that `path` lies on, or would lie on."""
+    points = _mounted_points(mounted)
+    return next((place for place in (path, *path.parents) if place in points or os.path.ismount(place)), _ROOT)
+
+
+def missing_mount(path: Path, mounted: Path = MOUNTED, wanted: Path = WANTED) -> Path | None:
+    """The mount point that fstab lists for `path` and where nothing is mounted. None: all is as in fstab."""
+    points = {_path_in(row[1]) for row in _rows(wanted, 2) if row[1].startswith("/")} - {_ROOT}
+    point = next((place for place in (path, *path.parents) if place in points), None)
+    return None if point is None or mount_of(path, mounted).is_relative_to(point) else point
+
+
+def nearest_existing(path: Path) -> Path:
+    """`path`, or else the directory in which it would be created. Raises OSError."""
+    return next(place for place in (path, *path.parents) if place.exists())
+
+
+def _file_system_of(path: Path, mounted: Path) -> tuple[str, _Mount | None]:
+    """The device number of a path, and a mount of its file system. Each subvolume of btrfs has a number of its own,
+    which mountinfo does not list."""
+    existing = nearest_existing(path)
+    number = os.stat(existing).st_dev
+    device, mounts = f"{os.major(number)}:{os.minor(number)}", list(_mounts(mounted).values())
+    if same := [mount for mount in mounts if mount.device == device]:
+        return device, same[-1]
+    real = Path(os.path.realpath(existing))
+    above = [mount for mount in reversed(mounts) if real.is_relative_to(mount.point)]
+    nearest = max(above, key=lambda mount: len(mount.point.parts), default=None)
+    return device, nearest if nearest is not None and nearest.kind == "btrfs" else None
+
+
+def _drives_of(device: str, mount: _Mount | None, system: Path) -> list[str]:
+    """The drives below a file system. Empty: it has none, or they are not known."""
+    blocks = [system / "dev" / "block" / device]
+    if mount is not None and not blocks[0].exists() and mount.source.startswith("/dev/"):  # btrfs, or FUSE
+        name = _block_name(mount.source, system)
+        members = [found.parent for found in system.glob(f"fs/btrfs/*/devices/{name}")]
+        blocks = list(members[0].iterdir()) if members else [system / "class" / "block" / name]
+    return sorted({drive for block in blocks if block.exists() for drive in _drives_below(block)})
+
+
+def _block_name(source: str, system: Path) -> str:
+    """The kernel's name of a device file, which a container may lack."""
+    name = Path(os.path.realpath(source)).name
+    mapped = (found.parent.parent.name for found in system.glob("class/block/*/dm/name") if _text_of(found) == name)
+    return next(mapped, name)
+
+
+def _drives_below(block: Path) -> list[str]:
+    """Follow partitions, the device mapper and software RAID down to whole drives."""
+    real = block.resolve()
+    if (real / "partition").exists():
+        real = real.parent
+    return [drive for lower in real.glob("slaves/*") for drive in _drives_below(lower)] or [real.name]
+
+
+def _mounted_points(mounted: Path) -> set[Path]:
+    """All mount points but those at which a directory is mounted onto itself.
+
+    systemd makes such mounts for ReadWritePaths=, whether the disk is there or not.
+    """
+    mounts = _mounts(mounted)
+    points = set()
+    for mount in mounts.values():
+        above = mounts.get(mount.parent)
+        if above is None or not _is_onto_itself(mount, above):
+            points.add(mount.point)
+    return points
+
+
+def _is_onto_itself(mount: _Mount, above: _Mount) -> bool:
+    if above.device != mount.device or not mount.point.is_relative_to(above.point):
+        return False
+    return mount.root == above.root / mount.point.relative_to(above.point)
+
+
+def _mounts(mounted: Path) -> dict[str, _Mount]:
+    """By id, in the order in which they were mounted. A dash ends the optional fields."""
+    rows = [(row, row.index("-", 5)) for row in _rows(mounted, 9) if "-" in row[5:-2]]
+    return {
+        row[0]: _Mount(row[1], row[2], _path_in(row[3]), _path_in(row[4]), row[dash + 1], row[dash + 2])
+        for row, dash in rows
+    }
+
+
+def _rows(table: Path, fields_min: int) -> list[list[str]]:
+    rows = [line.split() for line in _text_of(table).splitlines() if not line.lstrip().startswith("#")]
+    return [row for row in rows if len(row) >= fields_min]
+
+
+def _text_of(path: Path) -> str:
+    """Empty: this system has no such file."""
+    try:
+        return os.fsdecode(path.read_bytes()).strip()
+    except OSError:
+        return ""
+
+
+def _path_in(field: str) -> Path:
+    return Path(_OCTAL.sub(lambda found: chr(int(found[1], 8)), field))

@@ -2,12 +2,8 @@
 
 Called by: founding, cli. Law: a directory that held a node, or whose disk is not mounted, never becomes a new cluster
 by itself. The notes are kept outside the directories. They are optional: a node also runs where none can be written.
-Source: proc_pid_mountinfo(5), fstab(5): fields are separated by blanks, and blanks within them are octal. Where a
-system has no such tables, `os.path.ismount` answers alone.
 """
 
-import os
-import re
 import shlex
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,6 +14,7 @@ import structlog
 
 from mys3d import limits
 from mys3d.config import NodeConfig
+from mys3d.devices import missing_mount, mount_of
 from mys3d.durable import write_aside
 from mys3d.model.digest import digest_of
 from mys3d.peers import identity as identities
@@ -153,52 +150,3 @@ def _forget_some(state: Path) -> None:
 
     for path in sorted(state.glob("*.json"), key=worth, reverse=True)[limits.known_directories_max :]:
         path.unlink(missing_ok=True)
-
-
-MOUNTED: Final = Path("/proc/self/mountinfo")
-WANTED: Final = Path("/etc/fstab")
-_ROOT: Final = Path("/")
-_OCTAL: Final = re.compile(r"\\([0-7]{3})")
-
-
-def mount_of(path: Path, mounted: Path = MOUNTED) -> Path:
-    """The mount point of the file system that `path` lies on, or would lie on."""
-    points = _mounted_points(mounted)
-    return next((place for place in (path, *path.parents) if place in points or os.path.ismount(place)), _ROOT)
-
-
-def missing_mount(path: Path, mounted: Path = MOUNTED, wanted: Path = WANTED) -> Path | None:
-    """The mount point that fstab lists for `path` and where nothing is mounted. None: all is as in fstab."""
-    points = {_path_in(row[1]) for row in _rows(wanted, 2) if row[1].startswith("/")} - {_ROOT}
-    point = next((place for place in (path, *path.parents) if place in points), None)
-    return None if point is None or mount_of(path, mounted).is_relative_to(point) else point
-
-
-def _mounted_points(mounted: Path) -> set[Path]:
-    """All mount points but those at which a directory is mounted onto itself.
-
-    systemd makes such mounts for ReadWritePaths=, whether the disk is there or not.
-    """
-    mounts = {row[0]: row for row in _rows(mounted, 5)}
-    points = set()
-    for _, parent, device, root, point in (row[:5] for row in mounts.values()):
-        above = mounts.get(parent)
-        if above is not None and above[2] == device:
-            path, upper = _path_in(point), _path_in(above[4])
-            if path.is_relative_to(upper) and _path_in(root) == _path_in(above[3]) / path.relative_to(upper):
-                continue
-        points.add(_path_in(point))
-    return points
-
-
-def _rows(table: Path, fields_min: int) -> list[list[str]]:
-    try:
-        lines = os.fsdecode(table.read_bytes()).splitlines()
-    except OSError:
-        return []
-    rows = [line.split() for line in lines if not line.lstrip().startswith("#")]
-    return [row for row in rows if len(row) >= fields_min]
-
-
-def _path_in(field: str) -> Path:
-    return Path(_OCTAL.sub(lambda found: chr(int(found[1], 8)), field))
