@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 
 from mys3d import limits
 from mys3d.cluster_settings import WriteQuorum
-from mys3d.model.members import Member
+from mys3d.model.members import Layout, Member
 from mys3d.model.names import NodeId
 
 K = TypeVar("K")
@@ -51,6 +51,20 @@ def mirrors_per_node(replicas: int, survive: int) -> int:
     """
     copies = copies_per_node(replicas, survive)
     return max(copies, 2) if survive and replicas < limits.replicas_max else copies
+
+
+def replicas_of(layout: Layout) -> int:
+    """How many homes a blob can count on: during a layout change, the smaller number."""
+    return min(len(table[0]) for table in (layout.base, layout.target) if table)
+
+
+def usable_bytes(sizes: Sequence[int], copies: int) -> int:
+    """How much fits on disks of these sizes with `copies` copies on different disks.
+
+    It is the largest U with sum(min(size, U)) >= copies * U: no disk can hold more than one copy of everything.
+    """
+    descending = sorted(sizes, reverse=True)
+    return min(sum(descending[count:]) // (copies - count) for count in range(copies))
 
 
 def next_layout(

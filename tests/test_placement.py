@@ -10,9 +10,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from mys3d.limits import partitions_count
-from mys3d.model.members import Addresses, Member, MemberState
-from mys3d.model.names import LogIndex, NodeId
-from mys3d.placement import copies_per_node, mirrors_per_node, next_layout, replicas_count, write_quorum
+from mys3d.model.members import Addresses, Layout, Member, MemberState
+from mys3d.model.names import Epoch, LogIndex, NodeId
+from mys3d.placement import (
+    copies_per_node,
+    mirrors_per_node,
+    next_layout,
+    replicas_count,
+    replicas_of,
+    usable_bytes,
+    write_quorum,
+)
 
 
 def member(name, zone, capacity=1):
@@ -176,3 +184,25 @@ def _cpu(work):
 )
 def test_disks_take_the_copies_for_which_there_is_no_machine(replicas, survive, copies, mirrors) -> None:
     assert (copies_per_node(replicas, survive), mirrors_per_node(replicas, survive)) == (copies, mirrors)
+
+
+@pytest.mark.parametrize(
+    ("sizes", "copies", "usable"),
+    [
+        ([10, 10, 20], 2, 20),
+        ([10, 80], 2, 10),
+        ([30] * 4, 3, 40),
+        ([10, 10, 90, 90], 3, 20),
+        ([5, 7], 1, 12),
+        ([9], 2, 0),
+    ],
+)
+def test_a_disk_holds_at_most_one_copy_of_everything(sizes: list[int], copies: int, usable: int) -> None:
+    assert usable_bytes(sizes, copies) == usable
+
+
+@pytest.mark.parametrize(("base", "target", "replicas"), [(2, 0, 2), (1, 2, 1), (3, 2, 2)])
+def test_during_a_layout_change_the_smaller_number_of_homes_counts(base: int, target: int, replicas: int) -> None:
+    homes = tuple(NodeId(name) for name in "abc")
+    layout = Layout(1, Epoch(1), Epoch(0), LogIndex(0), (homes[:base],), (homes[:target],) if target else ())
+    assert replicas_of(layout) == replicas
