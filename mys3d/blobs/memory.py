@@ -25,12 +25,13 @@ class MemoryBlobs:
         self.refusal: str | None = None  # None: puts are accepted
         self.is_offline = False
         self.touches: dict[Digest, GcEpoch] = {}
+        self.disks_min: dict[Digest, int] = {}  # the most that was asked for; there is one disk all the same
         self._newest = GcEpoch(0)  # newest touch of any blob
         self._blobs: dict[Digest, bytes] = {}
         self._used_bytes = 0
         self._listeners: list[Callable[[], None]] = []
 
-    async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
+    async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:
         await trio.lowlevel.checkpoint()
         if self.refusal is not None or self.is_offline:
             raise Unavailable(self.refusal or "the directory is offline")
@@ -39,6 +40,7 @@ class MemoryBlobs:
         if self._used_bytes + len(whole) > self.size_bytes:
             raise Unavailable("the disk is full")
         self.touch(digest, touch)
+        self.disks_min[digest] = max(disks_min, self.disks_min.get(digest, 1))
         if not self.holds(digest):
             self._blobs[digest] = whole
             self._used_bytes += len(whole)
@@ -58,7 +60,7 @@ class MemoryBlobs:
         assert 0 <= start <= stop, f"expected a range of bytes, found [{start}, {stop})"
         return whole[start:stop]
 
-    async def have(self, digest: Digest, touch: GcEpoch) -> bool:
+    async def have(self, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
         await trio.lowlevel.checkpoint()
         if not self.holds(digest):
             return False
@@ -66,6 +68,7 @@ class MemoryBlobs:
             self.lose(digest)
             return False
         self.touch(digest, touch)
+        self.disks_min[digest] = max(disks_min, self.disks_min.get(digest, 1))
         return True
 
     def forget(self, digest: Digest, touch_max: GcEpoch) -> bool:
@@ -73,6 +76,7 @@ class MemoryBlobs:
             return False
         self.lose(digest)
         self.touches.pop(digest, None)
+        self.disks_min.pop(digest, None)
         return True
 
     async def reclaim(self, *, purges: bool) -> list[str]:

@@ -252,7 +252,7 @@ class BlobStore:
     def _miss(self, folder: Path, why: str) -> None:
         self._absent[folder] = DirectoryUsage(str(folder), 0, 0, 0, 0, False, why)
 
-    async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
+    async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:
         self._newest_touch = max(self._newest_touch, touch)
         length = sum(map(len, data))
         assert 0 < length <= limits.blob_bytes_max, f"a blob has 1 byte to 4 MiB, found {length}"
@@ -311,7 +311,7 @@ class BlobStore:
             raise refusal
         return None
 
-    async def have(self, digest: Digest, touch: GcEpoch) -> bool:
+    async def have(self, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
         await trio.lowlevel.checkpoint()
         self._newest_touch = max(self._newest_touch, touch)
         for depot in self.depots:

@@ -27,6 +27,10 @@ from mys3d.model.scrub import ScrubAction, ScrubReport
 from mys3d.policy.decide import ANONYMOUS, Verdict
 from mys3d.policy.facts import Principal
 from mys3d.policy.work import Budget
+from mys3d.ports.disks import Disks as Disks
+from mys3d.ports.disks import Misplaced as Misplaced
+from mys3d.ports.disks import NewDisk as NewDisk
+from mys3d.ports.disks import NoDisks
 from mys3d.ports.outside import Http as Http
 from mys3d.ports.outside import HttpAnswer as HttpAnswer
 from mys3d.ports.outside import HttpRequest as HttpRequest
@@ -152,11 +156,13 @@ class Blobs(Protocol):
     """The blobs of this node. A directory that is offline holds nothing: its remaining blobs can be read, but do not
     count."""
 
-    async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
+    async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:
         """Make the blob durable (fdatasynced) before returning; `data` is its pieces in order, already verified to
         be `digest` by the caller, whose bytes no one changes afterwards: a put that is cancelled may go on being
         written. A blob that is held and was verified is not written again. Raises Unavailable (disk full, directory
-        offline)."""
+        offline).
+
+        It is kept on `Disks.copies_count` disks, or on `disks_min` if that is more; on all, if fewer are in service."""
         ...
 
     async def put_many(self, blobs: Sequence[tuple[Digest, bytes]], touch: GcEpoch) -> None:
@@ -172,9 +178,9 @@ class Blobs(Protocol):
         the loop without yielding, others in a thread."""
         ...
 
-    async def have(self, digest: Digest, touch: GcEpoch) -> bool:
-        """True when the blob is held, durable and verified within the last 24 h (it is verified now when it was not).
-        A held blob is touched at `touch`."""
+    async def have(self, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
+        """True when the blob is held, durable and verified within the last 24 h (it is verified now when it was not),
+        on as many disks as after a `put`: lacking copies are made now. A held blob is touched at `touch`."""
         ...
 
     def forget(self, digest: Digest, touch_max: GcEpoch) -> bool:
@@ -523,6 +529,7 @@ class Ports:
     carrier: Carrier = field(default_factory=NoCarrier)
     pace: Pace = field(default_factory=Pace)
     garbage: Garbage = field(default_factory=Garbage)
+    disks: Disks = field(default_factory=NoDisks)
     copies: DiskCopies = field(default_factory=DiskCopies)
     mirrors: Callable[[], Mirrors] = Mirrors
     duties: dict[str, Work] = field(default_factory=dict)  # by name

@@ -58,6 +58,8 @@ class DirectoryUsage:
     reclaimable_bytes: int = 0  # of deleted blobs that still take room in its volumes
     disk: str = ""  # the same for directories that fail together (`devices.disk_of`); empty: it is not known
     is_leaving: bool = False  # an operator removes it: it takes no new blobs, and gives its own to the others
+    errors_count: int = 0  # calls to its disk that failed or hung since the start of the node
+    held_bytes: int = 0  # that its blobs take
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +71,7 @@ class DiskUsage:
     blobs_count: int
     is_writable: bool
     directories: tuple[DirectoryUsage, ...] = ()
+    copies_count: int = 1  # disks that a put writes to now; the numbers above count every copy
 
 
 @dataclass(slots=True)

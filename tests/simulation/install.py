@@ -236,16 +236,16 @@ def _noting_journals_put_aside(put_aside: Callable[[object], None]) -> Callable[
 
 
 def _noting_puts(put: Callable[..., Awaitable[None]]) -> Callable[..., Awaitable[None]]:
-    async def wrapped(blobs: BlobStore, digest: Digest, data: object, touch: GcEpoch) -> None:
-        await put(blobs, digest, data, touch)
+    async def wrapped(blobs: BlobStore, digest: Digest, data: object, touch: GcEpoch, disks_min: int = 1) -> None:
+        await put(blobs, digest, data, touch, disks_min)
         HERE.get().promises.held(digest, touch)
 
     return wrapped
 
 
 def _noting_answers(have: Callable[..., Awaitable[bool]]) -> Callable[..., Awaitable[bool]]:
-    async def wrapped(blobs: BlobStore, digest: Digest, touch: GcEpoch) -> bool:
-        found = await have(blobs, digest, touch)
+    async def wrapped(blobs: BlobStore, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
+        found = await have(blobs, digest, touch, disks_min)
         if found:
             HERE.get().promises.held(digest, touch)
         return found

@@ -1,0 +1,179 @@
+"""The disks of this node, and the copies on them.        Floor: ports. Called by: duties, admin, node; kept by: blobs.
+
+Law: every change is on the roster before its call returns, so it outlasts a restart with the same configuration. Paths
+are absolute. A directory is named by `DirectoryUsage.path`, or by the directory around it.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple, NoReturn, Protocol
+
+from mys3d.errors import Reason, Rejected
+from mys3d.model.body import BlobRef
+from mys3d.model.names import GcEpoch, Partition
+
+# Called with a partition (None: all), and the number of copies that any of its blobs may have lost. 0: none is lost,
+# but some may be surplus or in the wrong place.
+Suspicion = Callable[[Partition | None, int], None]
+
+
+@dataclass(frozen=True, slots=True)
+class NewDisk:
+    """A place that could become a directory of this node."""
+
+    path: str  # of the directory: the given path, or `blobs` in it if the others have that name
+    disk: str
+    size_bytes: int
+    room_bytes: int
+    doubts: tuple[str, ...] = ()  # why it is refused unless the operator insists
+
+
+class Misplaced(NamedTuple):
+    """A blob whose copies are not as wanted. If none is lacking or to be moved, one is surplus."""
+
+    blob: BlobRef
+    disks_count: int  # in service, that hold it
+    lacking_count: int  # copies that further disks in service should have
+    moving_count: int  # copies that belong into another directory
+
+
+class Disks(Protocol):
+    """The directories for blobs. A refused change raises Rejected, with a sentence for the operator:
+
+    INVALID_COMMAND: the path is unknown, foreign or not empty. PRECONDITION_FAILED: a doubt that `insists` overrides.
+    STILL_NEEDED: the other directories cannot take the place of this one. If a disk fails, it raises Unavailable.
+    """
+
+    @property
+    def copies_count(self) -> int:
+        """On how many disks each blob is wanted, even if fewer are in service."""
+        ...
+
+    def want(self, copies_count: int, mirrors_count: int) -> None:
+        """Keep so many copies, from the puts that are running now on. With more than one mirror, every disk keeps the
+        reserve for one."""
+        ...
+
+    async def inspect(self, path: str, replaced: str = "") -> NewDisk:
+        """Check a path as `add` or `replace` would, and change nothing."""
+        ...
+
+    async def add(self, path: str, capacity_bytes: int | None = None, *, insists: bool = False) -> None:
+        """Take a new directory into service. `capacity_bytes` is its weight; None: the size of its file system."""
+        ...
+
+    async def replace(self, old: str, new: str, *, insists: bool = False) -> None:
+        """Add `new` and remove `old`. The path of a failed directory may be both; if its disk is back, its blobs count
+        again."""
+        ...
+
+    def check_removal(self, path: str) -> None:
+        """Raise what `remove` would, and change nothing."""
+        ...
+
+    async def remove(self, path: str) -> None:
+        """Begin to empty a directory: it `is_leaving` until `finish_removal`. A failed one is forgotten at once."""
+        ...
+
+    async def cancel_removal(self, path: str) -> None: ...
+
+    async def finish_removal(self, path: str) -> bool:
+        """Give up a directory that is leaving, and delete its files. False: it holds blobs, or is not leaving."""
+        ...
+
+    def fail(self, path: str, why: str) -> None:
+        """Take a directory out of service. Does nothing for a path that is none in service."""
+        ...
+
+    async def release_failed(self) -> None:
+        """Close the files of failed directories, so that their disks can be unmounted. They are not read any more."""
+        ...
+
+    def subscribe(self, listener: Callable[[], None]) -> None:
+        """Call `listener` on the loop when a directory came, went, failed, or began or ceased to leave. It must not
+        raise, block or await."""
+        ...
+
+    def subscribe_suspicions(self, listener: Suspicion) -> None:
+        """As `subscribe`, whenever the result of a `compare` may be outdated. It is called before `Blobs.usage` shows
+        a loss."""
+        ...
+
+    @property
+    def requests_count(self) -> int:
+        """Reads and writes of blobs since the start, without those of `copy` and `tidy`."""
+        ...
+
+    async def compare(self, partitions: Sequence[Partition]) -> list[Misplaced]:
+        """Compare the indexes of all directories. A blob that is being put does not count as lacking: the put makes
+        its copies, or raises a suspicion. Raises Unavailable."""
+        ...
+
+    async def copy(self, blobs: Sequence[BlobRef]) -> None:
+        """Make the copies that these blobs lack, without touching them. They are in memory together.
+
+        Raises Unavailable if some could not be made."""
+        ...
+
+    async def tidy(self, blobs: Sequence[BlobRef], touch_max: GcEpoch | None) -> None:
+        """Move copies to where they belong, and drop the others once those that stay are verified. A blob that was
+        touched after `touch_max` (None: every blob) stays on as many disks as it is.
+
+        Raises Unavailable if some could not be moved."""
+        ...
+
+
+class NoDisks:
+    """For tests in which blobs are in memory: there is one disk, and it stays."""
+
+    copies_count = 1
+    requests_count = 0
+
+    def want(self, copies_count: int, mirrors_count: int) -> None:
+        self.copies_count = copies_count
+
+    async def inspect(self, path: str, replaced: str = "") -> NewDisk:
+        _refuse()
+
+    async def add(self, path: str, capacity_bytes: int | None = None, *, insists: bool = False) -> None:
+        _refuse()
+
+    async def replace(self, old: str, new: str, *, insists: bool = False) -> None:
+        _refuse()
+
+    def check_removal(self, path: str) -> None:
+        _refuse()
+
+    async def remove(self, path: str) -> None:
+        _refuse()
+
+    async def cancel_removal(self, path: str) -> None:
+        _refuse()
+
+    async def finish_removal(self, path: str) -> bool:
+        return False
+
+    def fail(self, path: str, why: str) -> None:
+        return
+
+    async def release_failed(self) -> None:
+        return
+
+    def subscribe(self, listener: Callable[[], None]) -> None:
+        return
+
+    def subscribe_suspicions(self, listener: Suspicion) -> None:
+        return
+
+    async def compare(self, partitions: Sequence[Partition]) -> list[Misplaced]:
+        return []
+
+    async def copy(self, blobs: Sequence[BlobRef]) -> None:
+        return
+
+    async def tidy(self, blobs: Sequence[BlobRef], touch_max: GcEpoch | None) -> None:
+        return
+
+
+def _refuse() -> NoReturn:
+    raise Rejected(Reason.INVALID_COMMAND, "this node keeps its blobs in memory, and has no directories")
