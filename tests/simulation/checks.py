@@ -52,6 +52,13 @@ class Laws:
         self.durable.setdefault(node, set()).update(digests)
         self.rotten.setdefault(node, set()).difference_update(digests)
 
+    def held(self, node: "SimulatedNode", digest: Digest, owed: int) -> None:
+        """A node says that it holds a blob, for a write that began when it owed so many copies on its disks."""
+
+    def quorum(self, digest: Digest, homes_count: int) -> int:
+        """How many nodes must hold a blob that a commit names."""
+        return write_quorum(homes_count)
+
     def watch(self, node: "SimulatedNode") -> None:
         """Watch a node that has just started. What it forgot shortly before a crash may have come back, whole."""
         blobs = node.node.blobs
@@ -73,7 +80,7 @@ class Laws:
         for digest in sorted(before - self.in_rows):
             copies, partition = self._copies(digest), digests.partition_of(digest)
             homes_count = min(len(layout.base[partition]), len(layout.homes(partition)))
-            if queries.references_count(reader, digest) and copies < write_quorum(homes_count):
+            if queries.references_count(reader, digest) and copies < self.quorum(digest, homes_count):
                 self.note(f"the registry dropped blob {digest.hex()[:8]}, which {copies} nodes hold durably")
 
     def _blobs_before_commit(self, node: "SimulatedNode", entry: AppliedEntry) -> None:
@@ -81,7 +88,6 @@ class Laws:
             return  # refused, or a proposal that came twice: it gets the outcome of the first time
         layout = queries.layout(node.rows())
         for digest in _named(entry):
-            self.named_at[digest] = self.now()
             partition = digests.partition_of(digest)
             # A commit from before a change began was pushed to the old homes, which may be fewer.
             is_new = entry.command.layout_epoch == layout.epoch
@@ -89,9 +95,10 @@ class Laws:
             copies = self._copies(digest)
             if isinstance(entry.command, PutObject) and entry.command.data:
                 self.in_rows.add(digest)
-                copies = sum(each.promises.synced_max >= entry.index for each in self.nodes)
-            if copies < write_quorum(len(homes)):
+                copies = sum(each.promises.synced_max >= entry.index for each in self.nodes if not each.is_witness)
+            if copies < self.quorum(digest, len(homes)):
                 self.note(f"entry {entry.index} names blob {digest.hex()[:8]}, which {copies} nodes hold durably")
+            self.named_at[digest] = self.now()
 
     def forgot(self, node: "SimulatedNode", digest: Digest) -> None:
         """References first, blobs last; an old home keeps its copy until the new ones hold the blob.

@@ -36,6 +36,7 @@ T = TypeVar("T")
 Nodes = Sequence[SimulatedNode]
 
 KINDS = ("healthy", "safe to stop", *("can lose nodes", "can lose a zone") * 2)  # the bolder ones come first more often
+READS_CONTINUE = "reads continue"
 NOTICE_SECONDS = limits.peer_silence_seconds + limits.peer_ping_seconds
 FRESH_SECONDS = limits.repair_grace_seconds + 1.0  # after its commit, the third copy of a blob may be on its way
 RECOVERY_SECONDS = 20.0  # after a loss, requests may be refused for so long
@@ -70,18 +71,18 @@ class Claims:
         self.counts: Counter[str] = Counter()
         self._world = world
         self._dice = Random(world.dice.random())
-        self._turn = trio.Lock()
+        self.turn = trio.Lock()  # held by whoever needs a hold
 
     async def run(self) -> None:
         """Test a claim now and then, until `finish`."""
         while True:
             await trio.sleep(self._dice.uniform(0.5, 1.5) * self._world.profile.claims_seconds)
-            async with self._turn:
+            async with self.turn:
                 await self._test_one()
 
     async def finish(self) -> None:
         """Wait for the test that is running; no other one begins."""
-        await self._turn.acquire()
+        await self.turn.acquire()
 
     async def _test_one(self) -> None:
         world = self._world
@@ -105,10 +106,10 @@ class Claims:
     async def _find_claim(self) -> Claim | None:
         """Ask one node after the other until one promises something. Of its promises any one is returned."""
         for node in self._shuffled(self._world.nodes):
-            asked_at, told = trio.current_time(), await _status(node)
+            asked_at, told = trio.current_time(), await status_of(node)
             if told is None:
                 continue
-            for kind in dict.fromkeys(self._shuffled(KINDS)):
+            for kind in dict.fromkeys(self._shuffled(self._world.claim_kinds)):
                 victims = await self._victims(kind, node, told)
                 if victims is not None:
                     if kind == "can lose nodes":
@@ -134,6 +135,9 @@ class Claims:
             return () if told.health == "healthy" else None
         if kind == "can lose nodes":
             return self._worst(list(combinations(running, told.tolerance.nodes))) if told.tolerance.nodes > 0 else None
+        if kind == READS_CONTINUE:
+            lost_count = told.tolerance.nodes_for_reads
+            return self._worst(list(combinations(running, lost_count))) if lost_count > 0 else None
         if kind == "can lose a zone":
             zones = combinations(sorted({node.hardware.zone for node in running}), told.tolerance.zones)
             choices = [[node for node in running if node.hardware.zone in lost] for lost in zones]
@@ -207,7 +211,7 @@ class Claims:
         world = self._world
         reads = {key: partial(read_key, world, key=key) for key in KEYS}
         reads |= {key: world.archive.reading(key) for key in world.archive.kept}
-        steps = {"a new object": partial(world.archive.put, node)}
+        steps = {} if claim.kind == READS_CONTINUE else {"a new object": partial(world.archive.put, node)}
         steps |= {key: partial(attempt, node, read) for key, read in reads.items()}
         for name, step in steps.items():
             for attempt_number in count():
@@ -247,7 +251,7 @@ class Claims:
         """The copies on a dead home count as missing, unless they are rebuilt first."""
         until = trio.current_time() + COUNTING_SECONDS
         while self._lacks_copies(claim.victims):
-            is_last, told = trio.current_time() >= until, await _status(witness)
+            is_last, told = trio.current_time() >= until, await status_of(witness)
             if told is not None and told.copies.missing_blobs > 0:
                 self.counts["missing copies"] += 1
                 return
@@ -276,10 +280,10 @@ class Claims:
     async def expect_health(self) -> None:
         """There is no fault: every node must come to say "healthy", and how much such a cluster can lose."""
         nodes = self._world.nodes
-        wanted = full_tolerance([node.hardware.zone for node in nodes])
+        wanted = self._world.full_tolerance()
         until = trio.current_time() + HEALTH_SECONDS
         for node in nodes:
-            while not _promises(told := await _status(node), *wanted):
+            while not _promises(told := await status_of(node), *wanted):
                 if trio.current_time() >= until:
                     said = "nothing" if told is None else f"{told.health}, {told.sentence}, {told.tolerance}"
                     self._world.laws.note(
@@ -325,7 +329,7 @@ def _names(nodes: Nodes) -> str:
     return ", ".join(node.id[:4] for node in nodes)
 
 
-async def _status(node: SimulatedNode) -> ClusterStatus | None:
+async def status_of(node: SimulatedNode) -> ClusterStatus | None:
     return await _ask(node, status.cluster_status)
 
 

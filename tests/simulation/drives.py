@@ -53,6 +53,7 @@ class SystemDisk(Disk):
         super().__init__(root, dice)
         self.drives: dict[str, Drive] = {}  # that are mounted, by the name of their mount point
         self.cut_after_area = ""  # `trouble.calls_left` counts only from the next call in this area on
+        self.last_area = ""  # of the last call that changed something
         self.parked_count = 0  # threads that wait for a drive
         self._unmounted: list[Drive] = []  # while the node runs: it may still have files open there
 
@@ -115,6 +116,7 @@ class SystemDisk(Disk):
                 drive.fail(Failure.DEAD)
 
     def _is_last_call(self, area: str) -> bool:
+        self.last_area = area or self.last_area
         if self.cut_after_area not in ("", area):
             return False
         self.cut_after_area = ""

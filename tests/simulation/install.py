@@ -12,7 +12,7 @@ import secrets
 import shutil
 import sys
 import threading
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,7 +24,7 @@ import trio
 from trio._core import _run
 
 import mys3d
-from mys3d import limits
+from mys3d import devices, limits
 from mys3d.blobs import volume
 from mys3d.blobs.committer import Committer
 from mys3d.blobs.footprint import Holes
@@ -170,6 +170,7 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         patches.set(Index, "forget", _told_of(Index.forget))
         for holder, name, wrap in PROMISING:
             patches.set(holder, name, wrap(getattr(holder, name)))
+        patches.set(devices, "_text_of", lambda _: "")  # the tables of the real machine say nothing about these
         patches.set(identities, "_check_certificate", lambda _: None)
         for module, functions in ((pki, papers.PKI), (cluster_keys, papers.ENVELOPES)):
             for name, value in functions.items():
@@ -237,17 +238,31 @@ def _noting_journals_put_aside(put_aside: Callable[[object], None]) -> Callable[
 
 def _noting_puts(put: Callable[..., Awaitable[None]]) -> Callable[..., Awaitable[None]]:
     async def wrapped(blobs: BlobStore, digest: Digest, data: object, touch: GcEpoch, disks_min: int = 1) -> None:
+        host, owed = HERE.get(), HERE.get().copies_owed()
         await put(blobs, digest, data, touch, disks_min)
-        HERE.get().promises.held(digest, touch)
+        host.promises.held(digest, touch)
+        host.laws.held(host, digest, owed)
+
+    return wrapped
+
+
+def _noting_batches(put_many: Callable[..., Awaitable[None]]) -> Callable[..., Awaitable[None]]:
+    async def wrapped(blobs: BlobStore, batch: Sequence[tuple[Digest, bytes]], *rest: object) -> None:
+        host, owed = HERE.get(), HERE.get().copies_owed()
+        await put_many(blobs, batch, *rest)
+        for digest, _ in batch:
+            host.laws.held(host, digest, owed)
 
     return wrapped
 
 
 def _noting_answers(have: Callable[..., Awaitable[bool]]) -> Callable[..., Awaitable[bool]]:
     async def wrapped(blobs: BlobStore, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
+        host, owed = HERE.get(), HERE.get().copies_owed()
         found = await have(blobs, digest, touch, disks_min)
         if found:
-            HERE.get().promises.held(digest, touch)
+            host.promises.held(digest, touch)
+            host.laws.held(host, digest, owed)
         return found
 
     return wrapped
@@ -270,6 +285,7 @@ PROMISING = (
     (FileDisk, "load", _noting_loads),
     (rebirth, "put_aside", _noting_journals_put_aside),
     (BlobStore, "put", _noting_puts),
+    (BlobStore, "put_many", _noting_batches),
     (BlobStore, "have", _noting_answers),
     (BlobStore, "forget", _noting_deletions),
 )

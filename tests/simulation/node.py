@@ -99,7 +99,7 @@ async def serve_front(
 ) -> None:
     """`web.serve.serve_front`: from here on clients reach the node."""
     host = HERE.get()
-    host.services = services
+    host.began_to_serve(services)
     task_status.started(Bound((), ()))
     try:
         await shutdown.wait()
@@ -147,6 +147,7 @@ class SimulatedNode:
     laws: Laws
     profile: Profile
     hardware: Hardware
+    is_witness: bool = False
     services: Services | None = None
     node: life.Node | None = None  # the product's, while it lives
     lives_count: int = 0
@@ -162,7 +163,7 @@ class SimulatedNode:
 
     def __post_init__(self) -> None:
         root = f"{ROOT}{self.id[:4]}-{self.number}"
-        self.disk = Disk(root, Random(self.dice.random()))
+        self.disk = self._made_disk(root)
         self.disk.flush_chance = self.profile.flush_chance
         self.disk.blobs_bytes, self.disk.frees_holes = self.hardware.blobs_disk_bytes, self.hardware.frees_holes
         self.network.line(self.id).bytes_per_second = self.hardware.link_bytes_per_second
@@ -170,6 +171,9 @@ class SimulatedNode:
         self.disk.on_power_cut = lambda: self.crash(power=True)
         DISKS[root[len(ROOT) :]] = self.disk
         self.config = self._configured(SimulatedPath(root) / "data")
+
+    def _made_disk(self, root: str) -> Disk:
+        return Disk(root, Random(self.dice.random()))
 
     def _configured(self, data: SimulatedPath) -> NodeConfig:
         """What an operator would write, on the simulated disk."""
@@ -235,6 +239,13 @@ class SimulatedNode:
     async def _run(self) -> None:
         identity = identities.load(self.config.data)
         await running._live(self.config, identity, self.stop, None)
+
+    def began_to_serve(self, services: Services) -> None:
+        self.services = services
+
+    def copies_owed(self) -> int:
+        """On how many of its disks a blob must be before it is acknowledged now."""
+        return 1
 
     def crash(self, *, power: bool) -> None:
         """Stop at this instant: nothing leaves the node any more. `power`: its page cache is gone too."""

@@ -80,7 +80,7 @@ def simulate(
         world.counts(),
         list(dict.fromkeys(world.problems)),
     )
-    verdict.claims = dict(sorted(world.claims.counts.items()))
+    verdict.claims = dict(sorted(world.tested().items()))
     return verdict
 
 

@@ -7,6 +7,7 @@ clients were told.
 
 import contextlib
 import errno
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import permutations
 from random import Random
@@ -29,7 +30,7 @@ from mys3d.registry.levels import LEVEL
 from tests.simulation import papers, rocks
 from tests.simulation.archive import Archive, attempt
 from tests.simulation.checks import Laws, different_registries, leaks
-from tests.simulation.claims import Claims, voters_count
+from tests.simulation.claims import KINDS, Claims, full_tolerance, voters_count
 from tests.simulation.departures import Departures
 from tests.simulation.history import History, wrong_answers
 from tests.simulation.hold import Hold
@@ -56,6 +57,9 @@ Say = Callable[[str], None]
 
 
 class World:
+    claim_kinds = KINDS
+    _make_laws = Laws
+
     def __init__(self, dice: Random, seconds: float, say: Say, profile: Profile, *, is_hunting: bool = False) -> None:
         """`is_hunting`: the first broken promise ends the run, which then says nothing about the others."""
         self.problems: list[str] = []
@@ -68,12 +72,12 @@ class World:
         self.profile = profile
         self._is_hunting = is_hunting
         self._seconds = seconds
-        self._say = say
+        self.say = say
         self._seen: list[tuple[str, int, int]] = []
         self.storm: Storm | None = None
         self.joins_count = 0
         self.departures = Departures(self)
-        self.laws = Laws(self.nodes, self.problems, now=trio.current_time)
+        self.laws = self._make_laws(self.nodes, self.problems, now=trio.current_time)
         self.hold, self.clients_pause = Hold(), Hold()
         self.archive = Archive(self)
         self.rebuilds = Rebuilds(self)
@@ -94,6 +98,13 @@ class World:
             "events": self.trace.events_count,
         }
 
+    def tested(self) -> Counter[str]:
+        """How often each kind of promise was put to the test."""
+        return self.claims.counts
+
+    def full_tolerance(self) -> tuple[int, int]:
+        return full_tolerance([node.hardware.zone for node in self.nodes])
+
     async def run(self) -> None:
         rocks.ON_WRITE.append(self._note_rows)
         async with trio.open_nursery() as nursery:
@@ -106,33 +117,25 @@ class World:
                     node.is_retired = True
                     node.crash(power=False)
                 with trio.CancelScope(shield=True):
-                    await _until(lambda: not any(node.is_up for node in self.nodes), 60.0)
+                    await until(lambda: not any(node.is_up for node in self.nodes), 60.0)
                 nursery.cancel_scope.cancel()
 
     async def _tell_the_story(self) -> None:
         await self._found()
         for _ in self._zones[1:]:
             await self.join()
-        await _until(self.is_grown, FORM_SECONDS_MAX)
-        self._say(f"{trio.current_time():7.1f} s  nodes in the zones {self._zones}")
+        await until(self.is_grown, FORM_SECONDS_MAX)
+        self.say(f"{trio.current_time():7.1f} s  nodes in the zones {self._zones}")
         for node in self.nodes:
-            self._say(f"           {node.id[:4]}: {node.hardware}")
+            self.say(f"           {node.id[:4]}: {node.hardware}")
         self.storm = Storm(self)
         self.nursery.start_soon(self._operate)
         async with trio.open_nursery() as weather:
-            bodies = Bodies(self.dice, self.profile.blocks_count)
-            for number in range(self.profile.clients_count):
-                weather.start_soon(Client(number, self, bodies).run)
-            weather.start_soon(self.archive.run)
-            weather.start_soon(self.rebuilds.watch)
-            self.storm.begin(weather)
-            weather.start_soon(self.claims.run)
-            for _ in range(self.profile.rotators_count):
-                weather.start_soon(self._rotate)
+            self._begin_weather(weather)
             looks_count = 100 if self._is_hunting else 10
             for _ in range(looks_count):
                 await trio.sleep(self._seconds / looks_count)
-                self._say(f"{trio.current_time():7.1f} s  {self.history.counts()}")
+                self.say(f"{trio.current_time():7.1f} s  {self.history.counts()}")
                 if self.problems:
                     break  # the verdict is known, and a broken cluster makes a long run
             if not self._is_found():
@@ -144,6 +147,17 @@ class World:
         if not self._is_found():
             await self._judge()
 
+    def _begin_weather(self, weather: trio.Nursery) -> None:
+        bodies = Bodies(self.dice, self.profile.blocks_count)
+        for number in range(self.profile.clients_count):
+            weather.start_soon(Client(number, self, bodies).run)
+        weather.start_soon(self.archive.run)
+        weather.start_soon(self.rebuilds.watch)
+        self.storm.begin(weather)
+        weather.start_soon(self.claims.run)
+        for _ in range(self.profile.rotators_count):
+            weather.start_soon(self._rotate)
+
     def _is_found(self) -> bool:
         return self._is_hunting and bool(self.problems)
 
@@ -154,9 +168,11 @@ class World:
         number = self.joins_count
         name, dice = NodeId(f"{number:x}" * 32), Random(self.dice.random())
         zone = self._zones[number - 1] if number <= len(self._zones) else dice.choice(self._zones)
-        node = SimulatedNode(name, number, self.network, dice, self.laws, self.profile, self._fleet.machine(dice, zone))
-        self.nodes.append(node)
+        self.nodes.append(node := self._new_node(name, number, dice, zone))
         return node
+
+    def _new_node(self, name: NodeId, number: int, dice: Random, zone: str) -> SimulatedNode:
+        return SimulatedNode(name, number, self.network, dice, self.laws, self.profile, self._fleet.machine(dice, zone))
 
     async def _found(self) -> None:
         first = self._make()
@@ -167,7 +183,7 @@ class World:
             ports = first.ports
             return ports is not None and queries.bucket(ports.registry.view(), BucketName(BUCKET)) is not None
 
-        await _until(is_founded, FORM_SECONDS_MAX)
+        await until(is_founded, FORM_SECONDS_MAX)
         vault = first.node.keys.vault
         for number in range(ACCESS_KEYS_COUNT):
             name = AccessKey(f"KEY{number}")
@@ -317,7 +333,7 @@ class World:
         return max(each.applied() for each in self.nodes) - node.applied() <= NEAR_ENTRIES
 
     def _ids(self) -> set[NodeId]:
-        return {node.id for node in self.nodes}
+        return {node.id for node in self.nodes if not node.is_witness}
 
     # --- the end
 
@@ -328,12 +344,12 @@ class World:
         patience = 5.0 if self.problems else HEAL_SECONDS_MAX
         try:
             await self._delete_fillers(patience)
-            await _until(self.rebuilds.is_done, patience, every=0.5)
-            await _until(lambda: not self.departures.nodes, patience, every=0.5)
+            await until(self.rebuilds.is_done, patience, every=0.5)
+            await until(lambda: not self.departures.nodes, patience, every=0.5)
             with self.clients_pause.on() if self.profile.is_saturated else contextlib.nullcontext():
-                await _until(lambda: not self.lacking(), patience, every=0.5)
+                await until(lambda: not self.lacking(), patience, every=0.5)
             self.storm.wipe_at_next_acknowledgement()
-            await _until(lambda: not self.storm.is_wipe_due, patience, every=0.001)
+            await until(lambda: not self.storm.is_wipe_due, patience, every=0.001)
         except Unavailable as error:
             self.problems.append(
                 f"copies did not come back, or no put was acknowledged any more: {error} {self.describe()}"
@@ -360,11 +376,11 @@ class World:
         self.storm.calm_down()
         patience = 10.0 if self.problems else HEAL_SECONDS_MAX
         try:
-            await _until(lambda: all(node.ports is not None for node in self.nodes), patience)
+            await until(lambda: all(node.ports is not None for node in self.nodes), patience)
             for node in self.nodes:
                 await self._pass_barrier(node)
             await trio.sleep(DOUBT_SECONDS)
-            await _until(self._is_level, patience, every=0.5)
+            await until(self._is_level, patience, every=0.5)
         except Unavailable as error:
             self.problems.append(f"after the last fault the cluster did not come to rest: {error}")
             self.problems += self.lacking()[:5]
@@ -419,7 +435,7 @@ class World:
                     await self.departures.remove(node)
             await self.claims.expect_health()
         try:
-            await _until(lambda: not self._leaks(), HEAL_SECONDS_MAX, every=1.0)
+            await until(lambda: not self._leaks(), HEAL_SECONDS_MAX, every=1.0)
         except Unavailable:
             self.problems += self._leaks()
         self.problems += [*wrong_answers(self.history, KEYS), *different_registries(self._seen)]
@@ -458,7 +474,7 @@ def told(error: BaseException) -> str:
     return f"{type(error).__name__}{where}: {error}"
 
 
-async def _until(is_true: Callable[[], bool], seconds: float, every: float = 0.05) -> None:
+async def until(is_true: Callable[[], bool], seconds: float, every: float = 0.05) -> None:
     """Wait for a condition. Raises Unavailable when it does not come true."""
     with trio.move_on_after(seconds):
         while not is_true():  # noqa: ASYNC110 # looks at disks and rows, which have no event
