@@ -16,9 +16,11 @@ from pathlib import Path
 from random import Random
 
 from tests.campaigns.sandbox import NotHere, run
+from tests.released.software import eventually
 
 SHUTDOWN = 0x8004587D  # EXT4_IOC_SHUTDOWN
 WITHOUT_FLUSHING = 2
+RELEASE_SECONDS = 30.0
 BLKIO = Path("/sys/fs/cgroup/blkio")
 SYNC_FILE_RANGE_WRITE = 2
 
@@ -42,11 +44,20 @@ class LoopDisk:
         self.mount()
 
     def mount(self) -> None:
+        """Mount it afresh.
+
+        The kernel may hold a file system for a moment after `umount`. `mount` would then reuse its loop device, and
+        give back the same one: shut down, or with all that it had not written.
+        """
+        eventually(
+            lambda: not run("losetup", "-j", str(self.image)), RELEASE_SECONDS, f"{self.image} is released", 0.02
+        )
         done = subprocess.run(
             ["mount", "-o", "loop", str(self.image), str(self.folder)], capture_output=True, text=True, check=False
         )
         if done.returncode != 0:
             raise NotHere(f"a loop device cannot be mounted here: {done.stderr.strip()}")
+        os.listdir(self.folder)  # raises EIO if it is still shut down
 
     def cut_power(self) -> None:
         """Lose what was not written yet. No process may have a file open."""

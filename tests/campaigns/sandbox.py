@@ -14,7 +14,7 @@ from pathlib import Path
 
 CLONE_NEWNS = 0x00020000
 CLONE_NEWNET = 0x40000000
-TOOLS = ("ip", "iptables", "tc", "mount", "umount", "mkfs.ext4", "fsfreeze", "setpriv")
+TOOLS = ("ip", "iptables", "tc", "mount", "umount", "mkfs.ext4", "losetup", "fsfreeze", "setpriv")
 PACKAGES = "apt-get install iproute2 iptables e2fsprogs util-linux"
 
 
