@@ -1,17 +1,22 @@
-"""How much a cluster holds, and how much more fits.        Floor: admin (pure). Called by: status.
+"""How much a cluster holds, and how much more fits.        Floor: admin (pure). Called by: status, plans.
 
-Law: free space is given in bytes of objects, after their copies and the reserve of each disk. It ends when the first
-node is full, because that node's partitions then lack a copy.
+Law: free space is given in bytes of objects, after their copies on machines and disks, and the reserve of each disk. It
+ends when the first home is full, because that node's partitions then lack a copy. A witness is the home of nothing.
 """
 
 from collections import Counter, defaultdict
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 
 import msgspec
 
+from mys3d import placement
+from mys3d.admin.redundancy import disk_name
 from mys3d.admin.reports import Reports
-from mys3d.duties.filling import room_bytes
+from mys3d.duties.filling import file_systems
 from mys3d.model.names import NodeId
-from mys3d.ports import DiskUsage
+from mys3d.placement import copies_per_node, replicas_count
+from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus
 
 
 class Space(msgspec.Struct, frozen=True):
@@ -32,6 +37,7 @@ def usable_bytes(reports: Reports) -> int:
     """Nodes at one address share their room, unless their directories are known to lie on different devices."""
     table = reports.layout.target or reports.layout.base
     partitions = Counter(node for homes in table for node in homes)
+    copies_count = reports.disk_copies_count
     disks = {node: answer.disk for node, answer in reports.answers.items() if partitions[node]}
     devices = {node: {each.device for each in disk.directories if not each.offline} for node, disk in disks.items()}
     by_host: dict[str, list[NodeId]] = defaultdict(list)
@@ -41,16 +47,60 @@ def usable_bytes(reports: Reports) -> int:
     for nodes in by_host.values():
         for node in disks.keys() & nodes:
             sharing = sum(partitions[other] for other in nodes if devices.get(other, devices[node]) == devices[node])
-            bounds.append(_room(disks[node]) * len(table) // partitions[node])
-            bounds.append(_shared_room(disks[node]) * len(table) // sharing)
+            room = _room(reports.answers[node], copies_count)
+            bounds.append(room * len(table) // partitions[node])
+            bounds.append(_shared_room(disks[node], room) * len(table) // sharing)
     return min(bounds, default=0)
 
 
-def _room(disk: DiskUsage) -> int:
-    """Older software reports only the free bytes."""
-    return (room_bytes(disk) or disk.free_bytes) if disk.is_writable else 0
+def capacity_bytes(machines: Sequence[Sequence[int]], survive: int) -> int:
+    """How many bytes of objects machines hold whose disks take these bytes of blobs.
+
+    From four machines on this is an upper bound: zones, and partitions that do not follow the capacities, lower it.
+    """
+    replicas = replicas_count(len(machines))
+    return fitting_bytes([fitting_bytes(disks, copies_per_node(replicas, survive)) for disks in machines], replicas)
 
 
-def _shared_room(disk: DiskUsage) -> int:
+def fitting_bytes(rooms: Collection[int], copies_count: int) -> int:
+    """How many bytes of objects fit on disks with these rooms. With fewer disks than copies, each has one."""
+    return placement.usable_bytes(list(rooms), min(copies_count, len(rooms))) if rooms else 0
+
+
+def rooms_of(usage: DiskUsage) -> dict[str, int]:
+    """The bytes that each disk of a node can still take. Disks that are out of service or leave are not listed."""
+    if not usage.directories:
+        return {"": usage.free_bytes}
+    rooms: dict[str, int] = defaultdict(int)
+    for each in file_systems(replace(usage, directories=staying)) if (staying := staying_of(usage)) else ():
+        rooms[disk_name(each)] += each.room_bytes
+    return dict(rooms)
+
+
+def capacities_of(usage: DiskUsage) -> dict[str, int]:
+    """As `rooms_of`, with the room that blobs take already, deleted ones included."""
+    capacities = rooms_of(usage)
+    for each in staying_of(usage):
+        capacities[disk_name(each)] += each.held_bytes + each.reclaimable_bytes
+    return capacities
+
+
+def staying_of(usage: DiskUsage) -> tuple[DirectoryUsage, ...]:
+    return tuple(each for each in usage.directories if not each.is_leaving and not each.offline)
+
+
+def _room(answer: NodeStatus, copies_count: int) -> int:
+    """What remains once the node has made the copies that it lacks. Older software reports only the free bytes."""
+    disk = answer.disk
+    if not disk.is_writable:
+        return 0
+    rooms = rooms_of(disk).values()
+    if not any(rooms) and copies_count == 1 and not any(each.disk for each in disk.directories):
+        return disk.free_bytes
+    left_bytes = max(0, sum(rooms) - answer.copies.bytes_lacking)
+    return min(fitting_bytes(rooms, copies_count), left_bytes // max(1, min(copies_count, len(rooms))))
+
+
+def _shared_room(disk: DiskUsage, room: int) -> int:
     """The room of the file systems, which a configured capacity does not limit."""
-    return disk.free_bytes if any(each.spare_bytes is not None for each in disk.directories) else _room(disk)
+    return disk.free_bytes if any(each.spare_bytes is not None for each in disk.directories) else room

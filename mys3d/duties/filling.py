@@ -40,10 +40,10 @@ log = structlog.get_logger("mys3d.duties")
 
 def room_bytes(disk: DiskUsage) -> int:
     """Bytes of blobs that a node can still take. Directories on the same file system share its space."""
-    return sum(each.room_bytes for each in _file_systems(disk))
+    return sum(each.room_bytes for each in file_systems(disk))
 
 
-def _file_systems(disk: DiskUsage) -> list[DirectoryUsage]:
+def file_systems(disk: DiskUsage) -> list[DirectoryUsage]:
     """The first directory of each. Its path names the file system: device numbers change with a reboot."""
     if not disk.directories:
         return [
@@ -97,7 +97,7 @@ class Filling:
         """Take a sample if one is due, and set the warnings. Raises Unavailable: the history was not saved."""
         if self._disks is None:
             self._disks = _parsed(await self._load())
-        now, present = self._ports.clock.now() // 1000, _file_systems(self._ports.blobs.usage())
+        now, present = self._ports.clock.now() // 1000, file_systems(self._ports.blobs.usage())
         layout = queries.layout(self._ports.registry.view())
         self._has_moved |= layout is not None and bool(layout.target)
         last = max((samples.times[-1] for samples in self._disks.values()), default=-math.inf)

@@ -6,7 +6,7 @@ import msgspec
 
 from mys3d.admin.space import space_of, usable_bytes
 from mys3d.meters import Garbage
-from tests.reports import FULL, directory, disk, reports
+from tests.reports import FULL, directory, disk, machine, reports, survive
 
 ROOM = directory().room_bytes
 
@@ -45,3 +45,31 @@ def test_older_software_counts_with_its_free_bytes():
 def test_garbage_and_dead_bytes_in_volumes_are_reclaimable():
     state = reports(3, n1={"garbage": Garbage(1, 30)}, n2={"disk": disk(directory(reclaimable_bytes=12))})
     assert space_of(state, 5).reclaimable_bytes == 42
+
+
+def rooms(*sizes):
+    return {"disk": disk(*(directory(device=n, disk=f"d{n}", room_bytes=room) for n, room in enumerate(sizes)))}
+
+
+def test_copies_on_disks_take_room_on_one_and_two_machines():
+    assert [usable_bytes(reports(1, settings=survive(n), n1=machine(6))) for n in range(3)] == [
+        6 * ROOM,
+        3 * ROOM,
+        2 * ROOM,
+    ]
+    assert usable_bytes(reports(2, settings=survive(2), n1=machine(6), n2=machine(4))) == 2 * ROOM
+    assert usable_bytes(reports(3, settings=survive(2), n1=machine(2), n2=machine(2), n3=machine(2))) == 2 * ROOM
+
+
+def test_a_disk_holds_at_most_one_copy_however_large_it_is():
+    assert usable_bytes(reports(1, settings=survive(1), n1=rooms(100, 10, 20))) == 30
+    assert usable_bytes(reports(1, settings=survive(1), n1=rooms(100, 0))) == 0
+
+
+def test_copies_that_are_still_to_be_made_take_their_room_first():
+    assert usable_bytes(reports(1, settings=survive(1), n1=machine(2, 2, bytes_lacking=ROOM))) == ROOM // 2
+
+
+def test_a_disk_that_is_out_of_service_gives_no_room():
+    assert usable_bytes(reports(1, settings=survive(1), n1=machine(3, 2, out=[3]))) == ROOM
+    assert usable_bytes(reports(1, settings=survive(1), n1=machine(2, 2, out=[2]))) == ROOM
