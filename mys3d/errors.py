@@ -69,6 +69,7 @@ class Reason(enum.StrEnum):
     INVALID_COMMAND = "invalid-command"
     BYTES_LOST = "bytes-lost"
     TOO_MANY = "too-many"
+    DISKS_UNFIT = "disks-unfit"
 
 
 class Rejected(Exception):

@@ -9,14 +9,25 @@ from typing import TypedDict
 import msgspec
 
 from mys3d.admin import calls
+from mys3d.admin.survive import refuse_without_plan
 from mys3d.cluster_settings import CLUSTER_SETTINGS
+from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
+from mys3d.duties.scrub import Scrub
 from mys3d.engine.admission import create_token, refuse_if_reached, replaceable
 from mys3d.engine.keychain import Keychain
 from mys3d.model.access import Authority
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
+
+
+async def settings(ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.Request) -> dict[str, object]:
+    """As `change_settings`. Raises Rejected DISKS_UNFIT too: `survive` is refused as by its own call."""
+    survive = msgspec.structs.asdict(request)["survive"]
+    if survive is not None:
+        await refuse_without_plan(ports, missing, scrub, survive)
+    return await change_settings(ports, request)
 
 
 async def change_settings(ports: Ports, request: calls.Request) -> dict[str, object]:

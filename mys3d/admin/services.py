@@ -6,11 +6,12 @@ mistake: the node stops serving, and the caller gets Unavailable.
 
 import inspect
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from importlib import import_module
 from typing import Any, Final
 
 from mys3d.admin.calls import CALLS, Call, Request
+from mys3d.admin.capacity import Configured
 from mys3d.admin.console import Links
 from mys3d.duties.history import History
 from mys3d.duties.recent import Recent
@@ -48,6 +49,7 @@ class Services:
     steps: History
     recent: Recent
     reclaimer: Reclaimer
+    configured: Configured = field(default_factory=Configured)
 
     @property
     def vault(self) -> Vault:

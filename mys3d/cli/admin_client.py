@@ -96,6 +96,8 @@ def _in_words(refused: str) -> Failure | None:
         return Failure(name, "mys3d trash list [BUCKET]", Exit.NOT_FOUND)
     if reason in (Reason.STILL_NEEDED, Reason.NO_SUCH_MEMBER) and " " in name:
         return with_advice(name, Exit.FAILED)
+    if reason == Reason.DISKS_UNFIT:
+        return with_advice(name, Exit.REFUSED)
     if reason not in _REFUSALS or not name or " " in name:
         return None
     sentence, hint = _REFUSALS[reason]

@@ -47,6 +47,24 @@ def confirm(question: str, yes: bool) -> None:
     ask_yes(question, abort=True)
 
 
+def plan_options(command: Any) -> Any:
+    """The options of a command that shows a plan and asks."""
+    for option in (
+        click.option("--json", "as_json", is_flag=True, help="Print one JSON object; implies no question: give --yes."),
+        click.option("--dry-run", is_flag=True, help="Print the plan and end."),
+        click.option("--yes", is_flag=True, help="Begin without asking."),
+        data_option,
+    ):
+        command = option(command)
+    return command
+
+
+def confirm_plan(yes: bool) -> None:
+    """Ask whether to begin; end the command if not, or if there is no terminal."""
+    if not yes and not (sys.stdin.isatty() and ask_yes("begin?")):
+        raise Failure("nothing was begun", "to begin without a question: --yes", Exit.REFUSED)
+
+
 class Calls(click.Group):
     """One command for each call."""
 

@@ -6,17 +6,16 @@ this command.
 
 import json
 import shlex
-import sys
 from typing import Any, Final
 
 import click
 
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
-from mys3d.cli.calling import call_node, data_option
+from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options
 from mys3d.cli.configuration import data_directory
-from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import ask_yes, echo
+from mys3d.cli.failure import Exit
+from mys3d.cli.output import echo
 from mys3d.cli.suggestions import with_data
 from mys3d.model.units import size, span
 
@@ -40,19 +39,8 @@ _NEXT: Final = {
 }
 
 
-def _options(command: Any) -> Any:
-    for option in (
-        click.option("--json", "as_json", is_flag=True, help="Print one JSON object; implies no question: give --yes."),
-        click.option("--dry-run", is_flag=True, help="Print the plan and end."),
-        click.option("--yes", is_flag=True, help="Begin without asking."),
-        data_option,
-    ):
-        command = option(command)
-    return command
-
-
 @click.command()
-@_options
+@plan_options
 @click.option("--undo", is_flag=True, help="Let it hold copies and vote again.")
 @click.argument("node", metavar="NODE")
 def drain(node: str, undo: bool, **chosen: Any) -> None:
@@ -65,14 +53,14 @@ def drain(node: str, undo: bool, **chosen: Any) -> None:
 
 
 @click.command()
-@_options
+@plan_options
 def leave(**chosen: Any) -> None:
     """Move everything off this node, and leave the cluster."""
     _depart(Act.LEAVE, None, **chosen)
 
 
 @click.command()
-@_options
+@plan_options
 @click.argument("dead", metavar="DEAD")
 def replace(dead: str, **chosen: Any) -> None:
     """Give the copies of a dead node to the others.
@@ -84,7 +72,7 @@ def replace(dead: str, **chosen: Any) -> None:
 
 
 @click.command()
-@_options
+@plan_options
 @click.argument("switch", type=click.Choice(["on", "off"]))
 @click.argument("node", metavar="NODE")
 def maintenance(switch: str, node: str, **chosen: Any) -> None:
@@ -139,18 +127,13 @@ def _depart(act: Act, node: str | None, *, data: str | None, yes: bool, dry_run:
     if not as_json:
         echo(*_plan_lines(plan), err=True)
     if not dry_run:
-        if not yes and not _is_confirmed():
-            raise Failure("nothing was begun", "to begin without a question: --yes", Exit.REFUSED)
+        confirm_plan(yes)
         # The plan named one node: should names have changed since, it is still the one that was meant.
         plan = call_node(directory, calls.Depart(act, plan["node"], dry_run=False))
     if as_json:
         echo(json.dumps(plan))
     elif plan["is_begun"]:
         echo(with_data(_NEXT[plan["act"]].format(name=shlex.quote(plan["name"]))))
-
-
-def _is_confirmed() -> bool:
-    return sys.stdin.isatty() and ask_yes("begin?")
 
 
 def _plan_lines(plan: dict[str, Any]) -> list[str]:

@@ -29,6 +29,8 @@ COMMANDS: Final = {
     "health": ("mys3d.cli.cluster", "health", "Ask the node of this machine whether it serves."),
     "env": ("mys3d.cli.access", "env", "Print what a client needs, as lines for a shell."),
     "config": ("mys3d.cli.configuration", "config", "Look at the configuration."),
+    "survive": ("mys3d.cli.disks", "survive", "Show or set how many failures at once lose nothing."),
+    "disk": ("mys3d.cli.disks", "disk", "List, add, replace and remove the disks of a node."),
     "scrub": ("mys3d.cli.scrub", "scrub", "Read every blob again, and replace what has rotted."),
     "reclaim": ("mys3d.cli.reclaim", "reclaim", "Free the space of deleted objects now, on all nodes."),
     "lost": ("mys3d.cli.damage", "lost", "List the objects without a good copy, or give them up."),

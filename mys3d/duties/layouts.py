@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import lru_cache
 
+import msgspec
+
 from mys3d.model.members import Layout, Member, MemberState
 from mys3d.model.names import NodeId
 from mys3d.placement import keeps_zones_apart, next_layout
@@ -178,6 +180,12 @@ def gains(layout: Layout) -> dict[NodeId, int]:
         for node in target:
             found[node] += node not in base
     return found
+
+
+def gains_of(layout: Layout, change: BeginLayout) -> dict[NodeId, int]:
+    """The same for a change that has not begun."""
+    target = tuple(tuple(change.nodes[number] for number in homes) for homes in change.target)
+    return gains(msgspec.structs.replace(layout, target=target))
 
 
 def nodes_of(homes: Iterable[Iterable[NodeId]]) -> set[NodeId]:

@@ -208,3 +208,14 @@ xray_blobs_max: Final = 64  # that one look at an object reads on each node ...
 xray_bytes_max: Final = 64 * MIB  # ... and bytes: about half a second of a disk
 xray_call_seconds: Final = 10.0  # a node with a busy disk has read them by then
 scrub_open_max: Final = 1_000  # damaged copies watched until they are repaired; repair knows of all
+
+# Plans for disks. The rates are for estimates only: a hard disk that also serves clients, and an idle SSD.
+copied_bytes_per_second_min: Final = 30_000_000
+copied_bytes_per_second_max: Final = 400_000_000
+copied_blobs_per_second_min: Final = 50  # a seek for each
+copied_blobs_per_second_max: Final = 3_000
+planned_room_percent: Final = 95  # of the room that a plan may use: mirrors, indexes and headers take some too
+disks_poll_seconds: Final = 0.5  # between two questions of a command that waits for copies
+disks_shown_seconds: Final = 5.0  # between two lines of its progress
+disk_path_chars_max: Final = 4096  # PATH_MAX of Linux
+disk_link_seconds: Final = 1.0  # to follow the links in the path of a disk that may hang

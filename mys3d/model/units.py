@@ -15,6 +15,11 @@ def size(count: int) -> str:
     return f"{value:.0f} {_UNITS[unit]}" if unit == 0 or value >= 99.5 else f"{value:.1f} {_UNITS[unit]}"
 
 
+def counted(count: int, noun: str) -> str:
+    """`1 disk`, `2 disks`."""
+    return f"{count} {noun}{'' if count == 1 else 's'}"
+
+
 def span(seconds: float) -> str:
     """A time in its largest unit: `3 d`."""
     for unit, length in (("d", 86400), ("h", 3600), ("min", 60)):

@@ -17,6 +17,7 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.alerts import ProblemMetrics, survey
+from mys3d.admin.capacity import Configured
 from mys3d.admin.console import Links
 from mys3d.admin.live import own_part
 from mys3d.admin.services import Services as AdminServices
@@ -394,6 +395,7 @@ class Node:
         def join_token(secret: bytes) -> str:
             return token_for(self.keys.authority, secret, founding.addresses_of(self.config).peers).text()
 
+        weights = {str(path): given for path, given in self.config.blobs if given is not None}
         return AdminServices(
             self.ports,
             self.missing,
@@ -410,6 +412,7 @@ class Node:
             self.history,
             self.recent,
             self.reclaimer,
+            configured=Configured(str(self.config.data), self.config.capacity_bytes, weights),
         )
 
     def _new_authority(self) -> Authority:

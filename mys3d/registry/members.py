@@ -34,6 +34,7 @@ ALERTS: Final = 3  # from this level on, a node shares in sending problems to a 
 RECLAIM: Final = 3  # from this level on, a node frees space when another one asks
 AUTHORS: Final = 3  # from this level on, rules of replication remember who configured them
 LOCKS_OF_RENAMES: Final = 3  # from this level on, a renamed object gets the default retention of its bucket
+DISK_COPIES: Final = 3  # from this level on, a node keeps copies on several of its disks
 REBUILDS: Final = 3  # from this level on, absences are recorded, and the copies of a dead member are rebuilt
 
 

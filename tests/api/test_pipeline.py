@@ -205,7 +205,7 @@ def test_the_calls_of_the_admin_api_that_grant_are_known() -> None:
     assert {case.name for case in GRANTING if case.api == "console"} == {
         "apply", "backup-rows", "console-link", "handover", "key-change", "key-create", "key-root", "key-rotate",
         "policy-put", "replication-add", "rights", "target-add", "token", "user-create", "user-password",
-        "alerts-set",
+        "alerts-set", "disk-add", "disk-replace", "disk-remove",
     }  # fmt: skip
 
 

@@ -46,7 +46,7 @@ Settings = cast(
         frozen=True,
     ),
 )
-call("settings", "cluster.change_settings", Right.CHANGE, reads=lambda request: request == Settings())(Settings)
+call("settings", "cluster.settings", Right.CHANGE, reads=lambda request: request == Settings())(Settings)
 
 
 @call("rotate", "cluster.rotate_keys", Right.CHANGE)

@@ -1,0 +1,66 @@
+"""Calls about disks, and the failures that they survive.        Floor: admin (pure).
+
+A disk may get the keys of the cluster, so the calls that choose one grant access, and their plans look at the files of
+the server. Only root may make them.
+"""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from mys3d import limits
+from mys3d.admin.calls.table import Request, Right, call
+
+DryRun = Annotated[bool, Meta(description="Only plan it.")]
+Force = Annotated[bool, Meta(description="Although the new path does not seem to be a disk of its own.")]
+DiskPath = Annotated[
+    str, Meta(min_length=1, description="The absolute path of a disk of the node that answers, or of its blobs.")
+]
+
+
+@call("protection", "survive.protection", Right.READ, needs_majority=False)
+class ShowProtection(Request, frozen=True):
+    """Show how many failures are to be survived, how many are survived now, and what is still being copied."""
+
+
+@call("survive", "survive.set_survive", Right.CHANGE, reads=lambda request: request.dry_run)
+class Survive(Request, frozen=True):
+    """Set how many failures at once lose nothing."""
+
+    failures: Annotated[int, Meta(ge=0, le=limits.replicas_max - 1, description="0: each machine keeps one copy.")]
+    dry_run: DryRun = True
+
+
+@call("disk-list", "disk_changes.list_disks", Right.READ, needs_majority=False)
+class ListDisks(Request, frozen=True):
+    """List the disks of all nodes, each with its state and the next step."""
+
+
+@call("disk-add", "disk_changes.add_disks", Right.ACCESS)
+class AddDisks(Request, frozen=True):
+    """Give the node that answers further disks."""
+
+    paths: Annotated[
+        tuple[str, ...],
+        Meta(max_length=limits.volumes_named_max, description="The absolute path of each."),
+    ]
+    force: Force = False
+    dry_run: DryRun = True
+
+
+@call("disk-replace", "disk_changes.replace_disk", Right.ACCESS)
+class ReplaceDisk(Request, frozen=True):
+    """Put another disk in the place of one."""
+
+    path: DiskPath
+    new_path: Annotated[str, Meta(description="The absolute path of the new disk. Without it: the same.")] = ""
+    force: Force = False
+    dry_run: DryRun = True
+
+
+@call("disk-remove", "disk_changes.remove_disk", Right.ACCESS)
+class RemoveDisk(Request, frozen=True):
+    """Move everything off a disk, and stop using it."""
+
+    path: DiskPath
+    dry_run: DryRun = True

@@ -1,0 +1,70 @@
+"""The capacity that a node announces after its disks have changed.        Floor: admin. Called by: disk_changes.
+
+Law: partitions follow the new capacity only while all homes answer, no other change runs, and the objects fit with room
+to spare. With up to three machines each holds everything, so nothing moves between them.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+import msgspec
+
+from mys3d import limits
+from mys3d.admin.reports import Reports
+from mys3d.admin.space import capacity_bytes, staying_of
+from mys3d.duties.layouts import begin, nodes_of
+from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.ports import DiskUsage, Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import BeginLayout, UpdateMember
+
+
+@dataclass(frozen=True, slots=True)
+class Configured:
+    """What the configuration of a node says of its disks."""
+
+    data: str = ""  # the data directory that the operator named
+    capacity_bytes: int | None = None  # of the whole node; None: that of its disks
+    weights: Mapping[str, int] = field(default_factory=dict)  # by path, of the directories that were given a size
+
+
+def capacity_of(usage: DiskUsage, configured: Configured) -> int:
+    """As at a start, of the directories that are in service and stay."""
+    if configured.capacity_bytes is not None:
+        return configured.capacity_bytes
+    staying = staying_of(usage)
+    sizes = {each.device: each.size_bytes for each in staying if each.path not in configured.weights}
+    return sum(sizes.values()) + sum(configured.weights.get(each.path, 0) for each in staying)
+
+
+def layout_for(reports: Reports, own_bytes: int, partition: tuple[float, float]) -> BeginLayout | None:
+    """The change that follows a new capacity of the asking node. None: there is none to make now."""
+    storage = [member for member in reports.members if member.is_storage()]
+    homes = {member.id for member in storage}
+    is_calm = not reports.layout.target and homes == nodes_of(reports.layout.base) and homes <= reports.serving
+    is_new = any(member.id == reports.node and member.capacity_bytes != own_bytes for member in storage)
+    if len(storage) <= limits.replicas_max or not is_calm or not is_new:
+        return None
+    planned = tuple(
+        msgspec.structs.replace(each, capacity_bytes=own_bytes) if each.id == reports.node else each for each in storage
+    )
+    room_bytes = capacity_bytes([[each.capacity_bytes] for each in planned], 0) * limits.rebuild_room_percent / 100
+    return begin(reports.layout, planned) if partition[1] * limits.partitions_count <= room_bytes else None
+
+
+async def announce_capacity(ports: Ports, reports: Reports, own_bytes: int) -> tuple[str, ...]:
+    """Returns what could not be done, for the operator: the disks have changed all the same."""
+    member = queries.member(ports.registry.view(), ports.node)
+    if member is None or member.capacity_bytes == own_bytes:
+        return ()
+    try:
+        await ports.registry.propose(UpdateMember(ports.node, capacity_bytes=own_bytes))
+    except (Rejected, Unavailable, OutcomeUnknown) as error:
+        return (f"the other nodes learn the new capacity at this node's next start ({error})",)
+    try:
+        change = layout_for(reports, own_bytes, await ports.registry.scan(queries.average_partition))
+        if change is not None:
+            await ports.registry.propose(change)
+    except (Rejected, Unavailable, OutcomeUnknown) as error:
+        return (f"partitions may follow the new capacity only when a node joins or leaves ({error})",)
+    return ()

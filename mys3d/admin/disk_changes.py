@@ -1,0 +1,287 @@
+"""Listing, adding, replacing and removing disks.        Floor: admin. Called by: the calls.
+
+Law: a plan writes nothing. Only root may name a path of the server, also for a plan. A disk is known by every name that
+leads to it: its mount point, its folder for blobs, a link to either. The driver decides what is safe, and the duties
+move copies and mirrors afterwards. A majority is needed only to tell the other nodes of the new capacity.
+"""
+
+import os
+import shlex
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import PurePath
+from typing import Final
+
+import msgspec
+import trio
+
+from mys3d import limits
+from mys3d.admin import calls
+from mys3d.admin.capacity import Configured, announce_capacity, capacity_of, layout_for
+from mys3d.admin.disks import DiskState, disk_states
+from mys3d.admin.plans import Plan, Progress, in_words, plan_of, progress_of, setup_of, stored_of
+from mys3d.admin.reports import Reports, collect_reports, tolerance_of
+from mys3d.admin.space import capacities_of
+from mys3d.admin.survive import advice_on_disks
+from mys3d.duties.layouts import gains_of
+from mys3d.duties.repair import MissingCopies
+from mys3d.duties.scrub import Scrub
+from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.model.authors import Author
+from mys3d.ports import DirectoryUsage, Ports
+from mys3d.ports.disks import NewDisk
+from mys3d.registry import queries
+
+_FORCE: Final = "check where the disk is mounted; --force uses it all the same"
+
+
+class NodeDisks(msgspec.Struct, frozen=True):
+    name: str
+    reachable: bool
+    disks: tuple[DiskState, ...]
+
+
+class DiskList(msgspec.Struct, frozen=True):
+    nodes: tuple[NodeDisks, ...]
+    survives: str  # what the cluster survives now, in words
+    progress: Progress  # of the node that answers
+
+
+@dataclass(frozen=True, slots=True)
+class _Change:
+    """One change of this node's disks."""
+
+    action: str
+    begin: Callable[[], Awaitable[None]]
+    added: Sequence[DirectoryUsage] = ()  # as they will be reported
+    removed: DirectoryUsage | None = None
+    notes: Sequence[str] = ()
+
+
+async def list_disks(ports: Ports, missing: MissingCopies, scrub: Scrub) -> DiskList:
+    """Raises Unavailable before this node knows its cluster."""
+    reports = await collect_reports(ports, missing, scrub)
+    nodes = (
+        NodeDisks(each.name, each.id in reports.answers, disk_states(reports, each.id)) for each in reports.members
+    )
+    return DiskList(tuple(nodes), in_words(tolerance_of(reports)), progress_of(reports, [ports.node]))
+
+
+async def add_disks(
+    ports: Ports,
+    missing: MissingCopies,
+    scrub: Scrub,
+    configured: Configured,
+    request: calls.AddDisks,
+    caller: Author | None = None,
+) -> Plan:
+    """Raises Rejected DISKS_UNFIT, Unavailable; S3Error AccessDenied for a visitor other than root."""
+    _refuse_caller(caller, *request.paths)
+    if not request.paths:
+        raise Rejected(Reason.DISKS_UNFIT, "no disk is named: mys3d disk add PATH")
+    reports = await collect_reports(ports, missing, scrub)
+    changes: list[_Change] = []
+    for path in request.paths:
+        changes.append(await _addition(ports, reports, path, request.force))
+        _refuse_twins(changes, request.force)
+
+    async def begin() -> None:
+        for change in changes:
+            await change.begin()
+
+    added = [each for change in changes for each in change.added]
+    action = f"{reports.named([ports.node])} gets {', '.join(each.path for each in added)}, and rebalances its disks"
+    notes = [note for change in changes for note in change.notes]
+    return await _carry_out(ports, reports, configured, _Change(action, begin, added, notes=notes), request.dry_run)
+
+
+async def replace_disk(
+    ports: Ports,
+    missing: MissingCopies,
+    scrub: Scrub,
+    configured: Configured,
+    request: calls.ReplaceDisk,
+    caller: Author | None = None,
+) -> Plan:
+    """Raises as `add_disks`."""
+    _refuse_caller(caller, request.path, request.new_path or request.path)
+    reports = await collect_reports(ports, missing, scrub)
+    old = await _known(reports, request.path)
+    change = await _replacement(ports, old, request.new_path or old.path, request.force)
+    return await _carry_out(ports, reports, configured, change, request.dry_run)
+
+
+async def remove_disk(
+    ports: Ports,
+    missing: MissingCopies,
+    scrub: Scrub,
+    configured: Configured,
+    request: calls.RemoveDisk,
+    caller: Author | None = None,
+) -> Plan:
+    """Raises as `add_disks`."""
+    _refuse_caller(caller, request.path)
+    reports = await collect_reports(ports, missing, scrub)
+    old = await _known(reports, request.path)
+    with _in_words():
+        ports.disks.check_removal(old.path)
+    if old.offline:
+        action, notes = f"{old.path} has failed, and is forgotten", list(_only_copies(reports, old))
+    else:
+        action = f"everything is moved off {old.path}; then it may be unmounted"
+        notes = [f"until it is empty, `mys3d disk add {shlex.quote(old.path)}` takes this back"]
+    change = _Change(action, partial(ports.disks.remove, old.path), removed=old, notes=notes)
+    return await _carry_out(ports, reports, configured, change, request.dry_run)
+
+
+def _refuse_caller(caller: Author | None, *paths: str) -> None:
+    if caller is not None and not caller.is_root:
+        raise S3Error("AccessDenied", "Only root may name paths of the server. Use: mys3d disk --help")
+    for path in paths:
+        if not PurePath(path).is_absolute() or "\0" in path or len(path) > limits.disk_path_chars_max:
+            found = repr(path[: limits.audit_text_chars_max].replace(": ", ":"))
+            raise Rejected(Reason.DISKS_UNFIT, f"expected an absolute path, found {found}: name where it is mounted")
+
+
+async def _addition(ports: Ports, reports: Reports, path: str, insists: bool) -> _Change:
+    known = await _directory_at(reports, path)
+    if known is not None and known.offline:
+        found = f"{known.path} is a disk of this node that is out of service"
+        raise Rejected(Reason.DISKS_UNFIT, f"{found}: mys3d disk replace {shlex.quote(known.path)}")
+    if known is not None and not known.is_leaving:
+        raise Rejected(Reason.DISKS_UNFIT, f"{known.path} is a disk of this node already: mys3d disk list")
+    if known is not None:
+        staying = replace(known, is_leaving=False)
+        return _Change("", partial(ports.disks.cancel_removal, known.path), [staying], notes=[f"{known.path} stays"])
+    with _in_words():
+        new = await ports.disks.inspect(path)
+    begin = partial(ports.disks.add, path, insists=insists)
+    return _Change("", begin, [_usage_of(new)], notes=_doubts(new, insists))
+
+
+def _refuse_twins(changes: Sequence[_Change], insists: bool) -> None:
+    """The driver compares a new disk only with those that it has."""
+    *earlier, last = (change.added[0] for change in changes)
+    for other in earlier:
+        if other.path == last.path:
+            raise Rejected(Reason.DISKS_UNFIT, f"{last.path} is named twice: name each disk once")
+        if other.disk == last.disk and not insists:
+            raise Rejected(Reason.DISKS_UNFIT, f"{other.path} and {last.path} are on the same disk: {_FORCE}")
+
+
+async def _replacement(ports: Ports, old: DirectoryUsage, new_path: str, insists: bool) -> _Change:
+    is_same = new_path == old.path or await _is_name_of(new_path, old.path)
+    if is_same and not old.offline:
+        advice = f"mount the new disk elsewhere, and name that too: mys3d disk replace {shlex.quote(old.path)} NEW"
+        raise Rejected(Reason.DISKS_UNFIT, f"{old.path} is in service: {advice}")
+    path = old.path if is_same else new_path
+    with _in_words():
+        new = await ports.disks.inspect(path, replaced=old.path)
+    if is_same:
+        action = f"the disk that is at {old.path} now returns to service, and gets its copies"
+    elif old.offline:
+        action = f"{new.path} takes the place of {old.path}, which has failed, and gets its copies"
+    else:
+        action = f"{new.path} is added, and everything is moved off {old.path}; then that may be unmounted"
+    begin = partial(ports.disks.replace, old.path, path, insists=insists)
+    return _Change(action, begin, [_usage_of(new)], old, _doubts(new, insists))
+
+
+def _doubts(new: NewDisk, insists: bool) -> list[str]:
+    if new.doubts and not insists:
+        raise Rejected(Reason.DISKS_UNFIT, f"{'; '.join(new.doubts).replace(': ', ', ')}: {_FORCE}")
+    return list(new.doubts)
+
+
+def _usage_of(new: NewDisk) -> DirectoryUsage:
+    """The number of its file system is not known yet, so one is made of the name of its disk."""
+    device = -int.from_bytes(new.disk.encode(), "big") - 1
+    return DirectoryUsage(new.path, device, new.size_bytes, 0, 0, True, room_bytes=new.room_bytes, disk=new.disk)
+
+
+def _only_copies(reports: Reports, old: DirectoryUsage) -> Iterator[str]:
+    if reports.answers[reports.node].unfound or (reports.machines_count == 1 and not reports.settings.survive):
+        yield f"objects that have their only copy on {old.path} stay unreadable; `mys3d lost` lists them"
+
+
+async def _carry_out(ports: Ports, reports: Reports, configured: Configured, change: _Change, dry_run: bool) -> Plan:
+    plan = _plan(reports, configured, change, await ports.registry.scan(queries.average_partition))
+    if dry_run:
+        return plan
+    with _in_words():
+        await change.begin()
+    untold = await announce_capacity(ports, reports, capacity_of(ports.blobs.usage(), configured))
+    return msgspec.structs.replace(plan, notes=(*plan.notes, *untold), is_begun=True)
+
+
+def _plan(reports: Reports, configured: Configured, change: _Change, partition: tuple[float, float]) -> Plan:
+    node, usage = reports.node, reports.answers[reports.node].disk
+    paths = {each.path for each in (*change.added, change.removed) if each is not None}
+    kept = (each for each in usage.directories if each.path not in paths)
+    planned = replace(usage, directories=(*kept, *change.added))
+    before, disks = setup_of(reports), capacities_of(planned)
+    after = before.with_disks(node, disks) if node in before.machines else before
+    held = stored_of(partition, sum(node in homes for homes in reports.layout.target or reports.layout.base))
+    share = sum(disks[name] for name in {each.disk for each in change.added}) / max(1, sum(disks.values()))
+    filled_bytes = held.bytes_count * max(
+        min(after.copies_on(node) * share, len(change.added)), after.copies_on(node) - before.copies_on(node)
+    )
+    emptied_bytes = change.removed.held_bytes if change.removed is not None and not change.removed.offline else 0
+    copied_bytes = max(int(filled_bytes) - sum(each.held_bytes for each in change.added), emptied_bytes)
+    notes = [*change.notes, *advice_on_disks(reports, after)]
+    if (layout := layout_for(reports, capacity_of(planned, configured), partition)) is not None:
+        copied_bytes += int(partition[1] * sum(gains_of(reports.layout, layout).values()))
+        notes.append("partitions move between the nodes, so that their shares follow the new capacity")
+    return plan_of(change.action, before, after, stored_of(partition), copied_bytes, notes)
+
+
+async def _known(reports: Reports, path: str) -> DirectoryUsage:
+    """The directory for blobs that a path names. Raises Rejected."""
+    directory = await _directory_at(reports, path)
+    if directory is None:
+        found = f"{path} is no disk of {reports.named([reports.node])}"
+        raise Rejected(Reason.DISKS_UNFIT, f"{found}: type this on the machine that has it; see `mys3d disk list`")
+    return directory
+
+
+async def _directory_at(reports: Reports, path: str) -> DirectoryUsage | None:
+    """The names are compared first: a disk that has failed may not answer."""
+    directories = reports.answers[reports.node].disk.directories
+    for directory in directories:
+        if PurePath(path) in _names_of(directory.path):
+            return directory
+    for directory in directories:
+        if await _is_name_of(path, directory.path):
+            return directory
+    return None
+
+
+def _names_of(folder: str) -> tuple[PurePath, ...]:
+    path = PurePath(folder)
+    return (path, path.parent) if path.name == "blobs" else (path,)
+
+
+async def _is_name_of(path: str, place: str, *, is_folder: bool = True) -> bool:
+    names = _names_of(place) if is_folder else (PurePath(place),)
+
+    def leads_there() -> bool:
+        return os.path.realpath(path) in map(os.path.realpath, names)
+
+    if PurePath(path) in names:
+        return True
+    with trio.move_on_after(limits.disk_link_seconds):
+        return await trio.to_thread.run_sync(leads_there, abandon_on_cancel=True)
+    return False
+
+
+@contextmanager
+def _in_words() -> Iterator[None]:
+    """Give the refusals of the driver the reason that commands print as they are."""
+    try:
+        yield
+    except Rejected as error:
+        detail = f"{error.detail.replace(': ', ', ')}: {_FORCE}"
+        is_doubt = error.reason is Reason.PRECONDITION_FAILED
+        raise Rejected(Reason.DISKS_UNFIT, detail if is_doubt else error.detail) from error

@@ -1,0 +1,219 @@
+"""What a change of disks, machines or `survive` costs and protects, and how far it is.        Floor: admin (pure).
+
+Called by: survive, disk_changes, growth. Law: a plan compares two setups by the one model of failures
+(admin/tolerance.py), and names every figure that becomes lower. Work is done only when the nodes report so.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from typing import Final
+
+import msgspec
+
+from mys3d import limits
+from mys3d.admin.reports import Reports
+from mys3d.admin.space import capacities_of, capacity_bytes, fitting_bytes, rooms_of
+from mys3d.admin.tolerance import Tolerance, planned_tolerance
+from mys3d.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
+from mys3d.duties.layouts import nodes_of
+from mys3d.model.names import NodeId
+from mys3d.model.units import counted, size
+from mys3d.placement import copies_per_node, replicas_count
+from mys3d.ports import NodeStatus
+
+_FIGURES: Final = {
+    "disks_without_loss": "disks that may fail without loss of data",
+    "nodes_without_loss": "machines that may fail without loss of data",
+    "disks": "disks that may fail while requests continue",
+    "nodes_for_reads": "machines that may be down while reads continue",
+    "nodes": "machines that may be down while writes continue",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Setup:
+    """The machines that store objects, as they are or would be."""
+
+    machines: Mapping[NodeId, Mapping[str, int]]  # of each disk in service, the bytes of blobs that it holds when full
+    settings: ClusterSettings
+    has_witness: bool = False
+
+    @property
+    def replicas_count(self) -> int:
+        return replicas_count(len(self.machines))
+
+    @property
+    def copies_count(self) -> int:
+        """On how many of its disks each machine should keep a blob."""
+        return copies_per_node(self.replicas_count, self.settings.survive)
+
+    @property
+    def usable_bytes(self) -> int:
+        return capacity_bytes([list(disks.values()) for disks in self.machines.values()], self.settings.survive)
+
+    @property
+    def tolerance(self) -> Tolerance:
+        counts = [len(disks) for disks in self.machines.values() if disks]
+        if not counts:
+            return Tolerance()
+        return planned_tolerance(
+            counts,
+            self.settings.survive,
+            has_witness=self.has_witness,
+            writes_alone=self.settings.single_machine_writes is SingleMachineWrites.ON,
+            needs_all=self.settings.write_quorum is WriteQuorum.ALL,
+        )
+
+    def copies_on(self, node: NodeId) -> int:
+        return min(self.copies_count, len(self.machines.get(node, ())))
+
+    def lacking_bytes(self, node: NodeId, stored_bytes: int) -> int:
+        """By how many bytes of objects the disks of a machine are too small for these. 0: they fit."""
+        fitting = fitting_bytes(self.machines[node].values(), self.copies_count)
+        return max(0, stored_bytes - fitting * limits.planned_room_percent // 100)
+
+    def with_disks(self, node: NodeId, disks: Mapping[str, int]) -> "Setup":
+        return replace(self, machines={**self.machines, node: disks})
+
+    def with_survive(self, survive: int) -> "Setup":
+        return replace(self, settings=msgspec.structs.replace(self.settings, survive=survive))
+
+
+@dataclass(frozen=True, slots=True)
+class Stored:
+    """The objects of a cluster or a node, without their copies: an estimate."""
+
+    blobs_count: float = 0.0
+    bytes_count: int = 0
+
+
+class Plan(msgspec.Struct, frozen=True):
+    """What is planned, or was begun. Bytes are estimates."""
+
+    action: str  # in words
+    usable_before_bytes: int  # of objects, those that are stored included
+    usable_after_bytes: int
+    stored_bytes: int
+    copied_bytes: int
+    seconds_least: int  # on idle solid-state disks
+    seconds_most: int  # on busy hard disks
+    tolerance: Tolerance  # when it is done
+    survives: str  # the same in words
+    lowers: tuple[str, ...] = ()  # what is survived less than before
+    notes: tuple[str, ...] = ()
+    is_begun: bool = False
+
+
+class Progress(msgspec.Struct, frozen=True):
+    """What remains until the disks hold what they should. All is done when it names nothing."""
+
+    left_bytes: int = 0
+    waits_for: tuple[str, ...] = ()  # work that goes on by itself
+    obstacles: tuple[str, ...] = ()  # what needs a person
+
+
+def setup_of(reports: Reports) -> Setup:
+    """A machine that does not answer counts as one disk of the capacity that it has announced."""
+    homes = nodes_of(reports.layout.target or reports.layout.base)
+    answers = reports.answers
+    machines = {
+        member.id: capacities_of(answers[member.id].disk) if member.id in answers else {"": member.capacity_bytes}
+        for member in reports.members
+        if member.id in homes
+    }
+    return Setup(machines, reports.settings)
+
+
+def stored_of(partition: tuple[float, float], partitions_count: int = limits.partitions_count) -> Stored:
+    """`partition`: from `queries.average_partition`."""
+    return Stored(partition[0] * partitions_count, round(partition[1] * partitions_count))
+
+
+def plan_of(action: str, before: Setup, after: Setup, stored: Stored, copied_bytes: int, notes: Iterable[str]) -> Plan:
+    least, most = seconds_for(copied_bytes, stored)
+    return Plan(
+        action=action,
+        usable_before_bytes=before.usable_bytes,
+        usable_after_bytes=after.usable_bytes,
+        stored_bytes=stored.bytes_count,
+        copied_bytes=copied_bytes,
+        seconds_least=least,
+        seconds_most=most,
+        tolerance=after.tolerance,
+        survives=in_words(after.tolerance),
+        lowers=lowered(before.tolerance, after.tolerance),
+        notes=tuple(notes),
+    )
+
+
+def seconds_for(copied_bytes: int, stored: Stored) -> tuple[int, int]:
+    """The shortest and the longest time that is likely. Small blobs cost a seek each."""
+    blobs_count = stored.blobs_count * copied_bytes / max(1, stored.bytes_count)
+    least = copied_bytes / limits.copied_bytes_per_second_max + blobs_count / limits.copied_blobs_per_second_max
+    most = copied_bytes / limits.copied_bytes_per_second_min + blobs_count / limits.copied_blobs_per_second_min
+    return int(least), int(most)
+
+
+def in_words(tolerance: Tolerance) -> str:
+    """What may be lost without loss of data, and whether requests continue."""
+    disks, nodes = tolerance.disks_without_loss, tolerance.nodes_without_loss
+    if not disks and not nodes:
+        return "no failure: the loss of one disk may lose data"
+    lost = [f"any {counted(disks, 'disk')}"] * bool(disks) + [f"any {counted(nodes, 'machine')}"] * bool(nodes)
+    if nodes and tolerance.failures_without_loss > nodes:
+        lost[-1] = f"a machine and {counted(tolerance.failures_without_loss - 1, 'disk')}"
+    first = f"the loss of {', or of '.join(lost)}"
+    if (tolerance.disks, tolerance.nodes) == (disks, nodes):
+        return f"{first}, and requests continue"
+    served = [
+        counted(count, noun) for count, noun in ((tolerance.disks, "disk"), (tolerance.nodes, "machine")) if count
+    ]
+    reads = ", and reads without 1 machine" if tolerance.nodes_for_reads > tolerance.nodes else ""
+    if not served:
+        return f"{first}, but {'writes' if reads else 'requests'} may then stop"
+    return f"{first}; requests continue without {' or '.join(served)}{reads}"
+
+
+def lowered(before: Tolerance, after: Tolerance) -> tuple[str, ...]:
+    figures = [(words, getattr(before, name), getattr(after, name)) for name, words in _FIGURES.items()]
+    found = [f"{words}: {new} instead of {old}" for words, old, new in figures if new < old]
+    if not found and after.failures_without_loss < before.failures_without_loss:
+        return ("the loss of a machine and a disk at once may lose data",)
+    return tuple(found)
+
+
+def progress_of(reports: Reports, nodes: Iterable[NodeId]) -> Progress:
+    """Of these nodes."""
+    left_bytes, waits_for, obstacles = 0, [], []
+    for node in nodes:
+        name, answer = reports.names[node], reports.answers.get(node)
+        if answer is None:
+            obstacles.append(f"{name} does not answer: mys3d status")
+            continue
+        left_bytes += answer.copies.bytes_lacking + answer.copies.bytes_moving
+        waits_for += [f"{name} {work}" for work in _work(reports, answer)]
+        obstacles += [f"{name}: {obstacle}" for obstacle in _obstacles(answer)]
+    return Progress(left_bytes, tuple(waits_for), tuple(obstacles))
+
+
+def _work(reports: Reports, answer: NodeStatus) -> Iterator[str]:
+    copies, disks_count = answer.copies, len(rooms_of(answer.disk))
+    left_bytes = copies.bytes_lacking + copies.bytes_moving
+    if copies.is_checking or copies.wanted_count != reports.disk_copies_count:
+        yield "compares its disks"
+    elif left_bytes and not copies.obstacle:
+        yield f"copies {size(left_bytes)}"
+    elif any(each.is_leaving for each in answer.disk.directories) and not copies.obstacle:
+        yield "empties a disk"
+    current_count = sum(each.is_current for each in answer.mirrors.each) or 1
+    if current_count < min(reports.mirrors_count, disks_count):
+        yield "mirrors its metadata"
+    if answer.reconciling or answer.blobs_missing > len(answer.unfound):
+        yield f"fetches {counted(answer.blobs_missing, 'blob')} from other nodes"
+
+
+def _obstacles(answer: NodeStatus) -> Iterator[str]:
+    if answer.copies.obstacle:
+        yield answer.copies.obstacle
+    if answer.unfound:
+        yield "some blobs have no good copy: mys3d lost"

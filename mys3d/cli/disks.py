@@ -1,0 +1,227 @@
+"""`survive` and `disk`: the protection of a node's disks, and their life.        Floor: top. Called by: root.
+
+Law: the plan is shown before anything moves, and nothing begins without confirmation. Once begun, it continues without
+this command. After waiting, exit code 0 means that every copy and mirror is made.
+"""
+
+import json
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import click
+import msgspec
+
+from mys3d import limits
+from mys3d.admin import calls
+from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options
+from mys3d.cli.configuration import data_directory
+from mys3d.cli.failure import Exit
+from mys3d.cli.output import echo, rich_console
+from mys3d.cli.suggestions import with_data
+from mys3d.config.minio_server import expanded
+from mys3d.model.units import counted, size, span
+
+Answer = dict[str, Any]
+_force_option = click.option("--force", is_flag=True, help="Use a path that does not seem to be a disk of its own.")
+
+
+def _options(command: Any) -> Any:
+    no_wait = click.option("--no-wait", is_flag=True, help="End once it has begun; the node continues by itself.")
+    return plan_options(no_wait(command))
+
+
+@click.command()
+@_options
+@click.argument("failures", metavar="[N]", type=click.IntRange(0, limits.replicas_max - 1), required=False)
+def survive(failures: int | None, **chosen: Any) -> None:
+    """Show or set how many failures at once lose nothing.
+
+    N is 0, 1 or 2. One machine keeps every object on N + 1 of its disks. Each of two machines keeps it on N, and one
+    of the failures may then be a whole machine. Three machines keep three copies whatever N is.
+
+    It shows the plan, asks, and waits until the copies are made. Exit code 8: something is in the way.
+    """
+    if failures is not None:
+        _change(calls.Survive(failures), calls.ShowProtection(), **chosen)
+        return
+    state = call_node(data_directory(chosen["data"]), calls.ShowProtection())
+    echo(*([json.dumps(state)] if chosen["as_json"] else map(with_data, state_lines(state))))
+
+
+@click.group()
+def disk() -> None:
+    """List, add, replace and remove the disks of a node.
+
+    Type changes on the machine of that node. They are remembered, so the command that starts it stays as it is.
+    """
+
+
+@disk.command("list")
+@data_option
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
+def list_disks(data: str | None, as_json: bool) -> None:
+    """Show the disks of all nodes, each with its state and the next step."""
+    answer = call_node(data_directory(data), calls.ListDisks())
+    if as_json:
+        echo(json.dumps(answer))
+        return
+    from mys3d.cli.status_table import disks_table
+
+    rich_console().print(disks_table(answer["nodes"]), crop=False)
+    echo(*map(with_data, _below_the_table(answer)))
+
+
+def _below_the_table(answer: Answer) -> Iterator[str]:
+    for node in answer["nodes"]:
+        if not node["reachable"]:
+            yield f"{node['name']} does not answer, so its disks are not known"
+        for each in node["disks"]:
+            said = ". ".join(filter(None, (each["reason"], each["next_step"])))
+            yield from [f"{node['name']} {each['path']}: {said}"] if said else []
+    yield from (f"in progress: {work}" for work in answer["progress"]["waits_for"])
+    yield f"the cluster survives {answer['survives']}"
+
+
+@disk.command()
+@_options
+@_force_option
+@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
+def add(paths: tuple[str, ...], force: bool, **chosen: Any) -> None:
+    """Give this machine's node further disks, and rebalance.
+
+    PATH is where a disk is mounted: /mnt/disk5, or /mnt/disk{5...8}. Its blobs go into PATH/blobs, as with `server`.
+    """
+    try:
+        named = tuple(_absolute(path) for pattern in paths for path in expanded(pattern))
+    except ValueError as error:
+        raise click.UsageError(str(error)) from error
+    _change(calls.AddDisks(named, force), calls.ListDisks(), **chosen)
+
+
+@disk.command()
+@_options
+@_force_option
+@click.argument("path")
+@click.argument("new", metavar="[NEW]", required=False)
+def replace(path: str, new: str | None, force: bool, **chosen: Any) -> None:
+    """Put another disk in the place of one.
+
+    Without NEW, the disk at PATH has failed, and another one is mounted there now. With NEW, the disk that is mounted
+    there takes over; if the one at PATH still works, it is emptied first.
+    """
+    request = calls.ReplaceDisk(_absolute(path), "" if new is None else _absolute(new), force)
+    _change(request, calls.ListDisks(), **chosen)
+
+
+@disk.command()
+@_options
+@click.argument("path")
+def remove(path: str, **chosen: Any) -> None:
+    """Move everything off a disk, and stop using it.
+
+    A disk that has failed is forgotten at once.
+    """
+    _change(calls.RemoveDisk(_absolute(path)), calls.ListDisks(), **chosen)
+
+
+def _absolute(path: str) -> str:
+    """Links stay as they are: they may outlive the disk that they lead to."""
+    if not path:
+        raise click.UsageError("expected the path of a disk, found an empty argument")
+    return str(Path(path).expanduser().absolute())
+
+
+def _change(
+    request: calls.Request,
+    question: calls.Request,
+    *,
+    data: str | None,
+    yes: bool,
+    dry_run: bool,
+    as_json: bool,
+    no_wait: bool,
+) -> None:
+    """`question`: the call whose answer has the progress."""
+    ask = partial(call_node, data_directory(data))
+    plan = ask(request)
+    if not as_json:
+        echo(*map(with_data, plan_lines(plan)), err=True)
+    if not dry_run:
+        confirm_plan(yes)
+        plan = ask(msgspec.structs.replace(request, dry_run=False))
+    state = None if dry_run or no_wait else _follow(partial(ask, question))
+    if as_json:
+        echo(json.dumps(plan if state is None else plan | {"progress": state["progress"]}))
+    elif state is not None:
+        echo(*map(with_data, _result_lines(state)))
+    elif not dry_run:
+        echo(with_data("begun: `mys3d survive` shows the progress"))
+    if state is not None and state["progress"]["obstacles"]:
+        click.get_current_context().exit(Exit.DEGRADED)
+
+
+def _follow(ask: Callable[[], Answer]) -> Answer:
+    """The answer once nothing goes on by itself any more. Progress goes to standard error."""
+    state, shown = ask(), ""
+    most_bytes, most_at, shown_at = 0, 0.0, time.monotonic()
+    while state["progress"]["waits_for"]:
+        progress, now = state["progress"], time.monotonic()
+        if progress["left_bytes"] > most_bytes:
+            most_bytes, most_at = progress["left_bytes"], now
+        line = progress_line(progress, most_bytes, now - most_at)
+        if line != shown and now - shown_at >= limits.disks_shown_seconds:
+            echo(*([] if shown else ["this continues if you press Ctrl-C"]), line, err=True)
+            shown, shown_at = line, now
+        time.sleep(limits.disks_poll_seconds)
+        state = ask()
+    return state
+
+
+def progress_line(progress: Answer, most_bytes: int, seconds: float) -> str:
+    """`seconds`: since `most_bytes` were left. The time that remains is estimated from the rate so far."""
+    work, done_bytes = "; ".join(progress["waits_for"]), most_bytes - progress["left_bytes"]
+    if done_bytes <= 0 or not progress["left_bytes"]:
+        return work
+    return (
+        f"{100 * done_bytes // most_bytes} %, about {span(seconds * progress['left_bytes'] / done_bytes)} left: {work}"
+    )
+
+
+def plan_lines(plan: Answer) -> Iterator[str]:
+    before, after = size(plan["usable_before_bytes"]), size(plan["usable_after_bytes"])
+    yield f"plan: {plan['action']}"
+    yield f"  usable space   {before} now, {after} afterwards; about {size(plan['stored_bytes'])} are stored"
+    yield f"  to be copied   {_copying(plan)}"
+    yield f"  then survives  {plan['survives']}"
+    if plan["lowers"]:
+        yield "  THIS LOWERS THE PROTECTION"
+    yield from (f"    {figure}" for figure in plan["lowers"])
+    yield from (f"  note: {note}" for note in plan["notes"])
+
+
+def _copying(plan: Answer) -> str:
+    if not plan["copied_bytes"]:
+        return "no objects"
+    if plan["seconds_most"] < 60:
+        return f"about {size(plan['copied_bytes'])}, probably within a minute"
+    times = f"from {span(plan['seconds_least'])} on idle SSDs to {span(plan['seconds_most'])} on busy hard disks"
+    return f"about {size(plan['copied_bytes'])}, {times}"
+
+
+def state_lines(state: Answer) -> Iterator[str]:
+    setup = f"{counted(state['machines_count'], 'machine')} with {counted(state['disks_count'], 'disk')} in service"
+    yield f"survive {state['survive']} is set, for {setup}"
+    yield f"  survives now  {state['survives']}"
+    yield f"  usable space  {size(state['usable_bytes'])}, of which {size(state['free_bytes'])} are free"
+    yield from (f"  in progress   {work}" for work in state["progress"]["waits_for"])
+    yield from (f"  in the way    {obstacle}" for obstacle in state["progress"]["obstacles"])
+    yield from (f"  note: {note}" for note in state["notes"])
+
+
+def _result_lines(state: Answer) -> Iterator[str]:
+    obstacles = state["progress"]["obstacles"]
+    yield from (f"not finished: {obstacle}" for obstacle in obstacles)
+    yield f"{'until then' if obstacles else 'done:'} the cluster survives {state['survives']}"
