@@ -23,7 +23,7 @@ from mys3d.cli.configuration import config_of, node_options
 from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, failure_of
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import echo
-from mys3d.cli.suggestions import COMMAND, data_words
+from mys3d.cli.suggestions import COMMAND, data_words, with_data
 from mys3d.cli.temporary import banner, keeping_nothing, temporary_option
 from mys3d.config import NodeConfig
 from mys3d.config.credentials import CREDENTIALS_NAME
@@ -74,7 +74,7 @@ def run_temporary(config: NodeConfig, *, until_stdin_closes: bool, words: Sequen
     with keeping_nothing(config) as emptied:
         _refuse_ports(emptied)
         words = [line.replace(config.endpoint, emptied.endpoint) for line in words]
-        _serve(emptied, None, until_stdin_closes, [*words, f"mys3d: {banner(emptied)}"])
+        _serve(emptied, None, until_stdin_closes, [*words, f"mys3d: {banner(emptied)}"], is_temporary=True)
 
 
 @click.command()
@@ -220,6 +220,8 @@ def _serve(
     joining: Callable[[], Awaitable[NodeConfig]] | None,
     until_stdin_closes: bool,
     words: Sequence[str] = (),
+    *,
+    is_temporary: bool = False,
 ) -> None:
     with uncollected():
         from mys3d.cli.account import settle
@@ -235,6 +237,8 @@ def _serve(
             echo(
                 f"mys3d: its root key is in {config.data / CREDENTIALS_NAME}; see `mys3d env {data_words(config.data)}`"
             )
+        if not is_temporary:
+            echo(*(f"mys3d: {with_data(line, str(config.data))}" for line in node.greeting))
         for line in words:
             echo(line, err=True)
 

@@ -19,6 +19,7 @@ from mys3d import limits
 from mys3d.admin.alerts import ProblemMetrics, survey
 from mys3d.admin.capacity import Configured
 from mys3d.admin.console import Links
+from mys3d.admin.greeting import greeting
 from mys3d.admin.live import own_part
 from mys3d.admin.services import Services as AdminServices
 from mys3d.api.services import Services
@@ -116,6 +117,7 @@ class RunningNode:
     name: str
     node: NodeId
     bound: Bound
+    greeting: tuple[str, ...] = ()  # what it says of its disks
 
 
 Ready = Callable[[RunningNode], None]
@@ -307,7 +309,7 @@ class Node:
             bound = await is_open.receive()
             log.info("ready", node=self.identity.node, s3=bound.s3, admin=bound.admin)
             if on_ready is not None:
-                on_ready(RunningNode(name, self.identity.node, bound))
+                on_ready(RunningNode(name, self.identity.node, bound, greeting(self.ports)))
 
     async def _front(self, *, task_status: trio.TaskStatus[Bound]) -> None:
         """The S3 port and the admin port."""

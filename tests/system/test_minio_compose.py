@@ -148,6 +148,7 @@ def test_four_disks_are_directories_of_one_node(service: Callable[[str], Service
     found = service("four-disks.yml")
     found.s3("app:CHANGEME123", "create_bucket", region="eu-central-1", Bucket="photos")
     assert all((found.folder / f"disk{number}" / "blobs").is_dir() for number in (1, 2, 3, 4))
+    assert "4 directories on 1 disk" in (found.folder / "log").read_text()
     assert found.run("curl", "--silent", "--fail", "http://localhost:9000/minio/v2/metrics/cluster").returncode == 0
 
 

@@ -1,0 +1,71 @@
+"""What a node says of its disks when it starts.        Floor: admin. Called by: node.
+
+Law: it says what new writes get, from what this node knows alone; it asks no other node. Whoever has less protection
+than several directories suggest reads that here, with the command that helps.
+"""
+
+from mys3d.admin.space import fitting_bytes, rooms_of
+from mys3d.duties.layouts import nodes_of
+from mys3d.model.units import counted, size
+from mys3d.placement import copies_per_node, default_survive
+from mys3d.ports import DiskUsage, Ports
+from mys3d.registry import queries
+
+
+def greeting(ports: Ports) -> tuple[str, ...]:
+    view = ports.registry.view()
+    layout = queries.layout(view)
+    assert layout is not None, "a node that is ready knows its layout"
+    is_alone = nodes_of(layout.base) | nodes_of(layout.target) == {ports.node}
+    usage, survive = ports.blobs.usage(), queries.settings(view).survive
+    if not is_alone:
+        return lines_of_a_member(usage)
+    return lines_of_one_machine(usage, survive, is_copying=ports.copies.blobs_lacking > 0)
+
+
+def lines_of_a_member(usage: DiskUsage) -> tuple[str, ...]:
+    rooms = rooms_of(usage)
+    if len(usage.directories) < 2:
+        return _degraded(usage)
+    first = f"{_disks(usage)} with {size(sum(rooms.values()))} free; `mys3d status` shows what the cluster survives"
+    return first, *_degraded(usage)
+
+
+def lines_of_one_machine(usage: DiskUsage, survive: int, *, is_copying: bool = False) -> tuple[str, ...]:
+    rooms, wanted = rooms_of(usage), copies_per_node(1, survive)
+    copies = min(wanted, len(rooms))
+    if not rooms:
+        return _degraded(usage)
+    kept = "one copy of each object"
+    if copies > 1:
+        kept = f"objects and metadata are written to {copies} of them, to survive the loss of any {copies - 1}"
+    lines = [f"{_disks(usage)}: {kept}; {size(fitting_bytes(rooms.values(), copies))} usable", *_degraded(usage)]
+    if is_copying:
+        lines.append("older objects still lack copies: `mys3d survive` shows the progress")
+    if copies < wanted and not _degraded(usage):
+        lines.append(f"survive {survive} needs {wanted} disks, or more machines. To add a disk: `mys3d disk add PATH`")
+    elif not survive and len(rooms) > 1:
+        lines.append(
+            "UNPROTECTED: losing a disk loses the objects on it, and losing the one with the metadata loses all. "
+            f"To protect them: `mys3d survive {default_survive(len(rooms))}`"
+        )
+    elif not survive and _serving_count(usage) > 1:
+        lines.append("directories on one disk do not protect each other. To add a disk: `mys3d disk add PATH`")
+    return tuple(lines)
+
+
+def _serving_count(usage: DiskUsage) -> int:
+    return sum(not each.offline and not each.is_leaving for each in usage.directories)
+
+
+def _disks(usage: DiskUsage) -> str:
+    count, disks_count = _serving_count(usage), len(rooms_of(usage))
+    return f"{count} directories on {counted(disks_count, 'disk')}" if count > disks_count else counted(count, "disk")
+
+
+def _degraded(usage: DiskUsage) -> tuple[str, ...]:
+    return tuple(
+        f"DEGRADED: {each.path} is out of service ({each.offline}). `mys3d disk list` shows the next step"
+        for each in usage.directories
+        if each.offline
+    )

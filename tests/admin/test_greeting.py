@@ -1,0 +1,37 @@
+"""What a node says of its disks when it starts."""
+
+from mys3d.admin.greeting import greeting, lines_of_one_machine
+from tests.reports import directory, disk, machine
+
+
+def lines(count, failures, **more):
+    return lines_of_one_machine(machine(count, **more)["disk"], failures)
+
+
+def test_a_protected_machine_says_its_disks_what_it_survives_and_its_space():
+    assert lines(4, 2) == (
+        "4 disks: objects and metadata are written to 3 of them, to survive the loss of any 2; 120 GB usable",
+    )
+    assert lines(1, 0) == ("1 disk: one copy of each object; 90.0 GB usable",)
+
+
+def test_less_protection_than_it_seems_is_said_with_the_command():
+    assert lines(4, 0)[1].startswith("UNPROTECTED") and lines(4, 0)[1].endswith("`mys3d survive 2`")
+    assert "survive 2 needs 3 disks" in lines(2, 2)[1] and "any 1" in lines(2, 2)[0]
+    first, second = lines_of_one_machine(disk(directory(), directory(path="/e")), 0)
+    assert first.startswith("2 directories on 1 disk: one copy") and "`mys3d disk add PATH`" in second
+    assert "older objects still lack copies" in lines_of_one_machine(machine(2)["disk"], 1, is_copying=True)[1]
+
+
+def test_a_degraded_machine_names_the_disk_and_promises_only_what_is_left():
+    assert lines(2, 1, out=[1]) == (
+        "1 disk: one copy of each object; 90.0 GB usable",
+        "DEGRADED: /d1/blobs is out of service (EIO). `mys3d disk list` shows the next step",
+    )
+    assert len(lines(1, 0, out=[1])) == 1
+
+
+async def test_a_member_of_a_cluster_does_not_call_itself_unprotected(make_grid):
+    node = (await make_grid(3))[0]
+    node.blobs.usage = lambda: machine(2)["disk"]
+    assert greeting(node.ports) == ("2 disks with 180 GB free; `mys3d status` shows what the cluster survives",)
