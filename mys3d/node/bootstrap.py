@@ -164,7 +164,8 @@ def first_settings(config: NodeConfig) -> ChangeSettings:
             disks.add(devices.disk_of(folder.path))
         except OSError as error:
             log.warning("a directory does not count as a disk", path=str(folder.path), why=str(error))
-    return msgspec.structs.replace(configured, survive=default_survive(len(disks)) or None)
+    disks_count = len(set(devices.merged(disks).values()))
+    return msgspec.structs.replace(configured, survive=default_survive(disks_count) or None)
 
 
 def _root_key(config: NodeConfig) -> tuple[str, str]:

@@ -257,6 +257,7 @@ async def test_a_node_without_a_majority_rests_between_its_looks(autojump_clock:
         ("abcd", None, 2),
         ("abcdefgh", None, 2),
         ("abc!", None, 1),
+        (["a+b", "b+c"], None, None),
         ("abcd", 0, 0),
         ("a", 2, 2),
     ],
