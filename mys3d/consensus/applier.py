@@ -19,7 +19,7 @@ from mys3d.consensus import membership
 from mys3d.consensus.membership import Voters
 from mys3d.consensus.messages import Entry
 from mys3d.consensus.raft import Raft
-from mys3d.consensus.store_faults import StoreDamaged
+from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.errors import Unavailable
 from mys3d.model.changes import Happened
 from mys3d.model.names import LogIndex, NodeId, OperationId, Term
@@ -89,6 +89,7 @@ class Applier:
     clock: Clock
     settled: Settled
     listeners: list[Callable[[Sequence[AppliedEntry]], None]] = field(default_factory=list)
+    distrust: Callable[[str, Reader], bool] = lambda why, rows: False  # True: another copy of the rows is read now
     slice_seconds: float = limits.apply_slice_seconds
     longest_slice: float = 0.0
     _waiting: list[tuple[int, int, trio.Event]] = field(default_factory=list)
@@ -112,12 +113,18 @@ class Applier:
         """Apply one slice. A stalled write is retried; after `limits.store_stall_seconds` no proposals are taken."""
         started, pause = self.clock.monotonic(), stall_seconds
         while True:
+            before = self.raft.last_applied
             try:
                 self.apply_slice()
             except StoreDamaged:
                 raise
             except RowDamaged as error:
-                raise StoreDamaged(f"while entry {self.raft.last_applied + 1} was applied: {error}") from error
+                why = f"while entry {self.raft.last_applied + 1} was applied: {error}"
+                if not self.distrust(why, self.store.reader()):
+                    raise StoreDamaged(why) from error
+                if self.raft.last_applied != before:  # a listener read the row, and the others were not called
+                    raise StoreStuck(why) from error
+                continue
             except Unavailable as error:
                 if not self.raft.is_stalled and self.clock.monotonic() - started >= limits.store_stall_seconds:
                     self.raft.is_stalled = True

@@ -105,6 +105,7 @@ class Consensus:
             lambda operation: machine.outcome(store.reader(), operation),
         )
         self.applier = Applier(self.raft, store, machine, clock, self.proposer.settled)
+        self.applier.distrust = store.distrust
         self.read_index = ReadIndex(self.raft, clock)
         self.ticker.on_hang = self._on_hang
         self.ticker.is_quiet = self._is_quiet
@@ -201,9 +202,14 @@ class Consensus:
             try:
                 return await trio.to_thread.run_sync(query, reader, limiter=self._threads)
             except RowDamaged as error:
-                raise self.distrust(error) from error
+                raise self._distrust(error, reader) from error
 
     def distrust(self, damage: RowDamaged) -> Unavailable:
+        return self._distrust(damage, None)
+
+    def _distrust(self, damage: RowDamaged, rows: Reader | None) -> Unavailable:
+        if self._store.distrust(str(damage), rows):
+            return Unavailable(f"a row was damaged, and the registry is read from another disk now: {damage}")
         self._stand_down(StoreDamaged(str(damage)))
         return StoreDamaged(str(damage))
 

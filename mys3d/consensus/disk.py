@@ -8,7 +8,7 @@ Whole segments are removed from the front, one after the other; a reset begins a
 
 import errno
 import os
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -154,7 +154,7 @@ class FileDisk:
         try:
             tail = os.pread(file, last.length - last.tail, last.tail)
             assert len(tail) == last.length - last.tail, f"read {len(tail)} bytes of {last.path} at {last.tail}"
-            _write_all(file, tail, last.tail)
+            write_all(file, tail, last.tail)
             sync_file(file)
         finally:
             os.close(file)
@@ -204,7 +204,7 @@ class FileDisk:
         path = self.directory / segments.INSTALL_NAME
         file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
         try:
-            _write_all(file, install.pack(self.cluster_id), 0)
+            write_all(file, install.pack(self.cluster_id), 0)
             sync_file(file)
         finally:
             os.close(file)
@@ -219,6 +219,20 @@ class FileDisk:
     def unmark(self) -> None:
         (self.directory / segments.INSTALL_NAME).unlink(missing_ok=True)
         sync_folder(self.directory)
+
+    def check_files(self) -> None:
+        """Raise OSError when the segments were deleted, replaced or unmounted, which writes do not show."""
+        for segment in self.segments:
+            length = segment.path.stat().st_size
+            if length != segment.length:
+                raise OSError(errno.ESTALE, f"expected {segment.length} bytes, found {length}", str(segment.path))
+
+    def continue_copy(self, source: "FileDisk") -> None:
+        """Append to a byte-for-byte copy of the segments of `source`, with its term and vote."""
+        self.segments = [replace(each, path=self.directory / each.path.name) for each in source.segments]
+        term = source._load_term(is_new=False)
+        self._write_term(term.term, term.vote)
+        self._file = os.open(self.segments[-1].path, os.O_WRONLY | os.O_APPEND)
 
     def close(self) -> None:
         if self._file != -1:
@@ -365,7 +379,7 @@ def replay(path: Path, entries: list[Entry], kind: int, entry: Entry) -> None:
     entries.append(entry)
 
 
-def _write_all(file: int, data: bytes, offset: int) -> None:
+def write_all(file: int, data: bytes, offset: int) -> None:
     """A large write may be cut short by the kernel."""
     written = 0
     while written < len(data):

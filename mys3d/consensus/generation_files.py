@@ -60,6 +60,18 @@ class GenerationFiles:
             raise StoreDamaged(f"{file}: expected {_HEAD}g-NUMBER, found {text[:80]!r}")
         return name
 
+    def has_store(self) -> bool:
+        """False: opening it would begin an empty store. Raises StoreDamaged."""
+        name = self.current()
+        if name is None:
+            return bool(self.entries())
+        return (self.directory(name) / _ROCKSDB_FILE).exists()
+
+    def check(self, name: str) -> None:
+        """Raise OSError when the files that name the store `name` are gone."""
+        for path in (self.path / FILE_NAME, self.directory(name) / _ROCKSDB_FILE):
+            path.stat()
+
     def _generations(self) -> list[str]:
         return sorted(entry.name for entry in self.path.iterdir() if _GENERATION.fullmatch(entry.name))
 

@@ -24,6 +24,7 @@ from mys3d.consensus.store_readers import LiveReader, SnapshotReader
 from mys3d.durable import sync_file, sync_folder
 from mys3d.errors import Unavailable
 from mys3d.ports import SnapshotFile
+from mys3d.registry.transaction import Reader
 
 log = structlog.get_logger("mys3d.consensus")
 
@@ -96,6 +97,13 @@ class GenerationStore:
         with self._disk:
             self._store.flush()
 
+    def set_standby(self, is_standby: bool) -> None:
+        self._store.set_standby(is_standby)
+
+    def check_files(self) -> None:
+        """Raise OSError when the store was deleted or unmounted while it is open. For a thread."""
+        self._files.check(self.generation)
+
     def close(self) -> None:
         """For a thread."""
         self.clean()
@@ -104,6 +112,10 @@ class GenerationStore:
         self._received.clear()
 
     # --- snapshot.SnapshotStore
+
+    def distrust(self, why: str, rows: Reader | None = None) -> bool:
+        """There is no other copy of the rows here."""
+        return False
 
     def export(self) -> "Checkpoint":
         """Freeze a copy out of hard links, flushed. Raises Unavailable. For a thread."""

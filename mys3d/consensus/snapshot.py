@@ -78,6 +78,10 @@ class SnapshotStore(Store, Protocol):
         """Waits for the disk."""
         ...
 
+    def distrust(self, why: str, rows: Reader | None = None) -> bool:
+        """A row is damaged; `rows` returned it, if that is known. True: another copy is read from now on."""
+        ...
+
     def export(self) -> Export:
         """Waits for the disk. Raises Unavailable."""
         ...
@@ -198,6 +202,9 @@ class Snapshots:
             return await result_of(self._sync, partial(kept.export.read, file, start, stop))
         except FileNotFoundError as error:  # `discard` does not wait for reads
             raise Unavailable(f"snapshot {snapshot} is not kept any more") from error
+        except Unavailable:  # its disk is lost: it must not be offered again
+            await self._remove(kept)
+            raise
         finally:
             kept.reads_count -= 1
 

@@ -98,8 +98,9 @@ class RocksStore:
         self._unlogged: Final = WriteOptions()
         self._unlogged.disable_wal = True  # type: ignore[method-assign, assignment]  # its stub takes it for a method
         self._unlogged.no_slowdown = True
+        self._cache: Final = Cache(limits.registry_cache_bytes)
         try:
-            self._rows: Final = _opened(path, is_read_only=is_read_only)
+            self._rows: Final = _opened(path, self._cache, is_read_only=is_read_only)
         except Exception as error:
             raise self._faults.explain(error) from error
         self.live: Final = LiveReader(self._rows, self._faults)
@@ -141,6 +142,10 @@ class RocksStore:
             raise self._faults.explain(error, is_write=True) from error
         kept.update(changed)
         self.listed_deletes_count += deletes_count
+
+    def set_standby(self, is_standby: bool) -> None:
+        """A store that is only written needs hardly any cache."""
+        self._cache.set_capacity(limits.standby_cache_bytes if is_standby else limits.registry_cache_bytes)
 
     def flush(self) -> None:
         """Return once everything written is on disk. Waits for the disk: call it in a thread. Raises Unavailable."""
@@ -240,17 +245,17 @@ class RocksStore:
             raise
 
 
-def _opened(path: Path, *, is_read_only: bool) -> Rdict:
+def _opened(path: Path, cache: Cache, *, is_read_only: bool) -> Rdict:
     refuse_strange_records(path)
     if is_read_only:
-        return Rdict(str(path), _options(), access_type=AccessType.read_only(error_if_log_file_exist=False))
+        return Rdict(str(path), _options(cache), access_type=AccessType.read_only(error_if_log_file_exist=False))
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
-    rows = Rdict(str(path), _options())
+    rows = Rdict(str(path), _options(cache))
     rows.set_options(_PROTECTION)
     return rows
 
 
-def _options() -> Options:
+def _options(cache: Cache) -> Options:
     """Small in memory: 4 MiB buffers, a bounded block cache that holds the index blocks as well, two threads."""
     options = Options(raw_mode=True)
     options.create_if_missing(True)
@@ -265,7 +270,7 @@ def _options() -> Options:
     # compaction, and compaction.py flushes them into a file.
     options.add_compact_on_deletion_collector_factory(1024, 512, 0.0)
     table = BlockBasedOptions()
-    table.set_block_cache(Cache(limits.registry_cache_bytes))
+    table.set_block_cache(cache)
     table.set_cache_index_and_filter_blocks(True)
     table.set_pin_l0_filter_and_index_blocks_in_cache(True)
     # Index and filter of a file of 64 MiB are half a megabyte each, more than fits into a shard of the cache. As one

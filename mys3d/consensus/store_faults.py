@@ -17,9 +17,10 @@ from mys3d.errors import Unavailable
 STALLED: Final = "Result incomplete"  # no_slowdown: "Result incomplete: Write stall"
 FULL: Final = "No space left on device"
 SCARCE: Final = "Too many open files"
+LOCKED: Final = "While lock file"
 _REFUSALS: Final = {  # what the machine refuses, and what an operator can do about it
     "lock hold by current process": "this process has it open already",
-    "While lock file": "another process runs on it: stop that one first",
+    LOCKED: "another process runs on it: stop that one first",
     "Permission denied": "give this user the right to read and write it",
     "Read-only file system": "mount its file system for writing",
     SCARCE: "raise the limit of open files (ulimit -n) of this process",

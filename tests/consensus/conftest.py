@@ -1,12 +1,14 @@
 """Builders of this room: small rows and rules, a disk that forgets, a cluster in one event loop."""
 
+import gc
 import types
 
 import msgspec
 import pytest
 import trio
 
-from mys3d.consensus import append
+from mys3d import durable, limits
+from mys3d.consensus import append, mirrors
 from mys3d.consensus.applier import Machine
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.disk import FileDisk
@@ -17,6 +19,7 @@ from mys3d.model.names import AccessKey, BucketName
 from mys3d.registry.commands import CancelOperation, CreateBucket, Proposal
 from mys3d.registry.outcomes import Applied
 from tests.consensus import hand as hand_driven
+from tests.consensus import mirrored
 from tests.consensus.disks import Pending, Rows, SimulatedDisk
 from tests.world import FakeClock, FakeEntropy
 
@@ -290,3 +293,27 @@ def store(tmp_path):
     store = RocksStore(tmp_path / "registry")
     yield store
     store.close()
+
+
+@pytest.fixture
+def one(tmp_path, monkeypatch):
+    """A started node with one mirror and the entries 2 to 5. Nothing waits for a real disk."""
+    monkeypatch.setattr(durable, "_is_temporary", True)
+    monkeypatch.setattr(limits, "mirror_wait_seconds", 0.01)
+    monkeypatch.setattr(mirrors, "gc", types.SimpleNamespace(collect=lambda: gc.collect(1)))  # a full one is slow here
+    machine = mirrored.Machine(tmp_path).start()
+    machine.append(4)
+    yield machine
+    machine.stop()
+
+
+@pytest.fixture
+async def two(one):
+    await one.set.add(one.b)
+    return one
+
+
+@pytest.fixture
+async def three(two):
+    await two.set.add(two.c)
+    return two

@@ -56,6 +56,9 @@ class Rows:
     def flush(self):
         self.flushed = len(self.history)
 
+    def distrust(self, why, rows=None):
+        return False
+
     def export(self):
         return RowsExport(self.rows)
 

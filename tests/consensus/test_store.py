@@ -161,8 +161,8 @@ class TestStall:
         """A store that refuses the next writes: its buffers are tiny and nothing is compacted."""
         make = store_module._options
 
-        def tiny():
-            options = make()
+        def tiny(cache):
+            options = make(cache)
             options.set_write_buffer_size(64 * 1024)
             options.set_disable_auto_compactions(True)
             options.set_level_zero_slowdown_writes_trigger(2)

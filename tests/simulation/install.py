@@ -32,6 +32,7 @@ from mys3d.blobs.index import Index
 from mys3d.blobs.store import BlobStore
 from mys3d.consensus import store
 from mys3d.consensus.disk import FileDisk, Loaded, Work
+from mys3d.consensus.mirror_threads import Worker
 from mys3d.consensus.ticker import in_thread
 from mys3d.consensus.writer import own_thread
 from mys3d.engine import cluster_keys
@@ -148,6 +149,7 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         id(rocksdict.Checkpoint): rocks.Checkpoint,
         id(rocksdict.AccessType): rocks.AccessType,
         id(own_thread): lambda: nullcontext(in_thread),
+        id(Worker): threads.InlineWorker,
         id(Committer): threads.LoopCommitter,
         id(volume.DiskCalls): SimulatedCalls,
         **{id(real): few for real, few in partitions.EXCHANGED.items()},

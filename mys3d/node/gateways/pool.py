@@ -23,6 +23,7 @@ import trio
 from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.consensus.generations import GenerationStore
+from mys3d.consensus.mirrored_store import MirroredStore
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter, Gauge
 from mys3d.model.names import NodeId
@@ -61,7 +62,7 @@ class _Child:
 class Pool:
     """Implements `front_config.Lender`."""
 
-    def __init__(self, config: NodeConfig, parts: Parts, store: GenerationStore) -> None:
+    def __init__(self, config: NodeConfig, parts: Parts, store: GenerationStore | MirroredStore) -> None:
         self.is_attentive = False
         self._config: Final = config
         self._parts: Final = parts
@@ -287,8 +288,8 @@ class Pool:
             files,
         )
 
-    def _on_written(self, writes: Writes) -> None:
-        self._note(followed(writes))
+    def _on_written(self, writes: Writes | None) -> None:
+        self._note(None if writes is None else followed(writes))
 
     def _note(self, changes: Rows | None) -> None:
         for child in self._children:
