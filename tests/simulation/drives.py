@@ -13,6 +13,7 @@ from random import Random
 from tests.simulation import parking
 from tests.simulation.files import Disk, File, Folder, PowerCut
 
+PARKING_CHANCE = 0.03
 LIST_AREA = "list"  # the files that say which mirrors are current
 
 
@@ -54,7 +55,6 @@ class SystemDisk(Disk):
         self.drives: dict[str, Drive] = {}  # that are mounted, by the name of their mount point
         self.cut_after_area = ""  # `trouble.calls_left` counts only from the next call in this area on
         self.last_area = ""  # of the last call that changed something
-        self.parked_count = 0  # threads that wait for a drive
         self._unmounted: list[Drive] = []  # while the node runs: it may still have files open there
 
     def mount(self, name: str, drive: "Drive") -> None:
@@ -82,9 +82,12 @@ class SystemDisk(Disk):
     def area_of(self, path: str) -> str:
         return area_of(path)
 
-    @property
-    def may_hang(self) -> bool:
-        return self.parked_count > 0 or any(Failure.HUNG in (each.failure, each.due) for each in self.drives.values())
+    def parks_next_thread(self) -> bool:
+        """Always when the power is about to fail: then it may find several drives between a write and its sync."""
+        if self.threads.parked or (self.trouble.calls_left is not None and not self.cut_after_area):
+            return True
+        may_hang = any(Failure.HUNG in (each.failure, each.due) for each in self.drives.values())
+        return may_hang or self.dice.random() < PARKING_CHANCE
 
     def boot(self) -> None:
         """The numbers of the devices may differ from one start to the next."""
@@ -166,11 +169,12 @@ class Drive(Disk):
         return super().find(path)
 
     def sync(self, node: File | Folder) -> None:
-        try:
-            super().sync(node)
-        finally:
-            self._system.owed_seconds += self.owed_seconds
-            self.owed_seconds = 0.0
+        seconds = self.dice.expovariate(1 / self.trouble.sync_seconds)
+        if parking.is_in_thread():
+            parking.sync_for(seconds)
+        else:
+            self._system.owed_seconds += seconds
+        super().sync(node)
 
     def _is_last_call(self, area: str) -> bool:
         return self._system._is_last_call(area)

@@ -11,14 +11,13 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from random import Random
 
+from tests.simulation.parking import PowerCut as PowerCut
+from tests.simulation.parking import Threads
+
 SECTOR_BYTES = 512
 PAGE_BYTES = 4096
 SYNC_SECONDS = 0.002  # mean of one sync
 Change = tuple[str, int, bytes | int]  # ("write", offset, data), ("size", bytes, 0), ("punch", offset, length)
-
-
-class PowerCut(BaseException):
-    """The node is dead: this call never returned."""
 
 
 class Content:
@@ -185,7 +184,6 @@ class Disk:
     """Everything one node has stored, from `root` on."""
 
     device = 1  # its `st_dev`
-    may_hang = False  # True: a thread may have to wait in the middle of a call
     is_unreadable = False
 
     def __init__(self, root: str, dice: Random, size_bytes: int = 1 << 40) -> None:
@@ -201,16 +199,22 @@ class Disk:
         self.failures_count = 0  # I/O errors that were reported
         self.on_power_cut: Callable[[], None] = lambda: None
         self.top = Folder()
+        self.threads = Threads(dice)
         self.flush_chance = 0.0  # that a write of rows is followed by a flush of all of them
 
     def at(self, path: str) -> "Disk":
         """The file system that a path lies on."""
         return self
 
+    def parks_next_thread(self) -> bool:
+        """True when other work is to go on while that thread waits, in the middle of its calls."""
+        return False
+
     # --- lives
 
     def boot(self) -> None:
         self.life += 1
+        self.threads = Threads(self.dice)
         self.is_on = True
         self.owed_seconds = 0.0
         self.trouble.calls_left, self.trouble.calls_area = None, ""

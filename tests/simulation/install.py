@@ -41,7 +41,7 @@ from mys3d.model.names import GcEpoch
 from mys3d.node import life, rebirth, running
 from mys3d.peers import identity as identities
 from mys3d.peers import pki
-from tests.simulation import machine, papers, parking, partitions, rocks, threads
+from tests.simulation import machine, papers, partitions, rocks, threads
 from tests.simulation.threads import HERE
 
 LIMITS = {  # small bodies go through every path of large ones
@@ -140,7 +140,7 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
     exchanged = {
         id(os): machine.OS,
         id(Path): machine.AnyPath,
-        id(threading): parking.SimulatedThreading(),
+        id(threading): threads.SimulatedThreading(),
         id(shutil): machine.SimulatedShutil(),
         id(secrets): SeededSecrets(),
         id(fcntl): FreeLocks(),

@@ -3,6 +3,7 @@
 import errno
 import os
 from collections.abc import Iterator
+from functools import partial
 from random import Random
 from types import SimpleNamespace
 from typing import Any
@@ -16,7 +17,7 @@ from tests.simulation import parking
 from tests.simulation.drives import LIST_AREA, Drive, Failure, SystemDisk
 from tests.simulation.files import PowerCut
 from tests.simulation.machine import DISKS, OS, AnyPath, SimulatedPath
-from tests.simulation.threads import HERE, run_sync
+from tests.simulation.threads import HERE, SimulatedThreading, Worker, run_sync
 
 D1, D2 = SimulatedPath("/simulated/t/d1"), SimulatedPath("/simulated/t/d2")
 
@@ -115,7 +116,7 @@ async def test_a_thread_stands_still_while_its_drive_hangs(host: Any, autojump_c
 async def test_the_event_loop_must_not_wait_for_a_drive_that_hangs(host: Any, autojump_clock: MockClock) -> None:
     HERE.set(host)
     host.disk.drives["d1"].fail(Failure.HUNG)
-    lock, fd = parking.Lock(), OS.open(D1, os.O_RDONLY)
+    lock, fd = SimulatedThreading.Lock(), OS.open(D1, os.O_RDONLY)
 
     def sync() -> None:
         with lock:
@@ -128,4 +129,29 @@ async def test_the_event_loop_must_not_wait_for_a_drive_that_hangs(host: Any, au
             waiting()
     host.disk.kill()
     await trio.sleep(1.0)
-    assert host.disk.parked_count == 0 and not lock.locked()
+    assert not host.disk.threads.parked and not lock.locked()
+
+
+@pytest.mark.parametrize("chance", [0.0, 1.0])
+async def test_the_syncs_of_workers_end_in_any_order(
+    host: Any, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, chance: float
+) -> None:
+    HERE.set(host)
+    monkeypatch.setattr("tests.simulation.drives.PARKING_CHANCE", chance)
+
+    def write_both() -> tuple[str, ...]:
+        ended, done = [], SimulatedThreading.Lock()
+
+        def write(folder: SimulatedPath) -> None:
+            durable.write_aside(folder / "file", b"text")
+            ended.append(folder.name)
+            if len(ended) == 2:
+                done.release()
+
+        done.acquire()
+        for folder in (D1, D2):
+            Worker().submit(partial(write, folder))
+        assert done.acquire(timeout=1.0)
+        return tuple(ended)
+
+    assert {await run_sync(write_both) for _ in range(12)} == {("d1", "d2"), ("d2", "d1")}

@@ -5,7 +5,9 @@ ends it, in the middle of any call that reaches the disk. What it does happens a
 crash finds it done or not.
 """
 
+import contextlib
 import queue
+import threading
 from collections.abc import Awaitable, Callable, Sequence
 from contextvars import ContextVar
 from functools import partial
@@ -76,32 +78,44 @@ async def _run(host: Host, function: Callable[[], object]) -> object:
     disk = host.disk
     await _pass(host, disk.dice.random() * disk.dice.expovariate(1 / disk.trouble.sync_seconds))
     disk.owed_seconds = 0.0
-    result = await _parking(host, function) if disk.may_hang else outcome.capture(function)
+    result = await _parked(host, function) if disk.parks_next_thread() else _inline(host, function)
     if isinstance(result, outcome.Error) and isinstance(result.error, PowerCut):
         raise PowerCut
     await _pass(host, disk.dice.random() * disk.owed_seconds)
     return result.unwrap()
 
 
-async def _parking(host: Host, function: Callable[[], object]) -> outcome.Maybe[object]:
-    work = parking.Work(function)
-    host.disk.parked_count += 1
+def _inline(host: Host, function: Callable[[], object]) -> outcome.Maybe[object]:
+    threads = host.disk.threads
+    threads.is_inline = True
+    result = outcome.capture(function)
+    threads.is_inline = False
+    for jobs in threads.ready:
+        host.nursery.start_soon(_do_jobs, host, jobs)
+    return result
+
+
+async def _parked(host: Host, function: Callable[[], object]) -> outcome.Maybe[object]:
+    work, parked = parking.Work(function), host.disk.threads.parked
+    parked.append(work)
     try:
         work.advance()
         while work.result is None:
-            await _pass(host, PARKED_SECONDS)
-            if work.is_ready():
+            work.sleep = trio.CancelScope()
+            await _pass(host, max(0.0, min(PARKED_SECONDS, work.deadline - trio.current_time())), work.sleep)
+            if work.result is None and (work.is_ready() or work.deadline <= trio.current_time() + 1e-9):
                 work.advance()
     finally:
         work.abort()
-        host.disk.parked_count -= 1
+        parked.remove(work)
     return work.result
 
 
-async def _pass(host: Host, seconds: float) -> None:
+async def _pass(host: Host, seconds: float, scope: trio.CancelScope | None = None) -> None:
     """Sleep, ignoring cancellation, until the node crashes."""
-    life = host.disk.life
-    with trio.CancelScope(shield=True) as scope:
+    life, scope = host.disk.life, scope or trio.CancelScope()
+    scope.shield = True
+    with scope:
         host.waits[scope] = None
         try:
             await trio.sleep(seconds)
@@ -109,6 +123,52 @@ async def _pass(host: Host, seconds: float) -> None:
             del host.waits[scope]
     if not host.disk.is_on or host.disk.life != life:
         raise PowerCut
+
+
+class Worker:
+    """`consensus.mirror_threads.Worker`. The jobs of several workers run in any order."""
+
+    def __init__(self) -> None:
+        self._jobs = parking.Jobs()
+
+    def submit(self, job: Callable[[], None]) -> None:
+        host, jobs = HERE.get(), self._jobs
+        if host is None:
+            job()
+            return
+        if not host.disk.is_on:
+            raise PowerCut
+        jobs.queue.append(job)
+        if not jobs.is_taken:
+            jobs.is_taken = True
+            host.disk.threads.ready.append(jobs)
+            if not host.disk.threads.is_inline:
+                host.nursery.start_soon(_do_jobs, host, jobs)
+
+    def stop(self) -> None:
+        """There is no thread to end."""
+
+
+async def _do_jobs(host: Host, jobs: parking.Jobs) -> None:
+    """Unless a thread that waits for them has done them meanwhile."""
+
+    def run() -> None:
+        if jobs in host.disk.threads.ready:
+            host.disk.threads.ready.remove(jobs)
+            jobs.run()
+
+    HERE.set(host)
+    with trio.CancelScope(shield=True), contextlib.suppress(PowerCut):
+        await _run(host, run)
+
+
+class SimulatedThreading:
+    """Module `threading`."""
+
+    Lock = partial(parking.Lock, lambda: HERE.get().disk.threads)
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(threading, name)
 
 
 class LoopCommitter(Committer):
