@@ -45,8 +45,6 @@ class ClusterName(msgspec.Struct, frozen=True):
 class Copies(msgspec.Struct, frozen=True):
     target: int
     missing_blobs: int  # under-replicated blobs; one that two running nodes lack counts twice
-    survive: int = 0  # the setting
-    per_node: int = 1  # on how many of its disks each home should keep a blob
 
 
 class LayoutState(msgspec.Struct, frozen=True):
@@ -117,6 +115,8 @@ class ClusterStatus(msgspec.Struct, frozen=True):
     tolerance: Tolerance = Tolerance()
     space: Space = Space()
     problems: tuple[Problem, ...] = ()  # the most urgent first
+    survive: int = 0  # the setting
+    copies_per_node: int = 1  # on how many of its disks each home should keep a blob
 
 
 async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> ClusterStatus:
@@ -138,7 +138,7 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
         health="unavailable" if reports.standstill else "degraded" if troubles else "healthy",
         writable=reports.standstill is None,
         sentence=sentence_of(reports, tolerance),
-        copies=_copies(reports, away_count),
+        copies=Copies(reports.copies_count, away_count + sum(reports.lacking.values())),
         layout=LayoutState(layout.epoch, layout.sealed, bool(layout.target), progress),
         garbage=_garbage(reports.answers.values(), now),
         nodes=tuple(_node(reports, member) for member in reports.members),
@@ -148,6 +148,8 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
         tolerance=tolerance,
         space=space_of(reports, census.total.total_bytes if census.is_whole else None),
         problems=by_urgency(problems),
+        survive=reports.settings.survive,
+        copies_per_node=reports.disk_copies_count,
     )
 
 
@@ -167,11 +169,6 @@ async def _rebuilds(ports: Ports, reports: Reports) -> tuple[Rebuild, ...]:
     partition = await ports.registry.scan(queries.average_partition)
     now = ports.clock.now()
     return rebuilds(Outlook(reports.members, reports.layout, reports.settings, now, reports.up, disks, partition))
-
-
-def _copies(reports: Reports, away_count: int) -> Copies:
-    missing_count = away_count + sum(reports.lacking.values())
-    return Copies(reports.copies_count, missing_count, reports.settings.survive, reports.disk_copies_count)
 
 
 def _garbage(answers: Iterable[NodeStatus], now: int) -> GarbageState:

@@ -142,9 +142,8 @@ def _copies(status: dict[str, Any]) -> Text:
     copies, layout = status["copies"], status["layout"]
     target = copies["target"]
     wanted = f"{target} {'copy' if target == 1 else 'copies'} of every blob wanted"
-    if copies.get("per_node", 1) > 1:
-        total = target * copies["per_node"]
-        wanted = f"{total} copies of every blob wanted, on {copies['per_node']} disks of each node"
+    if (per_node := status.get("copies_per_node", 1)) > 1:
+        wanted = f"{target * per_node} copies of every blob wanted, on {per_node} disks of each node"
     text = f"{wanted}, {copies['missing_blobs']} under-replicated"
     return rich_text(f"{text}; layout {layout['epoch']}{_moving(layout)}")
 

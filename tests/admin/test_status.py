@@ -41,7 +41,8 @@ async def test_the_document_has_the_fields_that_were_promised(make_grid: MakeGri
     assert document["cluster"] == {"id": (b"c" * 16).hex(), "region": "us-east-1"}
     assert (document["health"], document["writable"]) == ("healthy", True)
     assert document["sentence"] == "no redundancy: one node holds the only copy"
-    assert document["copies"] == {"target": 1, "missing_blobs": 0, "survive": 0, "per_node": 1}
+    assert document["copies"] == {"target": 1, "missing_blobs": 0}
+    assert (document["survive"], document["copies_per_node"]) == (0, 1)
     assert document["layout"] == {"epoch": 1, "sealed": 0, "in_transition": False, "progress": None}
     assert document["garbage"] == {"blobs_count": 0, "bytes_count": 0, "walked_ago_seconds": None}
     node = document["nodes"][0]

@@ -69,6 +69,9 @@ def test_a_line_counts_copies_and_tells_of_moves() -> None:
     assert shown().splitlines()[-2] == "3 copies of every blob wanted, 0 under-replicated; layout 4"
     moving = shown(layout={"epoch": 5, "sealed": 4, "in_transition": True}, copies={"target": 1, "missing_blobs": 9})
     assert moving.splitlines()[-2] == "1 copy of every blob wanted, 9 under-replicated; layout 5, moving"
+    assert "4 copies of every blob wanted, on 2 disks of each node, 0 under" in shown(
+        copies={"target": 2, "missing_blobs": 0}, copies_per_node=2
+    )
 
 
 def test_the_last_line_tells_of_the_scrubs() -> None:
