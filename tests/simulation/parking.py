@@ -155,3 +155,24 @@ class Lock:
             self._waiting.pop().sleep.cancel()
 
     __enter__, __exit__ = acquire, release
+
+
+class RLock(Lock):
+    """`threading.RLock`. All work that runs in one piece counts as one thread."""
+
+    _owner: Work | None = None
+    _depth = 0
+
+    def acquire(self, blocking: bool = True, timeout: float = math.inf) -> bool:
+        caller = getattr(_OWN, "work", None)
+        if not (self._depth and self._owner is caller) and not super().acquire(blocking, timeout):
+            return False
+        self._owner, self._depth = caller, self._depth + 1
+        return True
+
+    def release(self, *_: object) -> None:
+        self._depth -= 1
+        if not self._depth:
+            super().release()
+
+    __enter__, __exit__ = acquire, release

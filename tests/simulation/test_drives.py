@@ -113,10 +113,13 @@ async def test_a_thread_stands_still_while_its_drive_hangs(host: Any, autojump_c
     assert (D1 / "file").read_bytes() == b"late"
 
 
-async def test_the_event_loop_must_not_wait_for_a_drive_that_hangs(host: Any, autojump_clock: MockClock) -> None:
+@pytest.mark.parametrize("kind", [SimulatedThreading.Lock, SimulatedThreading.RLock])
+async def test_the_event_loop_must_not_wait_for_a_drive_that_hangs(
+    host: Any, autojump_clock: MockClock, kind: Any
+) -> None:
     HERE.set(host)
     host.disk.drives["d1"].fail(Failure.HUNG)
-    lock, fd = SimulatedThreading.Lock(), OS.open(D1, os.O_RDONLY)
+    lock, fd = kind(), OS.open(D1, os.O_RDONLY)
 
     def sync() -> None:
         with lock:

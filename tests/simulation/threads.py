@@ -166,6 +166,7 @@ class SimulatedThreading:
     """Module `threading`."""
 
     Lock = partial(parking.Lock, lambda: HERE.get().disk.threads)
+    RLock = partial(parking.RLock, lambda: HERE.get().disk.threads)
 
     def __getattr__(self, name: str) -> object:
         return getattr(threading, name)
