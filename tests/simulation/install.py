@@ -149,7 +149,7 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         id(rocksdict.Checkpoint): rocks.Checkpoint,
         id(rocksdict.AccessType): rocks.AccessType,
         id(own_thread): lambda: nullcontext(in_thread),
-        id(Worker): threads.InlineWorker,
+        id(Worker): threads.Worker,
         id(Committer): threads.LoopCommitter,
         id(volume.DiskCalls): SimulatedCalls,
         **{id(real): few for real, few in partitions.EXCHANGED.items()},

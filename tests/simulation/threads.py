@@ -219,16 +219,6 @@ class LoopCommitter(Committer):
         self._wake(batch, result)
 
 
-class InlineWorker:
-    """`consensus.mirror_threads.Worker`: a job runs at once, within the thread that waits for it."""
-
-    def submit(self, job: Callable[[], None]) -> None:
-        job()
-
-    def stop(self) -> None:
-        """There is no thread."""
-
-
 class _Queue:
     """`queue.SimpleQueue` for one consumer that looks only when there is something."""
 
