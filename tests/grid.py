@@ -4,6 +4,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field, replace
 from functools import cache
 
+import msgspec
 import pytest
 import trio
 
@@ -187,13 +188,15 @@ def make_grid(nursery: trio.Nursery) -> Callable[..., Awaitable[Grid]]:
     return make
 
 
-async def join(grid: Grid, number: int, is_active: bool = True, door: Registry | None = None) -> None:
+async def join(
+    grid: Grid, number: int, is_active: bool = True, door: Registry | None = None, *, is_witness: bool = False
+) -> None:
     """Make one more node a member, by the registry of the first one unless another `door` is given."""
     registry = door or grid[0].ports.registry
     secret = digest_of(bytes([number]))
     await registry.propose(CreateToken(secret, Instant(2_000_000_000_000)))
     command = JoinMember(secret, node_id(number), f"n{number + 1}", b"i" * 16, addresses(number), "z", 10**12, LEVEL)
-    await registry.propose(command)
+    await registry.propose(msgspec.structs.replace(command, is_witness=is_witness))
     if is_active:
         await registry.propose(UpdateMember(node_id(number), state=MemberState.ACTIVE))
 
@@ -203,7 +206,7 @@ async def move_layout(grid: Grid) -> None:
     registry = grid[0].ports.registry
     layout = queries.layout(registry.view())
     assert layout is not None
-    command = begin(layout, queries.members(registry.view()))
+    command = begin(layout, tuple(each for each in queries.members(registry.view()) if not each.is_witness))
     assert command is not None
     await registry.propose(command)
     sealed = await registry.propose(SealLayout(command.epoch))

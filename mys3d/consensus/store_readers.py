@@ -33,6 +33,7 @@ _KEPT: Final = frozenset(
         keys.POLICIES,
         keys.RIGHTS,
         keys.SETTINGS,
+        keys.SINGLE_MACHINE,
         keys.VOTERS,
     )
 )

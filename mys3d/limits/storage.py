@@ -145,6 +145,12 @@ rebuild_blob_overhead_bytes: Final = 128  # about what the header and the index 
 seal_wait_seconds: Final = 2.0  # a seal waits this long for members to apply the begin; late ones push again
 push_deadline_seconds: Final = 10.0  # for a disk, or a peer, to store a blob; time on a link that moves does not count
 fetch_deadline_seconds: Final = 30.0  # the same to read one
+single_machine_wait_seconds: Final = 1.0  # then the other machine counts as down; a broken lane is back sooner
+single_machine_look_seconds: Final = 0.2  # between two checks whether it is, while the setting applies
+single_writer_wait_seconds: Final = 4.0  # a write waits this long for that decision, and for an election before it
+single_writer_poll_seconds: Final = 0.05  # ... and looks for it this often
+single_copies_look_seconds: Final = 0.5  # between two checks which of the blobs that one machine wrote alone are here
+single_copies_reported_max: Final = 1_000  # blobs in one command: 34 KB, and as many rows
 commit_retries_max: Final = 4  # old layout or GC epoch at commit: push again this often, then 503
 
 # --- Garbage collection -----------------------------------------------------------------------------------------

@@ -54,6 +54,7 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
     away_since: Instant = Instant(0)  # since when no member reaches it; stays until it has been back for a while
     is_excluded: bool = False  # it was away for too long: other members are the homes of its partitions
     former_partitions: bytes = b""  # a bit for each that it held when it was excluded; empty once it is a home again
+    is_witness: bool = False  # it may vote, and holds no blobs; fixed when it joins
 
     def is_staying(self) -> bool:
         """True for a member that is to keep its vote and its blobs, or to get some."""
@@ -61,7 +62,7 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
 
     def is_storage(self) -> bool:
         """True for a member that is to hold blobs now."""
-        return self.state is MemberState.ACTIVE and self.is_staying() and not self.is_excluded
+        return self.state is MemberState.ACTIVE and self.is_staying() and not (self.is_excluded or self.is_witness)
 
     def awaits(self, partition: int) -> bool:
         """True when it held this partition until it was excluded, and keeps its copies because it may get it back."""
@@ -72,6 +73,14 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
 def partition_bits(is_held: Sequence[bool]) -> bytes:
     """One flag for each partition, packed as in `Member.former_partitions`."""
     return sum(flag << number for number, flag in enumerate(is_held)).to_bytes(len(is_held) // 8, "little")
+
+
+class SingleCopies(msgspec.Struct, frozen=True, array_like=True):
+    """The blobs that one of two machines acknowledged alone, and that no other machine has fetched yet."""
+
+    node: NodeId
+    blobs_count: int
+    bytes_count: int
 
 
 class JoinOptions(msgspec.Struct, frozen=True):

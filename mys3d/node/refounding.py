@@ -46,7 +46,7 @@ _ROWS_AT_ONCE: Final = 1_000
 # Rows that speak of the nodes, keys and log of one cluster: another one makes its own.
 _OWN: Final = (
     keys.APPLIED, keys.CLUSTER, keys.GC_HOLD, keys.HOMES, keys.KEYRING, keys.LAYOUT, keys.MEMBERS, keys.OUTCOMES,
-    keys.OUTCOMES_AT, keys.TOKENS, keys.VOTERS,
+    keys.OUTCOMES_AT, keys.SINGLE_COPIES, keys.SINGLE_MACHINE, keys.TOKENS, keys.VOTERS,
 )  # fmt: skip
 
 Row = tuple[bytes, bytes]

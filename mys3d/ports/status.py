@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from mys3d.meters import Garbage, Traffic, Work
 from mys3d.model.body import Unfound
-from mys3d.model.members import Member
+from mys3d.model.members import Member, SingleCopies
 from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.model.problems import Problem
 from mys3d.model.scrub import ScrubReport
@@ -130,3 +130,4 @@ class NodeStatus:
     warnings: tuple[Problem, ...] = ()  # that only this node knows
     copies: DiskCopies = field(default_factory=DiskCopies)
     mirrors: Mirrors = Mirrors()
+    single_copies: tuple[SingleCopies, ...] = ()  # of the whole cluster, as applied on this node

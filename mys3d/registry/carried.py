@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
+from mys3d.errors import Reason, Rejected
 from mys3d.model.body import BlobRef, InlineBlobs, SimpleBody
 from mys3d.model.digest import Digest, digest_of
 from mys3d.model.names import NodeId, Partition
@@ -62,6 +63,19 @@ def body_of(body: SimpleBody, data: bytes) -> Carried:
     """The row for a command without a fault."""
     assert isinstance(body, InlineBlobs), "a carried body is one blob"
     return Carried(FORMAT, body.blobs[0].digest, data)
+
+
+def refusal_of(reader: Reader) -> Rejected | None:
+    """Why the commit of an entry does not make its body durable: not every voter is a home, or not every home votes.
+
+    The proposer checks this too, but the voters may have changed since. It then pushes the body.
+    """
+    table, voters = layout.layout(reader), members.voters(reader)
+    if table is None or sorted(voters) == sorted(table.homes(Partition(0))):
+        return None
+    if members.lowest_level(reader) < members.WITNESSES:
+        return None
+    return Rejected(Reason.LAYOUT_EPOCH_OLD, "the voters are not the homes, so the log carries no bodies")
 
 
 def add(tx: Transaction, body: Carried) -> None:

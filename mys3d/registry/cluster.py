@@ -130,7 +130,8 @@ class InitialiseCluster(msgspec.Struct, frozen=True, array_like=True, tag="init"
 
 class JoinMember(msgspec.Struct, frozen=True, array_like=True, tag="join"):
     """Consume a token and add a member (state joining). Both or nothing. Refused: TOKEN_INVALID, MEMBER_EXISTS,
-    NAME_TAKEN, SOFTWARE_TOO_OLD (it knows less than all members, so the log may hold what it does not know)."""
+    NAME_TAKEN, SOFTWARE_TOO_OLD (it knows less than all members, so the log may hold what it does not know),
+    STILL_NEEDED (a witness where `members.obstacle_to_witness` finds one)."""
 
     secret_digest: bytes
     node: NodeId
@@ -141,8 +142,13 @@ class JoinMember(msgspec.Struct, frozen=True, array_like=True, tag="join"):
     capacity_bytes: int
     level: int = 0
     certificate: bytes = b""
+    is_witness: bool = False
+    replaces: NodeId | None = None  # of a witness: the one that is removed next
+    single_machine_writes: bool = False  # of a witness: switch this setting on
 
     def fault(self) -> str:
+        if not self.is_witness and (self.replaces is not None or self.single_machine_writes):
+            return "options of a witness for a storage member"
         return _fault_of_member(self.node, (self.name, self.zone), (self.capacity_bytes, self.level), self.certificate)
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
@@ -157,8 +163,13 @@ class JoinMember(msgspec.Struct, frozen=True, array_like=True, tag="join"):
             return Rejected(Reason.SOFTWARE_TOO_OLD, "all members run newer software: install that first")
         if len(members.members(tx)) >= limits.members_max:
             return Rejected(Reason.TOO_LARGE, f"a cluster has at most {limits.members_max} members")
+        if self.is_witness and (obstacle := members.obstacle_to_witness(tx, self.replaces)):
+            return Rejected(Reason.STILL_NEEDED, obstacle)
         members.drop_token(tx, self.secret_digest)
-        members.put_member(tx, _member(self, MemberState.JOINING, at.index))
+        member = _member(self, MemberState.JOINING, at.index)
+        members.put_member(tx, msgspec.structs.replace(member, is_witness=self.is_witness))
+        if self.single_machine_writes:
+            put_settings(tx, msgspec.structs.replace(settings(tx), single_machine_writes=SingleMachineWrites.ON))
         return Applied(at.index)
 
 

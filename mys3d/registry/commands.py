@@ -64,6 +64,7 @@ from mys3d.registry.replicas import EditReplica, MarkReplica
 from mys3d.registry.replication import GiveUpVersion, PlanCopies, RecordCopies, SetReplication
 from mys3d.registry.rights import PutPolicy, RenameGroup, SetRights
 from mys3d.registry.sign_outs import SignOut
+from mys3d.registry.single_machine import ReportCopied, SetSingleWriter
 from mys3d.registry.targets import PutTarget, RemoveTarget, ResealTarget
 from mys3d.registry.trash import PurgeObjects, SetTrash
 from mys3d.registry.undo import UndoBucket, UndoObject
@@ -159,6 +160,8 @@ Command = (
     | UndoBucket
     | CountBucket
     | ReportStored
+    | SetSingleWriter
+    | ReportCopied
     | DropChanges
     | CompareRows
     | CondemnRows
@@ -263,6 +266,7 @@ __all__ = [
     "RenameUser",
     "ReplaceSecrets",
     "Replacement",
+    "ReportCopied",
     "ReportHomes",
     "ReportStored",
     "ResealEncryptionKeys",
@@ -277,6 +281,7 @@ __all__ = [
     "SetPassword",
     "SetReplication",
     "SetRights",
+    "SetSingleWriter",
     "SetTrash",
     "SetVersioning",
     "SignOut",

@@ -27,6 +27,7 @@ from mys3d.registry import (
     replication,
     rights,
     sign_outs,
+    single_machine,
     targets,
     trash,
     uploads,
@@ -39,7 +40,7 @@ from mys3d.registry.transaction import Reader
 
 _SINGLES: Final = (
     keys.APPLIED, keys.CLUSTER, keys.GC_EPOCH, keys.GC_HOLD, keys.HOMES, keys.KEYRING, keys.LAYOUT, keys.NOW,
-    keys.VOTERS, keys.CARRIED_QUEUE,
+    keys.VOTERS, keys.CARRIED_QUEUE, keys.SINGLE_MACHINE,
 )  # fmt: skip
 _KEY_BYTES: Final = {  # tables whose keys have one length
     keys.BODIES: 9,
@@ -71,7 +72,7 @@ _NAMED: Final = (
     keys.TOKENS, keys.UPLOADS, keys.VERSIONS, keys.ACCOUNT_DOCUMENTS, keys.PASSWORDS,
     keys.POLICIES, keys.POLICY_USES, keys.RIGHTS, keys.USER_BUCKETS, keys.USER_KEYS, keys.USER_NAMES, keys.USERS,
     keys.SET_ASIDE, keys.TRASH, keys.TRASH_QUEUE, keys.USER_COUNTERS,
-    keys.REPLICATION_LINKS,
+    keys.REPLICATION_LINKS, keys.SINGLE_COPIES,
 )  # fmt: skip
 
 
@@ -95,6 +96,7 @@ def _all(reader: Reader) -> Iterator[str]:
         naming.check_references,
         naming.check_bodies,
         carried.check_carried,
+        single_machine.check_single_copies,
         versions.check_live,
         versions.check_hidden,
         versions.check_nulls,

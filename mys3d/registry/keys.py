@@ -83,6 +83,8 @@ TARGETS: Final = b"Y"
 CARRIED: Final = b"8"
 CARRIED_QUEUE: Final = b"7"
 ENCRYPTION_KEYS: Final = b"F"
+SINGLE_MACHINE: Final = b"9"
+SINGLE_COPIES: Final = b"0"
 
 # Laid out in docs/formats/registry.md for operations that come later; no row of them exists yet.
 STAGED: Final = b"j"
@@ -247,6 +249,10 @@ def account_document(account: str, kind: str, name: str) -> bytes:
 def reference(digest: Digest) -> bytes:
     """A partition is the first ten bits of a digest, so its references are one stretch."""
     return REFERENCES + digest
+
+
+def single_copy(holder: NodeId, digest: bytes) -> bytes:
+    return SINGLE_COPIES + holder.encode() + b"\x00" + digest
 
 
 def references(partition: Partition) -> tuple[bytes, bytes]:

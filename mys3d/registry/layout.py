@@ -89,6 +89,13 @@ def accepts(reader: Reader, epoch: Epoch) -> bool:
     return found is not None and found.sealed < epoch <= found.epoch
 
 
+def advance(tx: Transaction) -> None:
+    """Refuse the commits of all epochs so far. The homes, and what a running transition has reached, stay."""
+    found = fence(tx)
+    assert found is not None, "only a cluster has a layout"
+    put_fence(tx, msgspec.structs.replace(found, epoch=Epoch(2 * found.epoch - found.sealed), sealed=found.epoch))
+
+
 class BeginLayout(msgspec.Struct, frozen=True, array_like=True, tag="begin"):
     """Start a transition to `epoch`, the next one. Refused: LAYOUT_EPOCH_OLD (another epoch), NO_SUCH_MEMBER,
     TRANSITION_RUNNING (unless it `replaces` that one, which is sealed).
@@ -124,7 +131,8 @@ class BeginLayout(msgspec.Struct, frozen=True, array_like=True, tag="begin"):
         if self.epoch != found.epoch + 1:
             return Rejected(Reason.LAYOUT_EPOCH_OLD, f"expected epoch {found.epoch + 1}, found {self.epoch}")
         for node in self.nodes:
-            if members.member(tx, node) is None:
+            member = members.member(tx, node)
+            if member is None or member.is_witness:
                 return Rejected(Reason.NO_SUCH_MEMBER, node)
         target = tuple(tuple(self.nodes[index] for index in homes) for homes in self.target)
         put_layout(

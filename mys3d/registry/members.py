@@ -8,7 +8,7 @@ import msgspec
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.access import JoinToken
-from mys3d.model.members import Member
+from mys3d.model.members import Member, MemberState
 from mys3d.model.names import Instant, NodeId
 from mys3d.registry import faults, keys
 from mys3d.registry.codec import FORMAT, decoder, encode
@@ -36,6 +36,7 @@ AUTHORS: Final = 3  # from this level on, rules of replication remember who conf
 LOCKS_OF_RENAMES: Final = 3  # from this level on, a renamed object gets the default retention of its bucket
 DISK_COPIES: Final = 3  # from this level on, a node keeps copies on several of its disks
 REBUILDS: Final = 3  # from this level on, absences are recorded, and the copies of a dead member are rebuilt
+WITNESSES: Final = 3  # from this level on, a member may be a witness
 
 
 class VotersRow(msgspec.Struct, frozen=True, array_like=True):
@@ -101,6 +102,20 @@ def lowest_level(reader: Reader) -> int:
 def below(reader: Reader, level: int) -> tuple[str, ...]:
     """The names of the members whose software does not know a level."""
     return tuple(sorted(member.name for member in members(reader) if member.level < level))
+
+
+def obstacle_to_witness(reader: Reader, replaces: NodeId | None = None) -> str:
+    """Why a witness cannot join now, and what to do. Empty: it can. `replaces`: the member that it would succeed."""
+    old = below(reader, WITNESSES)
+    if old:
+        return f"a witness needs newer software on all members: upgrade {', '.join(old)} first"
+    staying = [each for each in members(reader) if each.state is not MemberState.LEAVING and each.id != replaces]
+    witness = next((each for each in staying if each.is_witness), None)
+    if witness is not None:
+        return f"{witness.name} is the witness of this cluster already: a second one would survive no further failure"
+    if sum(each.is_staying() for each in staying) < 2:
+        return "with one storage machine a witness would survive no further failure: join a second machine first"
+    return ""
 
 
 def incarnations(reader: Reader) -> dict[NodeId, bytes]:

@@ -67,6 +67,8 @@ class PutObject(msgspec.Struct, frozen=True, array_like=True, tag="put"):
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         refusal = encryption.refusal_of_new(tx, self.bucket, self.sealing)
+        if refusal is None and self.data:
+            refusal = carried.refusal_of(tx)
         if refusal is not None:
             return refusal
         before = versions.live(tx, self.bucket, self.key)

@@ -20,6 +20,7 @@ from mys3d.registry.parts import part_at as part
 from mys3d.registry.passwords import password
 from mys3d.registry.references import average_partition, referenced, references_count
 from mys3d.registry.rights import groups, members_of, policies, policy, rights
+from mys3d.registry.single_machine import single_copies, single_writer
 from mys3d.registry.uploads import completed, upload, uploads_orphaned
 from mys3d.registry.users import access_keys, called, find_user, user, user_named, user_of_email, users
 from mys3d.registry.versions import find as version
@@ -32,6 +33,7 @@ __all__ = [
     "encryption_keys", "extent", "find_user", "gc_epoch", "gc_held_until", "groups", "has_token", "incarnations",
     "key_generation", "keyring", "layout", "leftovers", "live", "member", "members", "members_of", "named_parts",
     "newest", "newest_key", "now", "outcome", "part", "parts_of", "password", "plain_parts_of", "policies",
-    "policy", "reapable_from", "referenced", "references_count", "rights", "root_credential", "settings", "upload",
-    "uploaded_parts", "uploads_orphaned", "user", "user_named", "user_of_email", "users", "version", "voters",
+    "policy", "reapable_from", "referenced", "references_count", "rights", "root_credential", "settings",
+    "single_copies", "single_writer", "upload", "uploaded_parts", "uploads_orphaned", "user", "user_named",
+    "user_of_email", "users", "version", "voters",
 ]  # fmt: skip

@@ -14,7 +14,7 @@ from mys3d import limits
 from mys3d.model.body import BlobRef, Body, InlineBlobs
 from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
-from mys3d.registry import keys
+from mys3d.registry import keys, single_machine
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.transaction import Reader, Transaction
 
@@ -79,8 +79,11 @@ def _count(tx: Transaction, blob: BlobRef, step: int) -> None:
     assert count >= 0, f"blob {blob.digest.hex()}: expected references for each body, found {count}"
     if count == 0:
         drop_reference(tx, blob.digest)
-    else:
-        put_reference(tx, blob, count)
+        single_machine.note_unnamed(tx, blob.digest)
+        return
+    put_reference(tx, blob, count)
+    if found is None:
+        single_machine.note_named(tx, blob)
 
 
 def references_count(reader: Reader, digest: Digest) -> int:

@@ -18,7 +18,10 @@ from tests.grid import make_grid  # noqa: F401 # a fixture
 
 @pytest.fixture
 async def grid(make_grid):  # noqa: F811 # the fixture
-    return await make_grid(3)
+    made = await make_grid(3)
+    for node in made.ids:
+        await made[0].ports.registry.set_voter(node, True)
+    return made
 
 
 async def put(grid, content, **changes):
