@@ -154,8 +154,9 @@ class Consensus:
             self.read_index.close()
             self._journal.disk.close()
 
-    def set_members(self, members: Iterable[NodeId]) -> None:
+    def set_members(self, members: Iterable[NodeId], witnesses: Iterable[NodeId] = ()) -> None:
         """Set the nodes to replicate to: voters, and learners, which hold the log but have no vote."""
+        self.raft.witnesses = frozenset(map(Peer, witnesses))
         self.raft.set_members(members)
         self.ticker.wake()
 
@@ -289,7 +290,7 @@ class Consensus:
     async def hand_over(self) -> bool:
         """Pass on the leadership before a planned stop. True: this node does not lead any more."""
         with trio.move_on_after(limits.barrier_deadline_seconds):
-            while self.raft.is_leader() and self.raft.voters & self.raft.connected:
+            while self.raft.is_leader() and self.raft.successors():
                 self.raft.hand_over()
                 self.ticker.wake()
                 await trio.sleep(retry_seconds)

@@ -4,6 +4,7 @@ Law: a term is raised only by a candidate that a majority would vote for (or tha
 counted once, and a node that receives a higher term becomes a follower. A learner is never a candidate and never
 counted. But a node that gets a vote request for its incarnation decides by the logs alone: it may not have received
 the entry that made it a voter yet.
+A witness stands only when the other voters cannot win, hands over as soon as one has its log, and is no successor.
 Source: Ongaro 2014, sections 3.4 and 9.6."""
 
 from typing import Final
@@ -18,6 +19,9 @@ from mys3d.model.names import NodeId
 # After the leader's lane broke: soon enough for a short outage, spread so that two followers rarely collide.
 quick_seconds_min: Final = 0.05
 quick_seconds_max: Final = 0.3
+witness_timeouts_max: Final = 2  # that a witness leaves to voters which do not ask for its vote: perhaps they cannot
+witness_pause_seconds: Final = 1.0  # a witness takes no proposals for so long while it hands over ...
+witness_again_seconds: Final = 3.0  # ... and does that this often, so that it serves if the successor cannot lead
 
 
 class Election(Replication):
@@ -28,6 +32,10 @@ class Election(Replication):
     _is_elected_to_stand: bool = False
     _hand_over_at: float = 0.0  # until then, a successor has time to become a candidate
     _counted: set[Node]
+    witnesses: frozenset[Node] = frozenset()  # perhaps this node as well
+    _behind: set[Node]  # on a witness: who has asked for its vote with an older log, since it last heard a leader
+    _timeouts_count: int = 0  # ... and how many elections it has left to others since then
+    _paused_at: float = -1e9  # when this witness last began to hand over
 
     def tick_election(self) -> None:
         """Called before each stock tick: an expired deadline starts a pre-vote instead of a candidacy."""
@@ -40,6 +48,9 @@ class Election(Replication):
         if self.election_deadline >= now or self._is_elected_to_stand:
             return
         self.election_deadline = now + self.election_timeout()
+        if self._is_witness() and self._timeouts_count < witness_timeouts_max and self.successors() - self._behind:
+            self._timeouts_count += 1
+            return
         self._pre_votes = set()
         self._pre_vote_id += 1
         last = self.log[-1]
@@ -66,10 +77,15 @@ class Election(Replication):
             self.transport.send(node, HigherTerm(self.term))
             return
         is_leader_alive = self._now() - self.leader_seen_at < election_seconds_min
-        if is_leader_alive or not self.is_meant(message.incarnation, message.is_pair):
+        if not self.is_meant(message.incarnation, message.is_pair):
             return
         if self._holds_enough(message):
-            self.transport.send(node, PreVoteGranted(message.id))
+            if not is_leader_alive:
+                self.transport.send(node, PreVoteGranted(message.id))
+        elif self._is_witness():
+            self._behind.add(node)
+            if not is_leader_alive and self.successors() <= self._behind:
+                self.election_deadline = 0.0
 
     def on_pre_vote_granted(self, node: Node, message: PreVoteGranted) -> None:
         if self._pre_votes is None or message.id != self._pre_vote_id or self.state == LEADER:
@@ -95,6 +111,7 @@ class Election(Replication):
         if not self._holds_enough(message):
             return
         self.set_term(message.term, node.id)
+        self._forget_election()
         self.election_deadline = self._now() + self.election_timeout()
         self.transport.send(node, Vote(message.term))
 
@@ -108,6 +125,11 @@ class Election(Replication):
     def _accept_leader(self, node: Node, message: AppendEntries) -> None:
         super()._accept_leader(node, message)
         self._pre_votes = None
+        self._forget_election()
+
+    def _forget_election(self) -> None:
+        self._behind.clear()
+        self._timeouts_count, self._paused_at = 0, -1e9
 
     def on_higher_term(self, message: HigherTerm) -> None:
         if message.term > self.term:
@@ -142,12 +164,34 @@ class Election(Replication):
         """Tell a follower that holds the whole log to become a candidate at once. False: there is none."""
         if self.state != LEADER:
             return False
-        wanted = self.voters if among is None else among
-        ready = [node for node in wanted & self.connected if self.match_index[node] == self.log.last_index]
+        wanted = self.successors() if among is None else self.successors() & among
+        ready = [node for node in wanted if self.match_index[node] == self.log.last_index]
         if not ready:
             return False
         self.transport.send(min(ready, key=_id), TimeoutNow(self.term))
         return True
+
+    def successors(self) -> set[Node]:
+        """The connected voters that may be asked to lead."""
+        return (self.voters & self.connected) - self.witnesses
+
+    def hand_over_when_witness(self) -> None:
+        """Under load a follower never has the whole log, so proposals wait once it has nearly caught up."""
+        if self.state != LEADER or not self._is_witness():
+            return
+        now, able = self._now(), self.disk_speeds.writable(self.successors())
+        near = {node for node in able if self.caught_up(NodeId(node.id))}
+        if near and now - self._paused_at >= witness_again_seconds:
+            self._paused_at = now
+        if now >= self._hand_over_at and self.is_handing_over() and self.hand_over(near):
+            self._hand_over_at = now + election_seconds_min
+
+    def is_handing_over(self) -> bool:
+        """True while this leader appends nothing, so that its successor wins the election."""
+        return self._now() < max(self._paused_at + witness_pause_seconds, self._hand_over_at) and self._is_witness()
+
+    def _is_witness(self) -> bool:
+        return self.self_node in self.witnesses
 
     def hand_over_when_slow(self) -> None:
         """Hand over to a voter with a clearly faster disk, if this node's is slow."""
@@ -156,6 +200,9 @@ class Election(Replication):
         faster = self.disk_speeds.faster(self.voters)
         if faster and self.hand_over(faster):
             self._hand_over_at = self._now() + election_seconds_min
+
+    def caught_up(self, node: NodeId) -> bool:
+        raise NotImplementedError
 
     def addressee(self, node: NodeId) -> tuple[bytes, bool]:
         raise NotImplementedError

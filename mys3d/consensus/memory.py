@@ -22,7 +22,7 @@ from mys3d.registry.comparing import digest_rows
 from mys3d.registry.levels import behind, obstacle
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.outcomes import Applied, Outcome
-from mys3d.registry.queries import applied, incarnations, voters
+from mys3d.registry.queries import applied, incarnations, member, voters
 from mys3d.registry.transaction import Overlay, Reader
 
 T = TypeVar("T")
@@ -85,15 +85,20 @@ class MemoryCluster:
         if self._leader not in up:
             if self._leader is not None:
                 self.term = Term(self.term + 1)
-            self._leader = up[0]
+            self._leader = min(up, key=self._is_witness)
         return self._leader
 
     def hand_over(self, node: NodeId) -> bool:
         """Make another connected voter the leader. False: there is none."""
         others = [each for each in self._voters() if each != node and not self.nodes[each].is_isolated]
+        others = [each for each in others if not self._is_witness(each)]
         if others:
             self._leader, self.term = others[0], Term(self.term + 1)
         return bool(others)
+
+    def _is_witness(self, node: NodeId) -> bool:
+        own = member(self.nodes[node].view(), node)
+        return own is not None and own.is_witness
 
     def append(self, entry: LogEntry) -> LogIndex:
         """Commit an entry; every connected node applies it."""

@@ -81,6 +81,7 @@ class Raft(Identity):
         self.full = set()
         self._probed = {}
         self._counted = set()
+        self._behind = set()
         self._queue: deque[tuple[bytes, Origin]] = deque()
         self._queue_bytes = 0
         self._replies: dict[Node, list[tuple[int, int]]] = {}  # of this tick, for those who forwarded
@@ -272,11 +273,11 @@ class Raft(Identity):
         for _ in range(min(len(self._queue), drain_commands_max)):
             command, origin = self._queue.popleft()
             self._queue_bytes -= len(command)
-            if self.is_leader():
+            if self.is_leader() and not self.is_handing_over():
                 answer = self._append(command, latest) if not self.is_log_full() else Answer.QUEUE_FULL
                 appended = appended or answer is Answer.APPENDED
                 self._answer(origin, answer)
-            elif isinstance(origin, tuple):
+            elif isinstance(origin, tuple) or self.is_leader():
                 self._answer(origin, Answer.NOT_LEADER)
             elif self.leader_in_reach() is None:
                 origin(Answer.NO_LEADER)

@@ -160,6 +160,7 @@ class Ticker:
         started = self._began_at = self.clock.monotonic()
         self._deliver()
         self.raft.hand_over_when_slow()  # now that the acknowledgements of the slow sync are in
+        self.raft.hand_over_when_witness()
         self.raft.tick()
         self.after_tick()
         self.raft.transport.flush_now()

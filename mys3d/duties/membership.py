@@ -18,7 +18,7 @@ from mys3d.duties.absences import Absences
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.layouts import LayoutStep, Situation, gains, layout_step, nodes_of
 from mys3d.duties.repair import MissingCopies
-from mys3d.duties.voting import Electorate, HandOver, SetVoter, must_hand_over, voting_step
+from mys3d.duties.voting import Electorate, HandOver, SetVoter, is_spare_witness, must_hand_over, voting_step
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.members import Intent, Layout, Member, MemberState
 from mys3d.model.names import Epoch, NodeId, Partition
@@ -176,7 +176,9 @@ class Membership:
         no longer a member. The other nodes soon stop accepting its connections."""
         view = self._ports.registry.view()
         own, voters = queries.member(view, self._ports.node), queries.voters(view)
-        if own is None or own.is_staying() or _is_needed(layout, own.id):
+        if own is None or _is_needed(layout, own.id):
+            return
+        if own.is_staying() and not (own.is_witness and is_spare_witness(own, queries.members(view))):
             return
         if len(voters) == 2 and own.id in voters and self._ports.registry.status().leader not in (None, own.id):
             self._ports.registry.renounce()

@@ -5,7 +5,8 @@ came back in another incarnation loses its vote first: it is not counted anyway.
 its vote, so that there is never one voter fewer. A drained one keeps its vote until others have its copies: a cluster
 that shrinks to two may lose one until then. Voters follow the number of members: 1, 2, 3, 3, 5, and are spread evenly
 over zones; there are three instead of five where only three survive the loss of any zone. A vote moves to another zone
-by adding a voter and then removing one. Source: docs/decisions/0051-copies-are-rebuilt-and-votes-are-spread.md.
+by adding a voter and then removing one. A witness votes while exactly two storage machines can, and keeps its vote
+until a third one has its own. Source: docs/decisions/0051-copies-are-rebuilt-and-votes-are-spread.md.
 """
 
 from collections import Counter
@@ -68,8 +69,15 @@ def must_hand_over(known: Electorate) -> bool:
     """True while a member leads that is to be away, or to lose its vote to the other one of two, and another could."""
     is_pair = len(known.voters) == 2
     going = {each.id for each in known.members if each.intent is Intent.PAUSE or (is_pair and not each.is_staying())}
-    others = [node for node in known.voters if node not in going and known.is_up(node) and known.caught_up(node)]
+    unfit = going | {each.id for each in known.members if each.is_witness}
+    others = [node for node in known.voters if node not in unfit and known.is_up(node) and known.caught_up(node)]
     return known.leader in going and bool(others)
+
+
+def is_spare_witness(member: Member, members: Iterable[Member]) -> bool:
+    """True for a witness beside a single machine: its vote would only be one more thing that must not fail."""
+    machines = [each for each in members if not each.is_witness and each.is_staying()]
+    return member.is_witness and len(machines) == 1
 
 
 def _reborn(known: Electorate) -> SetVoter | UpdateMember | None:
@@ -167,13 +175,18 @@ def _votes_by_zone(known: Electorate) -> Counter[str]:
 
 def _present(known: Electorate) -> list[Member]:
     """The members that count: those that stay, and leaving voters that are still needed. A removed member never
-    counts."""
+    counts, and a witness only beside two machines that vote or could."""
     needed = known.homes.intersection(known.voters)
-    return [
+    present = [
         member
         for member in known.members
         if member.is_staying() or (member.id in needed and member.state is not MemberState.LEAVING)
     ]
+    machines = [member for member in present if not member.is_witness]
+    if len(machines) == len(present):
+        return present
+    able = [each for each in machines if each.id in known.voters or (known.is_up(each.id) and known.caught_up(each.id))]
+    return present if len(able) == 2 else machines
 
 
 def _may_lose(known: Electorate, node: NodeId) -> bool:

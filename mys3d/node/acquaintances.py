@@ -159,7 +159,8 @@ class Acquaintances:
         self._voters = queries.voters(view)
         removed = removed_of(rows.values(), self._voters)
         self._network.set_members(tuple(rows.values()), removed)
-        self._consensus.set_members([*known, *(node for node in rows if node not in removed)])
+        witnesses = [node for node, member in rows.items() if member.is_witness]
+        self._consensus.set_members([*known, *(node for node in rows if node not in removed)], witnesses)
         self._writing.wake()
 
 

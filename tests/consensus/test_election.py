@@ -173,3 +173,56 @@ def test_a_pre_vote_for_an_earlier_term_does_not_let_a_node_stand(world):
     give(world, B, PreVoteGranted(request.id), C)
     world.cycle(B)
     assert raft.term == term + 5
+
+
+@pytest.fixture
+def witnessed(world):
+    """A leads, and C is a witness."""
+    for node in world.nodes.values():
+        node.set_members(world.members, [C])
+    return world
+
+
+def leaders_in(world, rounds, seconds=0.02, load=None):
+    """Who led, in order, and for how many rounds."""
+    led = {}
+    for number in range(rounds):
+        if load is not None:
+            world.submit(load, f"load {number}")
+        world.pump(1, seconds)
+        for node, found in world.nodes.items():
+            if found.raft.is_leader():
+                led[node] = led.get(node, 0) + 1
+    return led
+
+
+def test_a_witness_does_not_stand_while_another_voter_can_win(witnessed):
+    witnessed.kill(A)
+    witnessed.pump(1, 0.0)
+    witnessed.nodes[B].raft.election_deadline = witnessed.time + 1.9
+    assert list(leaders_in(witnessed, 200)) == [B]
+
+
+def test_a_witness_with_the_newest_log_leads_only_until_another_voter_has_it_also_under_load(witnessed):
+    witnessed.cut(A, B)
+    witnessed.submit(A, "one")
+    witnessed.pump(4, 0.0)
+    assert witnessed.acknowledged == ["one"]
+    witnessed.kill(A)
+    led = leaders_in(witnessed, 50, load=C)
+    assert list(led) == [C, B] and led[C] < 10
+    assert "one" in witnessed.names(B)
+
+
+def test_a_witness_leads_and_serves_when_the_other_voter_does_not_stand(witnessed):
+    witnessed.kill(A)
+    witnessed.nodes[B].raft.self_node = None  # as with rows that are older than its log
+    assert list(leaders_in(witnessed, 100, 0.1, load=C)) == [C]
+    assert witnessed.acknowledged
+
+
+def test_a_leader_hands_over_to_no_witness(witnessed):
+    witnessed.kill(B)
+    witnessed.pump(3, 0.01)
+    assert not witnessed.nodes[A].raft.hand_over()
+    assert not witnessed.nodes[A].raft.successors()

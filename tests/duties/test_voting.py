@@ -267,3 +267,49 @@ def test_a_third_zone_that_never_arrives_costs_no_votes() -> None:
 def test_five_voters_stay_while_one_is_in_maintenance() -> None:
     paused = change(zoned("aaabc", range(5)), 4, intent=Intent.PAUSE)
     assert voting_step(replace(lose(paused, 4), is_dead=among())) is None
+
+
+def with_witness(electorate: Electorate, node: NodeId, **intents: Intent) -> Electorate:
+    """`intents` by the letter of a node."""
+    members = (
+        msgspec.structs.replace(each, is_witness=each.id == node, intent=intents.get(each.id[0], each.intent))
+        for each in electorate.members
+    )
+    return replace(electorate, members=tuple(members))
+
+
+def votes_moved(electorate: Electorate) -> list[tuple[NodeId, bool]]:
+    steps = []
+    while isinstance(step := voting_step(electorate), SetVoter):
+        steps.append((step.node, step.votes))
+        rest = tuple(node for node in electorate.voters if node != step.node)
+        electorate = replace(electorate, voters=(*rest, step.node) if step.votes else rest)
+    return steps
+
+
+def test_a_witness_votes_beside_two_machines_and_not_beside_more() -> None:
+    assert votes_moved(with_witness(known(A, B, C, voters=2), C)) == [(C, True)]
+    assert votes_moved(with_witness(known(A, B, C, D), D)) == []
+    assert votes_moved(with_witness(known(A, B, C, D, E), E)) == []
+
+
+def test_a_witness_keeps_its_vote_until_a_third_machine_has_one() -> None:
+    grown = with_witness(known(A, B, C, D), C)
+    assert votes_moved(replace(grown, caught_up=among(A, B, C))) == []
+    assert votes_moved(grown) == [(D, True), (C, False)]
+
+
+def test_a_witness_gets_its_vote_before_the_third_machine_gives_up_its_own() -> None:
+    shrinking = with_witness(known(A, B, C, D), D, c=Intent.LEAVE)
+    assert votes_moved(replace(shrinking, homes=frozenset({A, B, C}))) == []
+    assert votes_moved(shrinking) == [(D, True), (C, False)]
+
+
+def test_a_witness_beside_one_machine_loses_its_vote_first() -> None:
+    assert votes_moved(with_witness(known(A, B, C), C, b=Intent.LEAVE)) == [(C, False)]
+
+
+def test_a_leader_in_maintenance_does_not_hand_over_to_a_witness() -> None:
+    paused = with_witness(known(A, B, C), C, a=Intent.PAUSE)
+    assert must_hand_over(paused)
+    assert not must_hand_over(without(paused, B))
