@@ -117,6 +117,10 @@ class NoGoodCopy(Unavailable):
     """Every node that may hold a blob answered, and has no good copy of it."""
 
 
+class WritesPaused(Unavailable):
+    """One of two machines is down, and the settings do not let the other one write alone. Clients get the text."""
+
+
 class OutcomeUnknown(Exception):
     """It may have happened. Only a command with the same `operation_id` may be proposed again."""
 

@@ -22,7 +22,14 @@ from mys3d.duties.layouts import begin, gains, nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
 from mys3d.duties.scrub import Scrub
-from mys3d.engine.admission import how_to_replace, is_up, member_called, refuse_if_reached, word_for
+from mys3d.engine.admission import (
+    how_to_replace,
+    is_up,
+    member_called,
+    refuse_if_reached,
+    refuse_loss_of_single_copies,
+    word_for,
+)
 from mys3d.engine.keychain import Keychain
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.access import Authority
@@ -167,6 +174,12 @@ async def remove_member(ports: Ports, request: calls.Remove) -> Leaving:
     member = member_called(members, request.node)
     if member.id == ports.node:
         raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers this call itself: send it to another node")
+    if not member.is_witness and all(
+        each.is_witness or each.state is MemberState.LEAVING for each in members if each != member
+    ):
+        raise Rejected(
+            Reason.STILL_NEEDED, f"{member.name} is the only storage machine, and a witness holds no objects"
+        )
     if request.force < INSIST:
         await refuse_risk(ports, members, member)
     if member.state is not MemberState.LEAVING:
@@ -180,6 +193,7 @@ async def refuse_risk(ports: Ports, members: tuple[Member, ...], member: Member)
     if is_up(ports, member):
         raise Rejected(Reason.STILL_NEEDED, _if_it_answers(ports, members, member))
     await refuse_if_reached(ports, member)
+    refuse_loss_of_single_copies(view, member)
     if _is_one_of_the_last(ports, members, member):
         forced = f"to continue with fewer copies: mys3d remove {word_for(view, member)} --force --force"
         found = f"{_others_count(members, member)} members would remain, and {OTHERS_MIN} hold the copies"
@@ -196,12 +210,12 @@ def _if_it_answers(ports: Ports, members: tuple[Member, ...], member: Member) ->
 
 
 def _is_one_of_the_last(ports: Ports, members: tuple[Member, ...], member: Member) -> bool:
-    return _others_count(members, member) < OTHERS_MIN and holds(ports, member.id)
+    return not member.is_witness and _others_count(members, member) < OTHERS_MIN and holds(ports, member.id)
 
 
 def _others_count(members: tuple[Member, ...], member: Member) -> int:
     counted = (other for other in members if other.state is not MemberState.LEAVING and not other.is_excluded)
-    return sum(other.id != member.id for other in counted)
+    return sum(other.id != member.id and not other.is_witness for other in counted)
 
 
 def holds(ports: Ports, node: NodeId) -> bool:

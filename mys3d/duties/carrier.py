@@ -16,7 +16,7 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.duty import Duty
-from mys3d.engine.homes import quorum_of
+from mys3d.engine.homes import is_witness, quorum_of
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.digest import Digest, digest_of
@@ -24,7 +24,7 @@ from mys3d.model.names import Partition
 from mys3d.ports import AppliedEntry, Ports
 from mys3d.registry import carried, members, queries
 from mys3d.registry.carried import Carried, Queue
-from mys3d.registry.commands import BeginLayout, DeleteObject, PutObject, ReportStored
+from mys3d.registry.commands import BeginLayout, DeleteObject, JoinMember, PutObject, ReportStored
 from mys3d.registry.outcomes import Applied
 
 STORED: Final = Counter("mys3d_carried_bodies_total", "Small bodies that came in the log and were written to a volume.")
@@ -61,6 +61,8 @@ class CarriedBodies:
 
     async def store(self) -> None:
         self._load()
+        if self._waiting and is_witness(self._ports):  # they are from before it joined
+            self._waiting.clear()
         bodies = list(self._waiting.values())
         for start in range(0, len(bodies), limits.commit_blobs_max):
             some = bodies[start : start + limits.commit_blobs_max]
@@ -78,7 +80,7 @@ class CarriedBodies:
         stop = carried.queue(registry.view()).stop
         await self.store()
         found = carried.queue(registry.view())
-        is_news = stop > self._reported(found)
+        is_news = stop > self._reported(found) and not is_witness(self._ports)
         while is_news or carried.needed_from(registry.view(), found) > found.start:
             await registry.propose(ReportStored(node, stop))
             found, is_news = carried.queue(registry.view()), False
@@ -139,7 +141,8 @@ class CarriedBodies:
                     self._credit = min(self._credit + 1, limits.carried_credit_max)
                 elif command.size > self._bytes_max > 0:  # it may have taken the last room on the disk
                     self._decided_at = -math.inf
-            elif isinstance(command, BeginLayout):  # it ends only when the homes have all blobs in their volumes
+            elif isinstance(command, BeginLayout) or (isinstance(command, JoinMember) and command.is_witness):
+                # A change ends only when the homes have all blobs in their volumes, and a witness is to hold none.
                 self._decided_at = self._report_at = -math.inf
                 self.duty.wake()
             elif not isinstance(command, (DeleteObject, ReportStored)):

@@ -13,6 +13,7 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.engine.homes import is_in_charge
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.meters import Work
 from mys3d.ports import AppliedEntry, Ports
@@ -68,10 +69,10 @@ class Duty:
         """Run steps, with a pause after each, until cancelled."""
         while True:
             await self._rest()
-            if self._leader_only and not self._ports.registry.status().is_leader:
-                self.note("")
-                continue
             try:
+                if self._leader_only and not is_in_charge(self._ports):
+                    self.note("")
+                    continue
                 await self._look()
             except (Rejected, Unavailable, OutcomeUnknown) as error:
                 self.note(str(error) or type(error).__name__)

@@ -18,6 +18,7 @@ import trio
 from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.held_events import Holds
+from mys3d.engine.homes import is_in_charge
 from mys3d.engine.targets import secret_of
 from mys3d.engine.vault import Vault
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
@@ -108,7 +109,7 @@ class Events:
         async with trio.open_nursery() as nursery:
             while True:
                 news, waiting = self._news, await self._survey()
-                for queue in waiting if self._ports.registry.status().is_leader else ():
+                for queue in waiting if is_in_charge(self._ports) else ():
                     if queue not in self._running:
                         self._running.add(queue)
                         nursery.start_soon(self._serve, queue, self._targets.get(queue))

@@ -175,6 +175,13 @@ class MissingCopies:
             elif self._unfound and isinstance(command, (DeleteObject, Reap)):
                 self._giving_up.wake()
 
+    def retry_now(self) -> None:
+        """End all waits after failed fetches: a node that has the only copy of some blobs is back."""
+        now = trio.current_time()
+        self._due[:] = [task._replace(at=now, attempt=0) if task.attempt else task for task in self._due]
+        heapq.heapify(self._due)
+        self._announce()
+
     def _retry_unfound(self) -> None:
         """A node that has joined may have brought them."""
         if self._unfound:

@@ -16,6 +16,7 @@ from mys3d.duties.scrub import Scrub
 from mys3d.engine.admission import admit
 from mys3d.engine.get import read_here
 from mys3d.engine.hashing import names
+from mys3d.engine.homes import is_witness
 from mys3d.engine.survey import is_held_here
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import traffic
@@ -49,6 +50,8 @@ class Service:
 
     async def on_push(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
         """Keep a blob durably. Raises Damaged when the bytes do not match the digest, Unavailable."""
+        if is_witness(self._ports):
+            raise Unavailable("a witness stores no objects")
         length = sum(map(len, data))
         if not 0 < length <= limits.blob_bytes_max or not await names(digest, data):
             raise Damaged(digest, self._ports.node, f"{length} bytes with another digest arrived")
@@ -136,4 +139,5 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         warnings=ports.warnings.all(),
         copies=replace(ports.copies),
         mirrors=ports.mirrors(),
+        single_copies=queries.single_copies(ports.registry.view()),
     )

@@ -86,26 +86,36 @@ def replaceable(ports: Ports, name: str) -> Member:
     member = member_called(queries.members(ports.registry.view()), name)
     if is_up(ports, member):
         raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers, and only a node that is down can be replaced")
+    refuse_loss_of_single_copies(ports.registry.view(), member)
     return member
 
 
 async def refuse_if_reached(ports: Ports, member: Member) -> None:
     """Raise Rejected if another member reaches this one: it runs, and only its link to this node is broken."""
-    witnesses: list[str] = []
+    reaching: list[str] = []
 
     async def ask(other: Member) -> None:
-        with contextlib.suppress(Unavailable):  # it is no witness
+        with contextlib.suppress(Unavailable):  # it cannot tell
             if member.id in ((await ports.peers.status(other.id)).reaches or ()):
-                witnesses.append(other.name)
+                reaching.append(other.name)
 
     with trio.move_on_after(limits.status_deadline_seconds):
         async with trio.open_nursery() as nursery:
             for other in queries.members(ports.registry.view()):
                 if other.id not in (ports.node, member.id) and ports.peers.reachable(other.id):
                     nursery.start_soon(ask, other)
-    if witnesses:
-        found = f"{member.name} is running: {min(witnesses)} reaches it, and this node does not"
+    if reaching:
+        found = f"{member.name} is running: {min(reaching)} reaches it, and this node does not"
         raise Rejected(Reason.STILL_NEEDED, f"{found}: repair the link, or stop {member.name} first")
+
+
+def refuse_loss_of_single_copies(view: Reader, member: Member) -> None:
+    """Raise Rejected if this member has acknowledged writes alone that no other machine has fetched."""
+    count = sum(each.blobs_count for each in queries.single_copies(view) if each.node == member.id)
+    if count:
+        found = f"{member.name} holds the only copy of {count} blob{'s' * (count > 1)}, which it acknowledged alone"
+        forced = f"mys3d remove {word_for(view, member)} --force --force"
+        raise Rejected(Reason.STILL_NEEDED, f"{found}: start it; if it is lost for good, accept that loss: {forced}")
 
 
 def is_up(ports: Ports, member: Member) -> bool:

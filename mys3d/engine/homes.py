@@ -9,12 +9,12 @@ from collections.abc import Iterable, Sequence
 import trio
 
 from mys3d import limits
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, WritesPaused
 from mys3d.model.members import Layout, Member
 from mys3d.model.names import NodeId, Partition
 from mys3d.placement import write_quorum
 from mys3d.ports import Ports
-from mys3d.registry import queries
+from mys3d.registry import queries, single_machine
 
 
 def present_layout(ports: Ports) -> Layout:
@@ -37,8 +37,28 @@ def refuse_without_quorum(ports: Ports) -> None:
     needed = quorum_of(ports, homes)
     members = queries.members(ports.registry.view())
     up = _within_reach(ports, [member.id for member in members if member.is_storage()])
-    if len(up) < needed:
-        raise Unavailable(f"{len(up)} of the {needed} nodes that a write needs are within reach of this one")
+    if len(up) >= needed or (up and single_machine.pair(ports.registry.view())):
+        return
+    if len(up) == 1 and len(homes) == 2 and any(member.is_witness for member in members):
+        why = single_machine.obstacle(members, homes, queries.settings(ports.registry.view()))
+        raise WritesPaused(f"one of the two storage machines is down, and the other does not write alone because {why}")
+    raise Unavailable(f"{len(up)} of the {needed} nodes that a write needs are within reach of this one")
+
+
+def remaining_machine(ports: Ports, homes: Sequence[NodeId]) -> NodeId | None:
+    """The one of two homes that is within reach, if the other one is not and the settings let it write alone."""
+    pair = single_machine.pair(ports.registry.view())
+    up = _within_reach(ports, pair)
+    return up[0] if len(up) == 1 and set(pair) == set(homes) else None
+
+
+def single_writer(ports: Ports, homes: Sequence[NodeId]) -> NodeId | None:
+    """The home whose copy alone acknowledges a write now: the remaining machine, once the registry names it.
+
+    Ask this after the layout was read whose epoch the commit will name. Then the commit is counted, or refused.
+    """
+    remaining = remaining_machine(ports, homes)
+    return remaining if remaining is not None and remaining == queries.single_writer(ports.registry.view()) else None
 
 
 def _within_reach(ports: Ports, nodes: Iterable[NodeId]) -> list[NodeId]:
@@ -66,7 +86,9 @@ def holders(ports: Ports, partition: Partition) -> tuple[NodeId, ...]:
     rest = others(members, homes, partition)
     known = {*homes, *rest}
     order = [node for node in (*sorted(homes, key=lambda home: _is_slow(ports, home)), *rest) if node != ports.node]
-    order += [member.id for member in members if member.id not in known and member.id != ports.node]
+    order += [
+        member.id for member in members if member.id not in known and member.id != ports.node and not member.is_witness
+    ]
     return tuple(sorted(order, key=lambda node: not ports.peers.reachable(node)))
 
 
@@ -78,3 +100,13 @@ def _is_slow(ports: Ports, node: NodeId) -> bool:
 def is_home(ports: Ports, layout: Layout, partition: Partition) -> bool:
     """True when this node should hold the blobs of `partition`, now or after the running transition."""
     return ports.node in layout.readable(partition)
+
+
+def is_witness(ports: Ports) -> bool:
+    own = queries.member(ports.registry.view(), ports.node)
+    return own is not None and own.is_witness
+
+
+def is_in_charge(ports: Ports) -> bool:
+    """True when this node leads, and does the work of a leader. A witness leads only until another voter can."""
+    return ports.registry.status().is_leader and not is_witness(ports)

@@ -5,6 +5,7 @@ It waits for all R; after the W-th copy a straggler (this node's own disk is one
 95th percentile), then its copy is left to repair: a home that applies the commit and lacks the blob fetches it, so no
 hint has to be stored. A node that is late several times in a row, or much slower than the quorum, is not waited for.
 It fails as soon as W can no longer be reached. Each copy has its own deadline, which a slow link does not use up.
+The one exception: where the settings allow it, the copy of the single writer is enough while the other machine is down.
 """
 
 import math
@@ -16,7 +17,7 @@ import trio
 from mys3d import limits
 from mys3d.engine.get import read_blob
 from mys3d.engine.holdings import Holdings, keep_touched
-from mys3d.engine.homes import others, present_layout, quorum_of
+from mys3d.engine.homes import others, present_layout, quorum_of, remaining_machine, single_writer
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
@@ -48,6 +49,43 @@ async def copy_to(
     if homes == (ports.node,):
         await _put_here(ports, digest, data, touch)
         return homes
+    if remaining_machine(ports, homes) is None:
+        try:
+            return await _copy_to_quorum(ports, homes, digest, data, touch)
+        except Unavailable:
+            if remaining_machine(ports, homes) is None:
+                raise
+    writer = await _await_single_writer(ports, homes)
+    if writer is None:
+        return await _copy_to_quorum(ports, homes, digest, data, touch)
+    await _put_on(ports, writer, digest, data, touch)
+    return (writer,)
+
+
+async def _await_single_writer(ports: Ports, homes: tuple[NodeId, ...]) -> NodeId | None:
+    """Wait until the remaining machine may write alone. None: the other one is back. Raises Unavailable."""
+    with trio.move_on_after(limits.single_writer_wait_seconds):
+        while True:
+            writer = single_writer(ports, homes)
+            if writer is not None or remaining_machine(ports, homes) is None:
+                return writer
+            await trio.sleep(limits.single_writer_poll_seconds)
+    raise Unavailable("one of the two machines is out of reach of this node, and the other one does not write alone")
+
+
+async def _put_on(ports: Ports, node: NodeId, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
+    if node == ports.node:
+        await _put_here(ports, digest, data, touch)
+        return
+    try:
+        await ports.peers.push(node, digest, data, touch)
+    except Damaged as error:
+        raise Unavailable(f"blob {digest.hex()}: {error}") from error
+
+
+async def _copy_to_quorum(
+    ports: Ports, homes: tuple[NodeId, ...], digest: Digest, data: Sequence[Buffer], touch: GcEpoch
+) -> tuple[NodeId, ...]:
     pushes = _Pushes(ports, homes, digest, data, touch)
     await pushes.run()
     if len(pushes.durable) < pushes.quorum:
@@ -192,7 +230,8 @@ async def reaffirm(ports: Ports, blobs: Sequence[BlobRef]) -> tuple[Epoch, GcEpo
 
 def _has_quorum(ports: Ports, layout: Layout, holdings: Holdings, blob: BlobRef) -> bool:
     homes = layout.homes(partition_of(blob.digest))
-    return sum((node, blob) in holdings.held for node in homes) >= quorum_of(ports, homes)
+    holders = [node for node in homes if (node, blob) in holdings.held]
+    return len(holders) >= quorum_of(ports, homes) or single_writer(ports, homes) in holders
 
 
 async def _push_again(

@@ -55,7 +55,7 @@ class Survey:
 
 
 async def survey_members(ports: Ports, unfound: Sequence[Unfound] = (), *, is_checking: bool = False) -> Survey:
-    """Ask every member at once. `unfound` and `is_checking` are what this node would answer itself."""
+    """Ask every member but a witness, at once. `unfound` and `is_checking` are what this node would answer itself."""
     survey = Survey()
 
     async def ask(member: Member) -> None:
@@ -68,6 +68,8 @@ async def survey_members(ports: Ports, unfound: Sequence[Unfound] = (), *, is_ch
 
     async with trio.open_nursery() as nursery:
         for member in queries.members(ports.registry.view()):
+            if member.is_witness:
+                continue
             if member.id != ports.node:
                 nursery.start_soon(ask, member)
                 continue

@@ -56,6 +56,7 @@ from mys3d.duties.replication import Replicator
 from mys3d.duties.rotation import rotation
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import Service, own_status
+from mys3d.duties.single_machine import CatchUp, SingleWriter
 from mys3d.duties.trash import emptying_trash
 from mys3d.duties.usage import Usage
 from mys3d.duties.warnings import KeyServerProbe, Served, certificates
@@ -221,6 +222,8 @@ class Node:
             self.scrub.duty,
             full_nodes(self.ports),
             *Membership(self.ports, self.missing).duties,
+            SingleWriter(self.ports).duty,
+            CatchUp(self.ports, self.missing).duty,
             counting(self.ports),
             reaping(self.ports),
             Replicator(self.ports, self.keys.vault).duty,

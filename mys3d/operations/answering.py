@@ -13,7 +13,7 @@ from mys3d import limits
 from mys3d.api.pipeline import Exchange
 from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
-from mys3d.errors import Damaged, OutcomeUnknown, S3Error, Unavailable
+from mys3d.errors import Damaged, OutcomeUnknown, S3Error, Unavailable, WritesPaused
 from mys3d.meters import Counter
 from mys3d.operations import access_logging, cors
 from mys3d.ports import SPENT, Event
@@ -82,6 +82,9 @@ class HttpExchange(Exchange[Response]):
 def failure_of(request: Request, error: Exception) -> S3Error:
     """Log an error that is not the caller's, and return what the caller is told."""
     match error:
+        case WritesPaused():
+            log.warning("unavailable", request=request.id, why=str(error))
+            return S3Error("ServiceUnavailable", f"Nothing was changed: {error}.")
         case Unavailable():
             log.warning("unavailable", request=request.id, why=str(error))
             return S3Error("SlowDown", "The cluster cannot answer now; nothing was changed.")

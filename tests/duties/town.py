@@ -16,6 +16,7 @@ from mys3d.admin.status import ClusterStatus, cluster_status
 from mys3d.duties.duty import run_duties
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.membership import Membership
+from mys3d.duties.single_machine import CatchUp, SingleWriter
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.put import put_object
 from mys3d.errors import OutcomeUnknown, Unavailable
@@ -58,17 +59,18 @@ class Town:
         node = self.grid[number]
         await self.nursery.start(run_duties, node.missing.duties)
         await self.nursery.start(run_duties, Membership(node.ports, node.missing).duties)
+        await self.nursery.start(run_duties, [SingleWriter(node.ports).duty, CatchUp(node.ports, node.missing).duty])
 
     def door(self) -> Any:
         """The registry of a node that is connected to the others."""
         return next(node for number, node in enumerate(self.grid.nodes) if number not in self.gone).ports.registry
 
-    async def join(self) -> None:
+    async def join(self, *, is_witness: bool = False) -> None:
         number = len(self.grid.nodes)
         add_node(self.grid, number)
         for other in self.gone:
             self.grid.network.partition(self.grid.ids[other])
-        await join(self.grid, number, is_active=False, door=self.door())
+        await join(self.grid, number, is_active=False, door=self.door(), is_witness=is_witness)
         await self.start(number)
 
     async def put_anywhere(self, text: str) -> BlobRef:
