@@ -66,16 +66,18 @@ def body_of(body: SimpleBody, data: bytes) -> Carried:
 
 
 def refusal_of(reader: Reader) -> Rejected | None:
-    """Why the commit of an entry does not make its body durable: not every voter is a home, or not every home votes.
+    """Why the commit of an entry does not make its body durable: a witness votes, or too few machines do.
 
     The proposer checks this too, but the voters may have changed since. It then pushes the body.
     """
     table, voters = layout.layout(reader), members.voters(reader)
-    if table is None or sorted(voters) == sorted(table.homes(Partition(0))):
+    homes = voters if table is None else table.homes(Partition(0))
+    if sorted(voters) == sorted(homes) or members.lowest_level(reader) < members.WITNESSES:
         return None
-    if members.lowest_level(reader) < members.WITNESSES:
+    has_witness = any(each.is_witness and each.id in voters for each in members.members(reader))
+    if not has_witness and len(voters) // 2 >= len(homes) // 2:
         return None
-    return Rejected(Reason.LAYOUT_EPOCH_OLD, "the voters are not the homes, so the log carries no bodies")
+    return Rejected(Reason.LAYOUT_EPOCH_OLD, "a majority of the voters is no write quorum: the log carries no bodies")
 
 
 def add(tx: Transaction, body: Carried) -> None:

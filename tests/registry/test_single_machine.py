@@ -126,7 +126,7 @@ async def test_a_witness_is_neither_a_writer_nor_a_home(grid):
     assert await refusal(grid, change) is Reason.NO_SUCH_MEMBER
 
 
-async def test_no_body_is_committed_through_the_log_unless_the_voters_are_the_homes(grid):
+async def test_no_body_is_committed_through_the_log_while_a_majority_may_be_one_machine(grid):
     registry, carrying = grid[0].ports.registry, replace(put(grid, "a", b"1"), data=b"1")
     assert await refusal(grid, carrying) is Reason.LAYOUT_EPOCH_OLD  # one of two machines votes
     await registry.set_voter(B, True)
