@@ -107,6 +107,10 @@ class Files(Protocol):
         """As `write_aside`."""
         ...
 
+    def remove(self, name: str) -> None:
+        """If it is there. Raises OSError."""
+        ...
+
 
 @dataclass(frozen=True, slots=True)
 class Folder:
@@ -119,3 +123,6 @@ class Folder:
 
     def write(self, name: str, data: bytes) -> None:
         write_aside(self.path / name, data)
+
+    def remove(self, name: str) -> None:
+        (self.path / name).unlink(missing_ok=True)

@@ -126,9 +126,11 @@ class ForwardedAudit(_Choice):
 class AuditLog(_Choice):
     """Implements ports.Audit. `run` writes."""
 
-    def __init__(self, folder: Path, registry: Registry, clock: Clock) -> None:
+    def __init__(self, folder: Path | Callable[[], Path], registry: Registry, clock: Clock) -> None:
+        """If `folder` changes, because its disk has failed, a new log begins there."""
         super().__init__(registry, clock)
-        self._folder: Final = folder
+        self._where: Final[Callable[[], Path]] = (lambda: folder) if isinstance(folder, Path) else folder
+        self._folder = self._where()
         self._opened: tuple[Series, Series] | None = None  # refusals and changes
         self._writing: Final = trio.Lock()
         self._reading: Final = trio.CapacityLimiter(1)  # a search may read half a gigabyte, and anyone can ask for one
@@ -240,6 +242,8 @@ class AuditLog(_Choice):
 
     def _series(self) -> tuple[Series, Series]:
         """Raises OSError."""
+        if self._where() != self._folder:
+            self._folder, self._opened = self._where(), None
         if self._opened is None:
             self._opened = (
                 Series(self._folder, REFUSALS, Bounds(limits.audit_refusals_bytes_max)),

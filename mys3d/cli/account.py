@@ -7,7 +7,6 @@ account in MYS3D_ACCOUNT, nothing is changed.
 
 import ctypes
 import os
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +14,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.config import NodeConfig
 from mys3d.node import belongings
+from mys3d.node.mirror_lists.finding import LIST_NAME, NOTE_SUFFIX
 
 VARIABLE: Final = "MYS3D_ACCOUNT"  # a user id, which is also that of its group; 0: root stays root
 _IDS: Final = Path("/proc/self/uid_map")
@@ -58,18 +58,26 @@ def _owner_of(data: Path, default: int) -> tuple[int, int]:
 
 def _hand_over(config: NodeConfig, user: int, group: int) -> None:
     """Give the node its directories, and what root has written there, as by a command typed in the container."""
-    for path in _files(config):
+    for place in belongings.places(config):
+        try:
+            place.mkdir(mode=0o700, parents=True, exist_ok=True)
+            _give([place, *belongings.within(config, place)], user, group)
+        except OSError as error:
+            if isinstance(error, PermissionError) or place in _needed(config):
+                raise
+    if config.state is not None:  # the directory itself is open to every account of the container
+        _give([*config.state.glob("*.json"), *config.state.glob(f"*{NOTE_SUFFIX}")], user, group)
+
+
+def _give(paths: list[Path], user: int, group: int) -> None:
+    for path in paths:
         if path.lstat().st_uid != user:  # else nothing is asked of a container or network disk that may refuse it
             os.chown(path, user, group, follow_symlinks=False)
 
 
-def _files(config: NodeConfig) -> Iterator[Path]:
-    for place in belongings.places(config):
-        place.mkdir(mode=0o700, parents=True, exist_ok=True)
-        yield place
-        yield from belongings.within(config, place)
-    if config.state is not None:  # the directory itself is open to every account of the container
-        yield from config.state.glob("*.json")
+def _needed(config: NodeConfig) -> list[Path]:
+    """The directories without which the node does not start. One with mirrors reports a failed disk by itself."""
+    return [config.data, config.registry_path] if (config.data / LIST_NAME).exists() else belongings.places(config)
 
 
 def _become(user: int, group: int) -> None:
@@ -90,7 +98,7 @@ def _remedy(closed: Path, user: int, group: int) -> str:
 
 def _refuse_closed(config: NodeConfig) -> None:
     user, group = os.geteuid(), os.getegid()
-    for place in belongings.places(config):
+    for place in _needed(config):
         existing = next(path for path in (place, *place.parents) if path.exists())
         if not os.access(existing, os.W_OK | os.X_OK):
             message = f"{existing} is not writable for user {user}"

@@ -19,7 +19,9 @@ from mys3d.config import (
     read_remembered,
     read_sources,
 )
+from mys3d.config.sources import Sources, state_directory
 from mys3d.model.names import parse_bucket_name
+from mys3d.node.mirror_lists import finding
 
 if TYPE_CHECKING:
     from mys3d.admin.declared_file import DeclaredFile
@@ -54,22 +56,41 @@ def node_options(command: Command) -> Command:
 
 
 def config_of(flags: dict[str, Any]) -> NodeConfig:
-    """Return the configuration, or end the command with every problem."""
+    """Return the configuration, or end the command with every problem.
+
+    If the disk of the data directory is lost or out of date, the newest mirror on another disk stands in for it.
+    """
     sources = read_sources(flags.get("config"))
     settings = {name: value for name, value in flags.items() if name != "config"}
     try:
-        return load_config(settings, sources, parse_bucket_name, has_open_admin, read_remembered)
+        found = _mirrors_of(settings, sources)
+        if found is None or (place := found.best) is None:
+            return load_config(settings, sources, parse_bucket_name, has_open_admin, read_remembered)
+        settings["data"] = str(found.home)
+        is_open, remembered = lambda _: has_open_admin(place), lambda _: read_remembered(place)
+        return finding.located(load_config(settings, sources, parse_bucket_name, is_open, remembered), place)
     except ConfigurationInvalid as error:
         raise Failure(
             "the configuration has problems", "every name: docs/operations.md", Exit.CONFIG, str(error)
         ) from error
 
 
+def _mirrors_of(settings: dict[str, Any], sources: Sources) -> finding.Found | None:
+    try:
+        return finding.find_for(load_config(settings, sources))
+    except ConfigurationInvalid:  # the full reading reports them
+        return None
+
+
 def data_directory(flag: str | None) -> Path:
-    """The directory of a command: the flag, else MYS3D_DATA, else the configuration found here."""
+    """The directory of a command: the flag, else MYS3D_DATA, else the configuration found here.
+
+    Any disk of a node stands for the one with its newest mirror.
+    """
     named = flag or os.environ.get("MYS3D_DATA")
     if named:
-        return Path(named).expanduser().absolute()
+        state = os.environ.get("MYS3D_STATE")
+        return finding.best_place(Path(named).expanduser().absolute(), Path(state) if state else state_directory())
     config = config_of({})
     return _data_in_image(config) if "MYS3D_DEFAULT_DATA" in os.environ else config.data
 
@@ -113,8 +134,8 @@ def check(**flags: Any) -> None:
     if found.apply is not None:
         checked_declaration(found.apply)
     shown = {
-        "data": found.data,
-        "registry": found.registry_path,
+        "data": found.named_data,
+        "registry": found.named_registry,
         "blobs": ", ".join(str(folder) for folder in found.blobs),
         "name": found.name,
         "zone": found.zone,

@@ -50,7 +50,7 @@ def read_node(data: Path) -> RunningNode | None:
 
 
 def _node_of(facts: dict[str, Any], data: Path) -> RunningNode:
-    certificate = facts.get("admin_certificate")
+    certificate = data / "tls" / "node.pem" if facts.get("admin_certificate_is_own") else facts.get("admin_certificate")
     return RunningNode(
         name=facts["name"],
         pid=int(facts["pid"]),

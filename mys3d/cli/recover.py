@@ -21,9 +21,11 @@ from mys3d.cli.failure import HOW_TO_REJOIN, Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import ask, echo
 from mys3d.cli.suggestions import data_words, with_data
+from mys3d.config import NodeConfig
 from mys3d.errors import Unavailable
 from mys3d.model.units import size
 from mys3d.node import recovering, refounding, rejoining
+from mys3d.node.mirrors import starting
 from mys3d.node.recovering import Holdings
 from mys3d.node.world import MachineClock, MachineEntropy
 
@@ -51,6 +53,7 @@ def recover(data: str | None, dry_run: bool, force: bool, yes: bool, as_json: bo
         held = None if refounding.has_rows(directory) else trio.run(recovering.look, config)
         if held is not None:
             _say(config.name, held)
+            _say_doubt(config)
         if dry_run:
             echo(json.dumps(held and asdict(held)) if as_json else "nothing was changed")
             return
@@ -103,6 +106,13 @@ def _say(name: str, held: Holdings) -> None:
         f"lost with {', '.join(held.others) or 'no other node'}: what was written later than that, if anything was",
     ]
     echo(*lines, err=True)
+
+
+def _say_doubt(config: NodeConfig) -> None:
+    try:
+        starting.choose(config)
+    except starting.Unproven as doubt:
+        echo(f"mount the other disks of {config.name} first, if you can: {doubt.risk}", err=True)
 
 
 def _confirm(name: str, yes: bool) -> None:

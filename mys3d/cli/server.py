@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.cli.configuration import config_of
 from mys3d.cli.nodes import IDENTITY_NAME
 from mys3d.cli.output import echo
-from mys3d.cli.start import join_here, run_here, run_temporary, source_of
+from mys3d.cli.start import accept_option, join_here, run_here, run_temporary, source_of
 from mys3d.cli.temporary import temporary_option
 from mys3d.config import NodeConfig
 from mys3d.config.minio_server import OPTIONS, Option, Reading, read_options, volumes
@@ -45,9 +45,17 @@ def _minio_options(command: Command) -> Command:
 @click.argument("paths", nargs=-1)
 @_minio_options
 @click.option("--new-cluster", is_flag=True, help="Begin a cluster in PATH although it, or this machine, had a node.")
+@accept_option
 @temporary_option
 @click.option("--until-stdin-closes", is_flag=True, hidden=True)
-def server(paths: tuple[str, ...], new_cluster: bool, temporary: bool, until_stdin_closes: bool, **given: Any) -> None:
+def server(
+    paths: tuple[str, ...],
+    new_cluster: bool,
+    accepted_loss: int,
+    temporary: bool,
+    until_stdin_closes: bool,
+    **given: Any,
+) -> None:
     """Run one node, with the arguments of `minio server`.
 
     PATHS are directories: /data, or one for each disk, as /mnt/disk{1...4}. Without any: MINIO_VOLUMES, MYS3D_DATA,
@@ -67,6 +75,7 @@ def server(paths: tuple[str, ...], new_cluster: bool, temporary: bool, until_std
     config = config_of(flags)
     config = replace(
         config,
+        accepted_loss=accepted_loss,
         cors_origins=config.cors_origins or _EVERY_ORIGIN,
         buckets=(*config.buckets, *((name, "none") for name in _folders(config))),
     )

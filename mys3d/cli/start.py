@@ -32,18 +32,30 @@ from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable
 
 MINIO_NAME: Final = ".minio.sys"  # in each directory that MinIO has used
 
+accept_option: Final = click.option(
+    "--accept-data-loss",
+    "accepted_loss",
+    metavar="NUMBER",
+    type=click.IntRange(min=0),
+    default=0,
+    show_default=False,
+    help="Start although the disks at hand may be out of date. The refusal names the number, which counts once.",
+)
+
 
 @click.command()
 @node_options
 @click.option("--member", is_flag=True, help="Run the node that DIR holds, and never begin a cluster: for services.")
 @click.option("--peer", "peers", metavar="HOST:PORT", multiple=True, help="Find the others here: all have moved.")
 @click.option("--new-cluster", is_flag=True, help="Begin a cluster in DIR although it, or this machine, had a node.")
+@accept_option
 @temporary_option
 @click.option("--until-stdin-closes", is_flag=True, hidden=True)
 def start(
     member: bool,
     new_cluster: bool,
     peers: tuple[str, ...],
+    accepted_loss: int,
     temporary: bool,
     until_stdin_closes: bool,
     **flags: Any,
@@ -55,7 +67,7 @@ def start(
         run_temporary(_config_of(flags, until_stdin_closes), until_stdin_closes=until_stdin_closes)
         return
     hints = _addresses_of(peers)
-    config = replace(_config_of(flags, until_stdin_closes), peer_hints=hints)
+    config = replace(_config_of(flags, until_stdin_closes), peer_hints=hints, accepted_loss=accepted_loss)
     run_here(config, is_member=member or bool(hints), is_new=new_cluster, until_stdin_closes=until_stdin_closes)
 
 
@@ -227,6 +239,7 @@ def _serve(
         from mys3d.cli.account import settle
         from mys3d.cli.serving import run_until_stopped
         from mys3d.node.life import RunningNode
+        from mys3d.node.mirrors.starting import Unproven
         from mys3d.node.running import run_node
 
     settle(config)
@@ -244,7 +257,10 @@ def _serve(
 
     async def live() -> None:
         if joining is None:
-            await run_node(config, on_ready=say_ready)
+            try:
+                await run_node(config, on_ready=say_ready)
+            except Unproven as doubt:
+                raise Failure(doubt.risk, doubt.remedy, Exit.REFUSED) from doubt
             return
         joined = await joining()
         echo(f"mys3d: {joined.name} has joined; it copies what it should hold while it serves")

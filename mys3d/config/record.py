@@ -112,6 +112,8 @@ class NodeConfig:
     apply: Path | None = None  # a file whose buckets, users and keys are added at each start; None: there is none
     peers_bulk: str = "records"  # how blobs travel: in our encrypted records, in "tls", or "plain"
     state: Path | None = None  # where this machine notes which directories hold nodes; None: nowhere
+    named: tuple[Path, Path] | None = None  # the configured `data` and `registry_path`, while a mirror stands in
+    accepted_loss: int = 0  # the operator's word: start although the disks may be older than the list of this number
     is_data_named: bool = True  # False: no directory was given, `data` is the default
     peer_hints: tuple[str, ...] = ()  # where other members may listen, when all have moved; host:port each
     remembered: Mapping[str, object] = field(
@@ -120,6 +122,15 @@ class NodeConfig:
     secret_files: tuple[Path, ...] = ()  # made by the operator: configuration with a secret key, the certificate's key
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()  # sentences for the log as well: what should be changed
+
+    @property
+    def named_data(self) -> Path:
+        """The data directory as it is configured. If its disk is lost, `data` is a mirror on another one."""
+        return self.named[0] if self.named else self.data
+
+    @property
+    def named_registry(self) -> Path:
+        return self.named[1] if self.named else self.registry_path
 
     @property
     def public_endpoint(self) -> str:

@@ -60,7 +60,7 @@ def read_sources(config: str | None = None, directory: Path | None = None) -> So
         directory=here,
         host_name=socket.gethostname(),
         host_address=outward_address(),
-        state=_state_directory(),
+        state=state_directory(),
         problems=tuple(problems),
         read_file=lambda path: read_text(here / path),
         data=Path(os.environ.get("MYS3D_DEFAULT_DATA") or DATA_NAME),
@@ -81,7 +81,7 @@ def has_open_admin(data: Path) -> bool:
     return os.path.exists(data / IDENTITY_NAME) and not os.path.exists(data / LOOPBACK_NAME)
 
 
-def _state_directory() -> Path | None:
+def state_directory() -> Path | None:
     """Source: the XDG Base Directory Specification; for root, the Filesystem Hierarchy Standard."""
     if os.geteuid() == 0:
         return Path("/var/lib") / STATE_NAME

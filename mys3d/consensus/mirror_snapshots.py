@@ -20,6 +20,8 @@ from mys3d.registry.transaction import Reader
 T = TypeVar("T")
 Flush = Callable[[Mirror], None]  # with its backlog
 
+INSTALLING: Final = "a snapshot of another node replaces the rows"  # why the other mirrors are given up
+
 
 class MirrorExport:
     """Implements snapshot.Export."""
@@ -83,7 +85,7 @@ class MirrorIncoming:
         try:
             if mirror.backlog:
                 _on(mirrors, mirror, partial(self._flush, mirror))
-            mirrors.keep_only(mirror, "a snapshot of another node replaces the rows", is_installing=True)
+            mirrors.keep_only(mirror, INSTALLING, is_installing=True)
         except (Unavailable, OSError):
             if not mirror.loss:
                 received.abandon()

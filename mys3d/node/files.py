@@ -7,25 +7,23 @@ a power cut.
 
 import json
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
 from typing import Final
 
 import trio
 
 from mys3d.config import NodeConfig
-from mys3d.durable import write_aside
+from mys3d.durable import Files
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses
 
 NODE_FILE: Final = "node.json"
 
 
-@contextmanager
-def announced(config: NodeConfig, addresses: Addresses, run: str) -> Iterator[None]:
+@asynccontextmanager
+async def announced(config: NodeConfig, files: Files, addresses: Addresses, run: str) -> AsyncIterator[None]:
     """Keep the file for as long as the block runs. `run` names this run of the node in signed calls."""
-    path = config.data / NODE_FILE
     facts = {
         "name": config.name,
         "pid": os.getpid(),
@@ -33,14 +31,16 @@ def announced(config: NodeConfig, addresses: Addresses, run: str) -> Iterator[No
         "admin": str(config.admin_bind),  # every interface: readers take loopback
         "admin_advertised": addresses.admin,
         "admin_certificate": str(config.admin_certificate[0]) if config.admin_certificate else None,
+        "admin_certificate_is_own": config.admin_tls and config.certificate is None,  # every mirror has it
         "peers": addresses.peers,
         "run": run,
     }
-    write_aside(path, json.dumps(facts).encode() + b"\n")
+    await trio.to_thread.run_sync(files.write, NODE_FILE, json.dumps(facts).encode() + b"\n")
     try:
         yield
     finally:
-        path.unlink(missing_ok=True)
+        with trio.CancelScope(shield=True), suppress(OSError):  # commands see that the process has ended
+            await trio.to_thread.run_sync(files.remove, NODE_FILE)
 
 
 SCRUB_FILE: Final = "scrub.json"
@@ -51,8 +51,9 @@ ALERTS_FILE: Final = "alerts.json"
 class NoteFile:
     """The note of one duty."""
 
-    def __init__(self, path: Path) -> None:
-        self._path: Final = path
+    def __init__(self, files: Files, name: str) -> None:
+        self._files: Final = files
+        self._name: Final = name
 
     async def load(self) -> bytes | None:
         """None: there is none yet, or it cannot be read."""
@@ -64,12 +65,12 @@ class NoteFile:
 
     def _load(self) -> bytes | None:
         try:
-            return self._path.read_bytes()
+            return self._files.read(self._name)
         except OSError:  # the note is optional: without it, its duty begins again
             return None
 
     def _save(self, text: bytes) -> None:
         try:
-            write_aside(self._path, text)
+            self._files.write(self._name, text)
         except OSError as error:
-            raise Unavailable(f"{self._path} cannot be written: {error}") from error
+            raise Unavailable(f"{self._name} cannot be written: {error}") from error

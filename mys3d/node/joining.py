@@ -7,12 +7,14 @@ machine that holds blobs joins only the cluster that they belong to.
 from dataclasses import replace
 
 import structlog
+import trio
 
 from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.members import JoinOptions
 from mys3d.node import founding, rejoining
+from mys3d.node.mirrors.metadata import only_mirror
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
@@ -36,7 +38,9 @@ async def join_cluster(config: NodeConfig, token: str, replaces: str = "", *, is
         parsed = parse_token(token)
     except ValueError as error:
         raise Unavailable(str(error)) from error
-    if not is_rejoin:
+    if is_rejoin:
+        config = await trio.to_thread.run_sync(only_mirror, config)
+    else:
         founding.check_registry_is_new(config)
     former = _former_identity(config) if is_rejoin else None
     owners = founding.owners_of_blobs(config) | ({} if former is None else {config.data: former.cluster_id})

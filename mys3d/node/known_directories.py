@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.devices import missing_mount, mount_of
 from mys3d.durable import write_aside
-from mys3d.model.digest import digest_of
+from mys3d.node.mirror_lists import finding
 from mys3d.peers import identity as identities
 
 FORMAT: Final = 1
@@ -43,8 +43,8 @@ class Doubt:
 
 
 def remember(config: NodeConfig) -> None:
-    """Note that `config.data` holds a node. Logs a warning when that fails."""
-    if config.state is None:
+    """Note that `config.data` holds a node, unless it stands in for a lost one. Logs a warning when that fails."""
+    if config.state is None or config.data != config.named_data:
         return
     data = config.data.resolve()
     note = Note(FORMAT, str(data), config.name, str(mount_of(data)))
@@ -89,7 +89,8 @@ def doubt_of(config: NodeConfig) -> Doubt | None:
 def nodes_here(config: NodeConfig) -> list[Path]:
     """The directories of this machine that hold nodes now."""
     notes = [] if config.state is None else _notes(config.state)
-    return [Path(note.data) for note in notes if identities.exists(Path(note.data))]
+    places = [finding.best_place(Path(note.data), config.state) for note in notes]
+    return [place for place in places if finding.node_in(place)]
 
 
 def missing_disk(config: NodeConfig) -> Path | None:
@@ -105,7 +106,7 @@ def missing_disk(config: NodeConfig) -> Path | None:
 
 def _doubt_of_unnamed(data: Path, state: Path) -> Doubt | None:
     """No directory was given: the one that this machine has may be meant."""
-    other = next((note for note in _notes(state) if _may_be_there(note)), None)
+    other = next((note for note in _notes(state) if _may_be_there(note, state)), None)
     if other is None:
         return None
     why = f"this machine has the node {other.name} in {other.data}, and no directory was named"
@@ -117,15 +118,14 @@ def _option(data: Path | str) -> str:
     return f"--data {shlex.quote(str(data))}"
 
 
-def _may_be_there(note: Note) -> bool:
-    """False when its directory was deleted: the file system is there, and it is not."""
+def _may_be_there(note: Note, state: Path) -> bool:
+    """False when its directory was deleted: the file system is there, and neither it nor a mirror of it is."""
     data = Path(note.data)
-    return identities.exists(data) or mount_of(data) != Path(note.mount)
+    return identities.exists(finding.best_place(data, state)) or mount_of(data) != Path(note.mount)
 
 
 def _path_of(state: Path, data: Path) -> Path:
-    """A file for each directory: nodes that start at the same time do not conflict."""
-    return state / f"{digest_of(bytes(data)).hex()[:32]}.json"
+    return state / f"{finding.note_name(data)}.json"
 
 
 def _read(path: Path) -> Note | None:
@@ -146,7 +146,11 @@ def _forget_some(state: Path) -> None:
 
     def worth(path: Path) -> tuple[bool, float]:
         note = _read(path)
-        return note is not None and _may_be_there(note), path.stat().st_mtime
+        return note is not None and _may_be_there(note, state), path.stat().st_mtime
 
-    for path in sorted(state.glob("*.json"), key=worth, reverse=True)[limits.known_directories_max :]:
+    paths = list(state.glob("*.json"))
+    if len(paths) <= limits.known_directories_max:
+        return
+    for path in sorted(paths, key=worth, reverse=True)[limits.known_directories_max :]:
         path.unlink(missing_ok=True)
+        path.with_suffix(finding.NOTE_SUFFIX).unlink(missing_ok=True)

@@ -23,14 +23,11 @@ from mys3d.admin.greeting import greeting
 from mys3d.admin.live import own_part
 from mys3d.admin.services import Services as AdminServices
 from mys3d.api.services import Services
-from mys3d.audit.log import AUDIT_NAME, AuditLog
+from mys3d.audit.log import AuditLog
 from mys3d.blobs.store import BlobStore
 from mys3d.brokers.publisher import BrokerPublisher
 from mys3d.buffers import Buffers
-from mys3d.config import NodeConfig
 from mys3d.consensus.consensus import Consensus
-from mys3d.consensus.disk import FileDisk
-from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.identity import Life
 from mys3d.consensus.machine import MACHINE
 from mys3d.duties.access_logs import AccessLogs
@@ -84,6 +81,8 @@ from mys3d.node.gateways import machine
 from mys3d.node.gateways.desk import Parts
 from mys3d.node.gateways.pool import Pool
 from mys3d.node.inbound import Inbound
+from mys3d.node.mirrors.metadata import Metadata
+from mys3d.node.mirrors.placing import Placing
 from mys3d.node.services import services_of, settings_of
 from mys3d.node.verdicts import Verdicts
 from mys3d.node.world import MachineClock, MachineEntropy
@@ -133,15 +132,9 @@ class Node:
 
     pool: Pool | None = None  # None: there are no gateways
 
-    def __init__(
-        self,
-        config: NodeConfig,
-        identity: Identity,
-        store: GenerationStore,
-        blobs: BlobStore,
-        stop: trio.Event,
-        life: Life,
-    ) -> None:
+    def __init__(self, metadata: Metadata, identity: Identity, blobs: BlobStore, stop: trio.Event, life: Life) -> None:
+        config, store = metadata.config, metadata.mirrors.store
+        self.metadata, self.files = metadata, metadata.keeper
         clock, entropy = MachineClock(), MachineEntropy()
         identity = identity.at(founding.addresses_of(config).peers)
         self.config, self.identity, self.stop, self.store = config, identity, stop, store
@@ -154,7 +147,7 @@ class Node:
         self.network.look_at(config.peer_hints)
         self.consensus = Consensus(
             identity.node,
-            FileDisk(config.data / founding.JOURNAL_NAME, identity.cluster_id),
+            metadata.mirrors.journal(),
             store,
             MACHINE,
             self.network,
@@ -168,9 +161,10 @@ class Node:
         # Ports
         bare = Ports(identity.node, self.consensus, blobs, self.network, clock, entropy)
         self.carried = CarriedBodies(bare)
-        bare = replace(bare, carrier=self.carried)
+        self.placing = Placing(bare, metadata.keeper, metadata.mirrors)
+        bare = replace(bare, carrier=self.carried, mirrors=self.placing.report)
         self.missing = MissingCopies(bare)
-        self.audit = AuditLog(config.data / AUDIT_NAME, self.consensus, clock)
+        self.audit = AuditLog(metadata.keeper.audit_folder, self.consensus, clock)
         self.http = HttpClient()
         if config.kms is not None:
             bare = replace(bare, key_server=Transit(self.http, config.kms))
@@ -179,7 +173,7 @@ class Node:
         )
 
         # Duties
-        note, vault = NoteFile(config.data / SCRUB_FILE), Vault(identity.cluster_key)
+        note, vault = NoteFile(self.files, SCRUB_FILE), Vault(identity.cluster_key)
         self.scrub = Scrub(ports, note.load, note.save)
         self.keys = Keychain(identity.node, identity.key, identity.cluster_key, identity.authority, vault)
         self.acquaintances = Acquaintances(ports, identity, self.keys, self.network, self.consensus, stop.set)
@@ -196,8 +190,8 @@ class Node:
 
     def _watch(self) -> None:
         """Make what finds warnings, and what sends problems."""
-        ports, data = self.ports, self.config.data
-        disks, alerts = NoteFile(data / FILLING_FILE), NoteFile(data / ALERTS_FILE)
+        ports = self.ports
+        disks, alerts = NoteFile(self.files, FILLING_FILE), NoteFile(self.files, ALERTS_FILE)
         self.filling = Filling(ports, disks.load, disks.save)
         problems = partial(survey, ports, self.missing, self.scrub)
         self.alerts = Alerts(ports, self.keys.vault, problems, alerts.load, alerts.save)
@@ -219,6 +213,7 @@ class Node:
         return [
             *self.missing.duties,
             self.carried.duty,
+            self.placing.duty,
             self.scrub.duty,
             full_nodes(self.ports),
             *Membership(self.ports, self.missing).duties,
@@ -254,6 +249,7 @@ class Node:
         """
         async with aclosing(self.http), trio.open_nursery() as drivers:
             await self.scrub.remember()  # before a peer can ask for it
+            await drivers.start(self.metadata.mirrors.run)
             await drivers.start(self.network.run)
             await drivers.start(self.consensus.run)
             drivers.start_soon(self.blobs.maintain)
@@ -265,7 +261,7 @@ class Node:
                 drivers.start_soon(self._begin, is_open, on_ready)
                 await self._until_begun()
                 bound = await front.start(self._front)
-                with announced(self.config, founding.addresses_of(self.config), self.run_name):
+                async with announced(self.config, self.files, founding.addresses_of(self.config), self.run_name):
                     await opened.send(bound)  # commands find the node as soon as it says that it serves
                     await self.stop.wait()
                 self.listeners.close()
@@ -305,6 +301,8 @@ class Node:
         sources = await trio.to_thread.run_sync(sources_of, self.config)
         config = without_declared(self.config, sources)
         name = await become_ready(config, self.identity, self.ports, self.keys, self.acquaintances, self.consensus)
+        await trio.to_thread.run_sync(self.files.copy_files)
+        await self.placing.begin()
         async with trio.open_nursery() as later:
             await later.start(add_declared, sources, self.ports, self.keys.vault)
             await later.start(add_webhooks, config.webhooks, self.ports, self.keys.vault)
@@ -417,7 +415,7 @@ class Node:
             self.history,
             self.recent,
             self.reclaimer,
-            configured=Configured(str(self.config.data), self.config.capacity_bytes, weights),
+            configured=Configured(str(self.config.named_data), self.config.capacity_bytes, weights),
         )
 
     def _new_authority(self) -> Authority:

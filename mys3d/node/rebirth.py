@@ -74,9 +74,7 @@ def begin_again_as_learner(
 
     Raises Unavailable, with nothing changed, when no other node has the vote.
     """
-    if founding.is_founder(identity) or queries.voters(rows) == (identity.node,):
-        advice = f"put {data / founding.JOURNAL_NAME} back from a copy, or move {data} away and start with a new one"
-        raise Unavailable(f"{why}; no other node has the vote, so it is not known what is missing: {advice}")
+    refuse_alone(data, identity, rows, why)
     reborn = identity.with_incarnation(entropy.token(len(identity.incarnation)))
     put_aside(data)
     life = Life(reborn.incarnation, is_reborn=True)
@@ -90,6 +88,17 @@ def begin_again_as_learner(
     tell = log.error if own is None or own.is_staying() else log.info  # a leaving member gave up its vote on purpose
     tell("this node comes back as a learner, in a new incarnation", node=identity.node, why=why, behind=index)
     return reborn, life
+
+
+def is_alone(identity: Identity, rows: Reader) -> bool:
+    """True when no other node has the vote."""
+    return founding.is_founder(identity) or queries.voters(rows) == (identity.node,)
+
+
+def refuse_alone(data: Path, identity: Identity, rows: Reader, why: str) -> None:
+    if is_alone(identity, rows):
+        advice = f"put {data / founding.JOURNAL_NAME} back from a copy, or move {data} away and start with a new one"
+        raise Unavailable(f"{why}; no other node has the vote, so it is not known what is missing: {advice}")
 
 
 def put_aside(data: Path) -> None:

@@ -25,6 +25,7 @@ from mys3d.errors import Unavailable
 from mys3d.model.access import Credential
 from mys3d.model.names import Instant, LogIndex, NodeId, Term
 from mys3d.node import founding, refounding, stopped
+from mys3d.node.mirrors.metadata import only_mirror
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
 from mys3d.ports import Clock, Entropy
@@ -70,6 +71,7 @@ def recover(config: NodeConfig, clock: Clock, entropy: Entropy) -> NodeId:
     Raises Unavailable: its files are damaged, or it does not have the keys of its cluster.
     """
     if not refounding.has_rows(config.data):
+        config = only_mirror(config)
         before = identities.load(config.data)
         with _rows(config, before) as rows:
             cluster = queries.cluster(rows)

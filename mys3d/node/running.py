@@ -18,7 +18,6 @@ from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import SCARCE
 from mys3d.config import NodeConfig
 from mys3d.consensus.consensus import StoreAhead
-from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.identity import JournalForgot, VoteRenounced
 from mys3d.consensus.segments import JournalDamaged, JournalForeign
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
@@ -26,16 +25,16 @@ from mys3d.errors import Unavailable
 from mys3d.node import founding, rebirth, rejoining
 from mys3d.node.life import Node, Ready, Restarting, RunningNode
 from mys3d.node.logs import set_up_logging
+from mys3d.node.mirrors import starting
+from mys3d.node.mirrors.metadata import Metadata
 from mys3d.node.world import MachineClock, MachineEntropy
-from mys3d.peers import identity as identities
-from mys3d.peers.identity import Identity
 from mys3d.registry.codec import RowDamaged
 from mys3d.web import descriptors
 from mys3d.web.certificate import checked_certificate
 
 log = structlog.get_logger("mys3d.node")
 
-Amends = Callable[[NodeConfig], None]
+Amends = Callable[[], None]
 
 
 async def run_node(config: NodeConfig, *, on_ready: Ready | None = None) -> None:
@@ -47,19 +46,19 @@ async def run_node(config: NodeConfig, *, on_ready: Ready | None = None) -> None
     set_up_logging(config.log_level, config.log_format)
     log_remarks(config)
     await checked_certificate(config.certificate)
-    identity, tell = await trio.to_thread.run_sync(_identity_of, config), _once(on_ready)
-    while await _is_restarted(config, identity, tell):
+    await trio.to_thread.run_sync(_prepare, config)
+    tell = _once(on_ready)
+    while await _is_restarted(config, tell):
         log.info("this node starts again, because someone has asked for it")
         gc.collect()  # as in `_live`
-        identity = await trio.to_thread.run_sync(identities.load, config.data)
 
 
-async def _is_restarted(config: NodeConfig, identity: Identity, on_ready: Ready | None) -> bool:
+async def _is_restarted(config: NodeConfig, on_ready: Ready | None) -> bool:
     """Run until the node ends. True: it is to start again."""
     stop, restarts = trio.Event(), []
     try:
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(_live, config, identity, stop, on_ready)
+            nursery.start_soon(_live, config, stop, on_ready)
             try:
                 await stop.wait()  # never set before this task is cancelled, its sibling fails, or the node restarts
             finally:
@@ -81,50 +80,40 @@ def _once(on_ready: Ready | None) -> Ready | None:
     return tell
 
 
-def _identity_of(config: NodeConfig) -> Identity:
+def _prepare(config: NodeConfig) -> None:
+    """Give an empty directory its identity. Only here: a disk that vanishes later must not found a cluster."""
+    config = starting.choose(config).config
     if rejoining.is_begun(config.data):
         rejoining.finish(config)
-    return founding.open_identity(config, MachineEntropy(), MachineClock())
+    founding.open_identity(config, MachineEntropy(), MachineClock())
 
 
-async def _live(config: NodeConfig, identity: Identity, stop: trio.Event, on_ready: Ready | None) -> None:
+async def _live(config: NodeConfig, stop: trio.Event, on_ready: Ready | None) -> None:
     """Run until `stop`, with a new registry or a new journal whenever the old one cannot be trusted.
 
     Shielded, so that a cancellation becomes a graceful shutdown.
     """
     with trio.CancelScope(shield=True):
         while not stop.is_set():
-            end = await _lived(config, identity, stop, on_ready)
+            end = await _lived(config, stop, on_ready)
             if end is None:
                 return
             gc.collect()  # an iterator in a dead frame would keep the damaged store open
-            await trio.to_thread.run_sync(end, config)
+            await trio.to_thread.run_sync(end)
             await files_can_be_opened(stop)
-            # Not `_identity_of`: a disk that vanished under a running node must not make it the founder of a cluster.
-            identity = await trio.to_thread.run_sync(identities.load, config.data)
 
 
-async def _lived(config: NodeConfig, identity: Identity, stop: trio.Event, on_ready: Ready | None) -> Amends | None:
+async def _lived(config: NodeConfig, stop: trio.Event, on_ready: Ready | None) -> Amends | None:
     """Run once. Returns what must be done before the next run: replace the rows or the journal."""
     amends: list[Amends] = []
+    metadata = Metadata(await trio.to_thread.run_sync(starting.choose, config))
     try:
-        store = await trio.to_thread.run_sync(GenerationStore, config.registry_path)
         try:
-            folders = [Folder(path, capacity) for path, capacity in config.blobs]
-            roster = config.data / founding.ROSTER_NAME
-            space = measure_beside([config.data, config.registry_path])
-            files = descriptors.volumes()
-            async with BlobStore(
-                folders,
-                identity.cluster_id,
-                roster=roster,
-                space=space,
-                volumes_open_max=files,
-                capacity_bytes=config.capacity_bytes,
-            ) as blobs:
-                await _wired(config, identity, store, blobs, stop).run(on_ready)
+            await trio.to_thread.run_sync(metadata.open)
+            async with _blobs_of(metadata) as blobs:
+                await _wired(metadata, blobs, stop).run(on_ready)
         finally:
-            await trio.to_thread.run_sync(store.close)
+            await trio.to_thread.run_sync(metadata.close)
     except* StoreStuck as stuck:
         amends.append(partial(begin_again, _first(stuck)))
     except* OSError as failed:
@@ -132,26 +121,38 @@ async def _lived(config: NodeConfig, identity: Identity, stop: trio.Event, on_re
             raise
         amends.append(partial(begin_again, _first(failed)))
     except* (StoreDamaged, RowDamaged) as found:
-        amends.append(partial(_renew_registry, _first(found)))
+        amends.append(partial(_renew_registry, _first(found), metadata))
     except* VoteRenounced as renounced:
-        amends.append(partial(_renounce, _first(renounced)))
+        amends.append(partial(_renounce, _first(renounced), metadata))
     except* JournalForgot as forgot:
-        amends.append(partial(_renew_journal, _first(forgot)))
+        amends.append(partial(_renew_journal, _first(forgot), metadata))
     return amends[0] if amends else None
 
 
-def _renew_registry(why: str, config: NodeConfig) -> None:
-    rebirth.put_registry_aside(config.registry_path, why, MachineClock().now())
+def _blobs_of(metadata: Metadata) -> BlobStore:
+    config = metadata.config
+    return BlobStore(
+        [Folder(path, capacity) for path, capacity in config.blobs],
+        metadata.identity.cluster_id,
+        roster=config.data / founding.ROSTER_NAME,
+        space=measure_beside([config.data, config.registry_path]),
+        volumes_open_max=descriptors.volumes(),
+        capacity_bytes=config.capacity_bytes,
+    )
 
 
-def _renew_journal(why: str, config: NodeConfig) -> None:
+def _renew_registry(why: str, metadata: Metadata) -> None:
+    rebirth.put_registry_aside(metadata.keep_one().registry_path, why, MachineClock().now())
+
+
+def _renew_journal(why: str, metadata: Metadata) -> None:
     log.error("the journal is not the one that this node kept", why=why)
-    rebirth.put_aside(config.data)
+    rebirth.put_aside(metadata.keep_one().data)
 
 
-def _renounce(why: str, config: NodeConfig) -> None:
+def _renounce(why: str, metadata: Metadata) -> None:
     log.info("this node begins another journal", why=why)
-    rebirth.put_aside(config.data)
+    rebirth.put_aside(metadata.keep_one().data)
 
 
 def _first(group: BaseExceptionGroup[BaseException]) -> str:
@@ -160,22 +161,24 @@ def _first(group: BaseExceptionGroup[BaseException]) -> str:
     return _first(found) if isinstance(found, BaseExceptionGroup) else str(found)
 
 
-def _wired(config: NodeConfig, identity: Identity, store: GenerationStore, blobs: BlobStore, stop: trio.Event) -> Node:
+def _wired(metadata: Metadata, blobs: BlobStore, stop: trio.Event) -> Node:
     """Assemble the node, with a new journal when its own cannot be trusted. Raises Unavailable when no other node has a
     copy, or when the journal belongs to another cluster."""
-    founding.refuse_older_software(identity, store.reader())
+    config, identity, rows = metadata.config, metadata.identity, metadata.mirrors.store.reader
+    founding.refuse_older_software(identity, rows())
     try:
-        node = Node(config, identity, store, blobs, stop, rebirth.life_of(config.data, identity))
+        node = Node(metadata, identity, blobs, stop, rebirth.life_of(config.data, identity))
     except JournalForeign as error:
         advice = f"this node cannot continue: put its own journal back, or {founding.how_to_join_again(config)}"
         raise Unavailable(f"{error}; {advice}") from error
     except (JournalDamaged, StoreAhead, JournalForgot) as error:
-        reborn, life = rebirth.begin_again_as_learner(
-            config.data, identity, store.reader(), MachineEntropy(), str(error)
-        )
-        node = Node(config, reborn, store, blobs, stop, life)
-    founding.refuse_loneliness(config, identity, node.consensus.is_stale)
-    rebirth.remember_log(config.data)
+        rebirth.refuse_alone(config.data, identity, rows(), str(error))
+        data = metadata.keep_one().data
+        reborn, life = rebirth.begin_again_as_learner(data, identity, rows(), MachineEntropy(), str(error))
+        node = Node(metadata, reborn, blobs, stop, life)
+    founding.refuse_loneliness(metadata.config, identity, node.consensus.is_stale)
+    rebirth.remember_log(metadata.config.data)
+    metadata.keeper.copy_files()
     return node
 
 
@@ -183,7 +186,7 @@ def is_lack_of_files(error: BaseException) -> bool:
     return isinstance(error, OSError) and error.errno in SCARCE
 
 
-def begin_again(why: str, _: NodeConfig) -> None:
+def begin_again(why: str) -> None:
     """Nothing has to be repaired before the next run."""
     log.warning("this node opens its files again", why=why)
 

@@ -15,7 +15,7 @@ from typing import Final
 import msgspec
 
 from mys3d.config.sources import LOOPBACK_NAME
-from mys3d.durable import sync_folder, write_aside
+from mys3d.durable import Files, Folder, sync_folder, write_aside
 from mys3d.errors import Unavailable
 from mys3d.model.access import Authority
 from mys3d.model.names import Instant, NodeId, parse_node_id
@@ -59,6 +59,11 @@ class Identity:
     certificate: bytes  # this node's, DER
     key: bytes  # PEM
     certificates: dict[NodeId, bytes]  # of members, DER: used to verify peers until the registry is available
+    files: Files | None = field(default=None, compare=False)  # where changes are written; None: in `directory`
+
+    def write(self, name: str, data: bytes) -> None:
+        """Raises OSError."""
+        (self.files or Folder(self.directory)).write(name, data)
 
     @property
     def tls(self) -> Path:
@@ -101,9 +106,9 @@ class Identity:
         """
         changed = replace(self, cluster_key=cluster_key, authority=Authority(self.authority.certificate, b""))
         if changed.cluster_key != self.cluster_key:
-            _guard(self.directory, lambda: write_aside(self.directory / "cluster.key", cluster_key))
+            _guard(self.directory, lambda: self.write("cluster.key", cluster_key))
         if self.authority.key:
-            _guard(self.directory, lambda: write_aside(self.tls / "ca.key", b""))
+            _guard(self.directory, lambda: self.write(f"{_TLS}/ca.key", b""))
         return changed
 
 
@@ -265,7 +270,7 @@ def _write_all(identity: Identity, membership: Membership) -> None:
 
 def _write_members(identity: Identity) -> None:
     certificates = [pki.pem_of(certificate) for _, certificate in sorted(identity.certificates.items())]
-    write_aside(identity.tls / _MEMBERS, b"".join(certificates))
+    identity.write(f"{_TLS}/{_MEMBERS}", b"".join(certificates))
 
 
 def _read_members(path: Path) -> dict[NodeId, bytes]:
@@ -282,7 +287,7 @@ def _write_identity(identity: Identity) -> None:
         incarnation=identity.incarnation.hex(),
         seeds=dict(sorted(identity.seeds.items())),
     )
-    write_aside(identity.directory / NAME, msgspec.json.format(msgspec.json.encode(stored)) + b"\n")
+    identity.write(NAME, msgspec.json.format(msgspec.json.encode(stored)) + b"\n")
 
 
 def _probe(directory: Path) -> None:

@@ -6,9 +6,13 @@ from pathlib import Path
 import pytest
 import structlog
 
+from mys3d import devices, limits
 from mys3d.config import Address, BlobsFolder, NodeConfig
+from mys3d.node import running
+from mys3d.node.life import Node
 from tests.free_ports import free_port_run
 from tests.grid import make_grid, make_keychain, papers_of  # noqa: F401 # fixtures
+from tests.node.box import Box
 
 
 @pytest.fixture(autouse=True)
@@ -47,3 +51,22 @@ def config_of(tmp_path: Path) -> Callable[..., NodeConfig]:
         return NodeConfig(**(values | changes))  # type: ignore[arg-type]  # values of a test, checked by the record's users
 
     return build
+
+
+@pytest.fixture
+def make_box(config_of, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[int], Box]:
+    """A machine with several disks, without root."""
+
+    def make(count: int) -> Box:
+        box = Box(config_of(), tmp_path, count)
+
+        def watched(*parts: object) -> Node:
+            box.nodes.append(Node(*parts))
+            return box.nodes[-1]
+
+        monkeypatch.setattr(running, "Node", watched)
+        monkeypatch.setattr(devices, "disk_of", lambda path: path.relative_to(tmp_path).parts[0])
+        monkeypatch.setattr(limits, "mirror_placing_seconds", 0.05)
+        return box
+
+    return make

@@ -6,8 +6,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+import trio
 
 from mys3d.config import Address, NodeConfig
+from mys3d.durable import Folder
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses
 from mys3d.node.files import NODE_FILE, SCRUB_FILE, NoteFile, announced
@@ -23,8 +25,8 @@ def config(config_of: Build, tmp_path: Path) -> NodeConfig:
     return config_of(data=tmp_path, admin_bind=Address("0.0.0.0", 9001))
 
 
-def test_the_file_tells_name_process_addresses_and_run(config: NodeConfig, tmp_path: Path) -> None:
-    with announced(config, ADDRESSES, RUN):
+async def test_the_file_tells_name_process_addresses_and_run(config: NodeConfig, tmp_path: Path) -> None:
+    async with announced(config, Folder(config.data), ADDRESSES, RUN):
         facts = json.loads((tmp_path / NODE_FILE).read_text())
     assert facts == {
         "name": "n1",
@@ -33,41 +35,43 @@ def test_the_file_tells_name_process_addresses_and_run(config: NodeConfig, tmp_p
         "admin": "0.0.0.0:9001",
         "admin_advertised": "10.0.0.1:9001",
         "admin_certificate": None,
+        "admin_certificate_is_own": False,
         "peers": "10.0.0.1:9002",
         "run": RUN,
     }
 
 
-def test_the_file_goes_with_the_node_also_when_it_fails(config: NodeConfig, tmp_path: Path) -> None:
-    with pytest.raises(RuntimeError, match="fault"), announced(config, ADDRESSES, RUN):
-        raise RuntimeError("fault")
-    assert list(tmp_path.iterdir()) == []
+async def test_the_file_goes_with_the_node_also_when_it_fails(config: NodeConfig, tmp_path: Path) -> None:
+    with pytest.raises(RuntimeError, match="fault"):
+        async with announced(config, Folder(config.data), ADDRESSES, RUN):
+            raise RuntimeError("fault")
+    assert list(await trio.Path(tmp_path).iterdir()) == []
 
 
-def test_a_file_of_a_dead_node_is_replaced(config: NodeConfig, tmp_path: Path) -> None:
+async def test_a_file_of_a_dead_node_is_replaced(config: NodeConfig, tmp_path: Path) -> None:
     (tmp_path / NODE_FILE).write_text("left behind")
-    with announced(config, ADDRESSES, RUN):
+    async with announced(config, Folder(config.data), ADDRESSES, RUN):
         assert json.loads((tmp_path / NODE_FILE).read_text())["name"] == "n1"
 
 
 async def test_what_was_saved_is_loaded_and_replaced_whole(tmp_path: Path) -> None:
-    assert await NoteFile(tmp_path / SCRUB_FILE).load() is None
-    await NoteFile(tmp_path / SCRUB_FILE).save(b"a longer note")
-    await NoteFile(tmp_path / SCRUB_FILE).save(b"short")
-    assert await NoteFile(tmp_path / SCRUB_FILE).load() == b"short"
+    assert await NoteFile(Folder(tmp_path), SCRUB_FILE).load() is None
+    await NoteFile(Folder(tmp_path), SCRUB_FILE).save(b"a longer note")
+    await NoteFile(Folder(tmp_path), SCRUB_FILE).save(b"short")
+    assert await NoteFile(Folder(tmp_path), SCRUB_FILE).load() == b"short"
     assert os.listdir(tmp_path) == [SCRUB_FILE]
 
 
 async def test_a_crash_while_it_is_written_leaves_the_old_note(tmp_path: Path) -> None:
-    await NoteFile(tmp_path / SCRUB_FILE).save(b"old")
+    await NoteFile(Folder(tmp_path), SCRUB_FILE).save(b"old")
     (tmp_path / "scrub.new").write_bytes(b"ne")
-    assert await NoteFile(tmp_path / SCRUB_FILE).load() == b"old"
-    await NoteFile(tmp_path / SCRUB_FILE).save(b"new")
-    assert await NoteFile(tmp_path / SCRUB_FILE).load() == b"new"
+    assert await NoteFile(Folder(tmp_path), SCRUB_FILE).load() == b"old"
+    await NoteFile(Folder(tmp_path), SCRUB_FILE).save(b"new")
+    assert await NoteFile(Folder(tmp_path), SCRUB_FILE).load() == b"new"
 
 
 async def test_a_file_that_cannot_be_written_or_read_is_reported(tmp_path: Path) -> None:
     (tmp_path / SCRUB_FILE).mkdir()
-    assert await NoteFile(tmp_path / SCRUB_FILE).load() is None
+    assert await NoteFile(Folder(tmp_path), SCRUB_FILE).load() is None
     with pytest.raises(Unavailable, match=r"scrub\.json cannot be written"):
-        await NoteFile(tmp_path / SCRUB_FILE).save(b"note")
+        await NoteFile(Folder(tmp_path), SCRUB_FILE).save(b"note")

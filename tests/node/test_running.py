@@ -317,7 +317,7 @@ def opened(monkeypatch: pytest.MonkeyPatch) -> list[GenerationStore]:
         stores.append(GenerationStore(path))
         return stores[-1]
 
-    monkeypatch.setattr("mys3d.node.running.GenerationStore", remembered)
+    monkeypatch.setattr("mys3d.consensus.mirror_list.GenerationStore", remembered)
     return stores
 
 

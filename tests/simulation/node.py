@@ -237,8 +237,7 @@ class SimulatedNode:
         return None
 
     async def _run(self) -> None:
-        identity = identities.load(self.config.data)
-        await running._live(self.config, identity, self.stop, None)
+        await running._live(self.config, self.stop, None)
 
     def began_to_serve(self, services: Services) -> None:
         self.services = services
@@ -332,7 +331,7 @@ class SimulatedNode:
     @property
     def registry(self) -> Rdict:
         """The store that holds the rows at present; copies of it are stores too. The node is up."""
-        generations = self.node.consensus._store
+        generations = self.node.metadata.mirrors.store.read_first[0].store
         return generations._store._rows
 
     def applied(self) -> LogIndex:

@@ -1,0 +1,35 @@
+"""Waits for several disks at once, and not for ever.        Floor: composition root. Called by: finding, keeper.
+
+Law: a disk that hangs delays the caller only until a deadline. Its thread is left behind, so its work may still
+happen later.
+"""
+
+import errno
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import TypeVar
+
+from mys3d import limits
+from mys3d.consensus.mirror_threads import Results, in_background
+
+T = TypeVar("T")
+
+
+def at_once(works: Sequence[Callable[[], T]], *, needs_one: bool = True) -> list[T | OSError]:
+    """Run each in a thread, and return its result or the OSError that it raised. Other errors are raised.
+
+    `needs_one`: the deadline begins when one has succeeded. Otherwise it begins at once.
+    """
+    results = Results[int, T](len(works))
+    for position in range(len(works)):
+        in_background(partial(results.run, position, lambda position: works[position]()))
+    results.wait(lambda: True, lambda: bool(results.values) or not needs_one, limits.mirror_files_seconds)
+    values, errors = dict(results.values), dict(results.errors)
+    late = OSError(errno.ETIMEDOUT, f"the disk did not answer within {limits.mirror_files_seconds:g} s")
+    return [values[at] if at in values else _of_disk(errors.get(at, late)) for at in range(len(works))]
+
+
+def _of_disk(error: Exception) -> OSError:
+    if isinstance(error, OSError):
+        return error
+    raise error

@@ -1,0 +1,70 @@
+"""The small files that every mirror has: identity, keys, settings and notes.        Floor: composition root.
+
+Called by: keeper, placing. Law: `identity` is written last and removed first, so a directory that has it is complete.
+A directory without its list is an empty mount point, or a deleted one, and nothing is written there.
+"""
+
+import shutil
+from pathlib import Path
+from typing import Final
+
+from mys3d.config.credentials import CREDENTIALS_NAME
+from mys3d.config.remembered import REMEMBERED_NAME
+from mys3d.config.sources import IDENTITY_NAME, LOOPBACK_NAME
+from mys3d.consensus.mirrors import Place, empty_place
+from mys3d.durable import sync_folder, write_aside
+from mys3d.node import founding, rebirth
+from mys3d.node.files import ALERTS_FILE, FILLING_FILE, NODE_FILE, SCRUB_FILE
+from mys3d.node.mirror_lists.finding import LIST_NAME
+
+_TLS: Final = "tls"
+NAMES: Final = (
+    *(f"{_TLS}/{name}" for name in ("ca.pem", "ca.key", "node.pem", "node.key", "members.pem")),
+    "cluster.key", CREDENTIALS_NAME, LOOPBACK_NAME, REMEMBERED_NAME, founding.ROSTER_NAME, founding.BEGUN_NAME,
+    ALERTS_FILE, FILLING_FILE, SCRUB_FILE, NODE_FILE, IDENTITY_NAME,
+)  # fmt: skip
+
+Contents = dict[str, bytes | None]  # None: there is no such file
+
+
+def read_all(place: Path) -> Contents:
+    """Raises OSError."""
+    require_list(place)
+    return {name: _content(place / name) for name in NAMES}
+
+
+def write_all(place: Path, contents: Contents) -> None:
+    """Write or remove the files that differ. Raises OSError."""
+    require_list(place)
+    for name, data in contents.items():
+        path = place / name
+        if data == _content(path):
+            continue
+        if data is None:
+            path.unlink()
+            sync_folder(path.parent)
+            continue
+        if not path.parent.exists():
+            path.parent.mkdir(mode=0o700)
+            sync_folder(place)
+        write_aside(path, data)
+
+
+def require_list(place: Path) -> None:
+    """Raises OSError when the disk is gone, or cannot be read."""
+    (place / LIST_NAME).read_bytes()
+
+
+def wipe(place: Path, mirror: Place) -> None:
+    """Remove a mirror that is not current, with its keys. Its list and its audit log stay. Raises OSError."""
+    write_all(place, dict.fromkeys(reversed(NAMES)))
+    empty_place(mirror)
+    for path in (*rebirth.aside(place), *rebirth.quarantined(mirror.registry)):
+        shutil.rmtree(path)
+
+
+def _content(path: Path) -> bytes | None:
+    try:
+        return path.read_bytes()
+    except FileNotFoundError:
+        return None

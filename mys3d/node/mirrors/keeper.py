@@ -1,0 +1,297 @@
+"""The list of a running node's mirrors, and the small files in them.        Floor: composition root.
+
+Called by: running, life, placing, and the journal's thread. Law: when a method returns, every mirror in the list has
+everything that was written; one that failed has left the list. A node without a list has only its data directory, and
+gets no further file. Every method waits for the disks.
+"""
+
+import errno
+import secrets
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import structlog
+from msgspec.structs import replace
+
+from mys3d import limits
+from mys3d.audit.log import AUDIT_NAME
+from mys3d.blobs.volume import SCARCE
+from mys3d.consensus.mirror_snapshots import INSTALLING
+from mys3d.consensus.mirrors import Place
+from mys3d.durable import sync_folder, write_aside
+from mys3d.node import founding
+from mys3d.node.mirror_lists import finding
+from mys3d.node.mirror_lists.at_once import at_once
+from mys3d.node.mirror_lists.lists import FORMAT, Changes, MirrorList, Record, TooFewDisks
+from mys3d.node.mirrors import files
+from mys3d.node.mirrors.starting import Start
+
+log = structlog.get_logger("mys3d.node")
+
+NOT_WANTED: Final = "it is not wanted any more"
+_ID_BYTES: Final = 8
+
+
+class Keeper:
+    """Implements durable.Files, lists.Writer, and the `Record` of consensus.mirrors. For any thread."""
+
+    def __init__(self, start: Start) -> None:
+        self.config: Final = start.config
+        self.listed: MirrorList | None = None  # None: the node keeps no list
+        self.current = start.mirrors  # the mirrors in the list
+        self.troubles: dict[Path, str] = {}  # why each was lost; replaced as a whole, since the loop reads it
+        self.failure: OSError | None = None  # the list could not be changed: the node must end
+        self._start: Final = start
+        self._lock: Final = threading.RLock()
+        self._changes = Changes(self, None)
+        self._new: set[str] = set()  # disks whose first list is not written yet
+        self._audit = self.config.data
+
+    def open(self) -> None:
+        """Commit a list of the disks at hand, and give all mirrors the same files. Raises OSError."""
+        start, found = self._start, self._start.found
+        if found is None:
+            return
+        before, node = found.evidence.newest, finding.node_in(self.config.data)
+        wanted = replace(before, node=node or before.node, home=str(self.config.named_data), number=0)
+        if start.is_forced:
+            own = found.records.get(self.config.data)
+            forks = (*before.forks, (before.history, 0 if own is None else own.newest.number))[
+                -limits.mirror_forks_max :
+            ]
+            wanted = replace(wanted, history=_new_id(), number=before.number + 1, forks=forks, disks={})
+            wanted = self._with_disks(wanted, [*start.mirrors, *found.records])
+        else:
+            self._changes = Changes(self, found.evidence)
+            wanted = replace(wanted, disks={disk: str(found.place_of(disk)) for disk in found.evidence.agreeing})
+        self._commit(replace(wanted, mirrors=_ids(wanted, start.mirrors)))
+        self._audit = _newest_audit([*self.current, *found.records])
+        self.copy_files()
+
+    def close(self) -> None:
+        """Commit the list once more, so that an image of a disk from during this run counts as out of date."""
+        with self._lock, suppress(OSError):  # the last list stays valid
+            if self.listed is not None:
+                self._commit(self.listed)
+
+    @property
+    def places(self) -> list[Place]:
+        return [self.place_of(path) for path in self.current]
+
+    def place_of(self, path: Path) -> Place:
+        return Place(path / founding.JOURNAL_NAME, finding.registry_of(self.config, path))
+
+    @property
+    def disks(self) -> list[Path]:
+        return [] if self.listed is None else [Path(path) for path in self.listed.disks.values()]
+
+    def audit_folder(self) -> Path:
+        """The audit log is not mirrored. It stays on its disk for as long as that is in service. Never waits."""
+        if self._audit not in (*self.current, *self.disks):
+            self._audit = self.current[0]
+        return self._audit / AUDIT_NAME
+
+    # --- The list
+
+    def describe(self, disks: Sequence[Path], survive: int, copies_count: int, *, uses_home: bool) -> None:
+        """Make these the disks of the list, beside its mirrors. The first call begins a list. Raises OSError."""
+        with self._lock:
+            before = self.listed or self._first_list()
+            wanted = self._with_disks(before, [*self.current, *disks])
+            wanted = replace(wanted, survive=survive, copies_count=copies_count, uses_home=uses_home)
+            if _bounded(wanted) != self.listed:
+                self._commit(wanted)
+
+    def _first_list(self) -> MirrorList:
+        """The data directory gets it first, or it would look like an old copy of itself after a crash."""
+        data = self.config.data
+        first = self._with_disks(MirrorList(_new_id(), 0, finding.node_in(data), str(data), {}, (), 0), [data])
+        (disk,) = first.disks
+        first = replace(first, number=1, mirrors=(disk,))
+        write_aside(data / finding.LIST_NAME, finding.packed(Record(FORMAT, disk, first)))
+        self._new.clear()
+        self._commit(replace(first, number=2))
+        return first
+
+    def record(self, places: tuple[Place, ...], lost: Mapping[Place, str]) -> None:
+        """Journal and rows are current in these places. Raises OSError."""
+        with self._lock:
+            if self.listed is None:
+                return
+            for place, why in lost.items():
+                self.note_loss(place.journal.parent, why)
+            paths = [place.journal.parent for place in places]
+            added = [path for path in paths if path not in self.current and path not in self.troubles]
+            kept = [path for path in paths if path in self.current]
+            self._keep(kept)
+            if added:
+                self._keep([*self.current, *self._on_each(added, partial(files.write_all, contents=self._contents()))])
+
+    def keep_only(self, path: Path) -> None:
+        """Give up the other mirrors, before journal, rows or identity are changed in this one. Raises OSError."""
+        with self._lock:
+            if self.listed is not None:
+                self._keep([path if path in self.current else self.current[0]])
+
+    def forgive(self, path: Path) -> None:
+        """A lost mirror may be filled again."""
+        with self._lock:
+            self.troubles = {other: why for other, why in self.troubles.items() if other != path}
+
+    def _keep(self, mirrors: Sequence[Path]) -> None:
+        assert self.listed is not None
+        wanted = replace(self.listed, mirrors=_ids(self.listed, mirrors))
+        if wanted != self.listed:
+            self._commit(wanted)
+
+    def _commit(self, wanted: MirrorList) -> None:
+        if self.failure is not None:
+            raise self.failure
+        try:
+            self.listed = self._changes.change(_bounded(wanted))
+        except TooFewDisks as error:
+            text = f"{error}, so this node stops; what was acknowledged is on its disks. Mount them, and start it again"
+            self.failure = OSError(errno.EIO, text)
+            raise self.failure from error
+        except OSError as error:  # too many open files: the node starts again within its process
+            self.failure = error
+            raise
+        paths = [Path(self.listed.disks[disk]) for disk in self.listed.mirrors]
+        self.current = tuple(sorted(paths, key=lambda path: path != self.config.data))
+
+    def _with_disks(self, one: MirrorList, paths: Sequence[Path]) -> MirrorList:
+        known = {path: disk for disk, path in one.disks.items()}
+        disks = {known.get(path) or _new_id(): path for path in dict.fromkeys(map(str, paths))}
+        self._new |= disks.keys() - one.disks.keys()
+        return replace(one, disks=disks)
+
+    def note_loss(self, path: Path, why: str) -> None:
+        with self._lock:
+            if why not in (NOT_WANTED, INSTALLING) and path not in self.troubles:
+                log.error("a mirror of the metadata is out of service", path=str(path), why=why)
+                self.troubles = self.troubles | {path: why}
+
+    # --- lists.Writer
+
+    def to_disks(self, disks: Mapping[str, str], committed: MirrorList | None, proposed: MirrorList | None) -> set[str]:
+        ids = {Path(path): disk for disk, path in disks.items()}
+
+        def write(place: Path) -> None:
+            if ids[place] not in self._new:
+                files.require_list(place)
+            write_aside(place / finding.LIST_NAME, finding.packed(Record(FORMAT, ids[place], committed, proposed)))
+
+        written = self._on_each(list(ids), write)
+        self._new -= set(disks)
+        return {disk for place, disk in ids.items() if place not in written}
+
+    def to_note(self, committed: MirrorList | None, proposed: MirrorList | None) -> bool:
+        """A note that cannot be written is removed: it must not confirm an old list."""
+        state, record = self.config.state, Record(FORMAT, "", committed, proposed)
+        if state is None:
+            return False
+        path = finding.note_path(state, self.config.named_data)
+        try:
+            state.mkdir(mode=0o700, parents=True, exist_ok=True)
+            write_aside(path, finding.packed(record))
+        except OSError as error:
+            log.warning("this machine's note of the disks cannot be written", why=str(error))
+            return _is_removed(path) or finding.read(path) == record
+        return True
+
+    # --- durable.Files
+
+    def read(self, name: str) -> bytes:
+        *first, last = self.current
+        for place in first:
+            with suppress(OSError):  # the next mirror has the same
+                return (place / name).read_bytes()
+        return (last / name).read_bytes()
+
+    def write(self, name: str, data: bytes) -> None:
+        assert name in files.NAMES, f"{name} would be missing in the next mirror"
+        with self._lock:
+            if self.listed is None:
+                write_aside(self.config.data / name, data)
+            else:
+                self._write({name: data})
+
+    def remove(self, name: str) -> None:
+        with self._lock:
+            if self.listed is None:
+                (self.config.data / name).unlink(missing_ok=True)
+            else:
+                self._write({name: None})
+
+    def copy_files(self) -> None:
+        """Give the other mirrors the files of the first, which a start writes there alone. Raises OSError."""
+        with self._lock:
+            if len(self.current) > 1:
+                self._write(self._contents())
+
+    def _contents(self) -> files.Contents:
+        *first, last = self.current
+        for place in first:
+            with suppress(OSError):  # the next mirror has the same
+                return files.read_all(place)
+        return files.read_all(last)
+
+    def _write(self, contents: files.Contents) -> None:
+        """If no mirror takes them, all stay in the list: the disks may be full."""
+        results = at_once([partial(files.write_all, place, contents) for place in self.current])
+        errors = [result for result in results if result is not None]
+        if len(errors) == len(results):
+            raise errors[0]
+        self._keep(self._survivors(self.current, results))
+
+    def _on_each(self, places: Sequence[Path], work: Callable[[Path], None]) -> list[Path]:
+        """Returns the places in which it has succeeded."""
+        return self._survivors(places, at_once([partial(work, place) for place in places]))
+
+    def _survivors(self, places: Sequence[Path], results: Sequence[OSError | None]) -> list[Path]:
+        failed = {place: result for place, result in zip(places, results, strict=True) if result is not None}
+        for error in failed.values():
+            if error.errno in SCARCE:  # no fault of a disk
+                raise error
+        for place, error in failed.items():
+            self.note_loss(place, str(error))
+        return [place for place in places if place not in failed]
+
+
+def _bounded(one: MirrorList) -> MirrorList:
+    """While a mirror too many is still listed, its loss must not stop the node."""
+    return replace(one, survive=max(one.survive, len(one.mirrors) - 1))
+
+
+def _ids(one: MirrorList, paths: Sequence[Path]) -> tuple[str, ...]:
+    known = {path: disk for disk, path in one.disks.items()}
+    return tuple(known[str(path)] for path in paths if str(path) in known)
+
+
+def _new_id() -> str:
+    return secrets.token_hex(_ID_BYTES)
+
+
+def _is_removed(path: Path) -> bool:
+    try:
+        path.unlink()
+        sync_folder(path.parent)
+    except OSError:
+        return False
+    return True
+
+
+def _newest_audit(places: Sequence[Path]) -> Path:
+    """The directory whose audit log was written last; the first one if none has any."""
+
+    def written_at(place: Path) -> float:
+        try:
+            return max((path.stat().st_mtime for path in (place / AUDIT_NAME).iterdir()), default=0.0)
+        except OSError:
+            return 0.0
+
+    return max(places, key=written_at)

@@ -1,0 +1,100 @@
+"""Opens and closes the identity, journal and registry of a node, in all its mirrors.        Floor: composition root.
+
+Called by: running, and commands that change a stopped node. Law: the list is committed before anything else is written,
+and only one mirror is listed while a journal, a registry or an identity is replaced. Every method waits for the disks.
+"""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import structlog
+
+from mys3d.config import NodeConfig
+from mys3d.consensus.generations import GenerationStore
+from mys3d.consensus.mirrors import MirrorDamaged, MirrorSet
+from mys3d.node import rebirth
+from mys3d.node.mirror_lists import finding
+from mys3d.node.mirrors import starting
+from mys3d.node.mirrors.keeper import NOT_WANTED, Keeper
+from mys3d.node.mirrors.starting import Start
+from mys3d.peers import identity as identities
+from mys3d.peers.identity import Identity
+
+log = structlog.get_logger("mys3d.node")
+
+
+class Metadata:
+    """`identity` and `mirrors` are there between `open` and `close`."""
+
+    identity: Identity
+    mirrors: MirrorSet
+
+    def __init__(self, start: Start) -> None:
+        self.keeper: Final = Keeper(start)
+        self._start: Final = start
+        self._is_open = False
+        self._read_last = start.config.data  # the mirror that the rows came from when it was closed
+
+    @property
+    def config(self) -> NodeConfig:
+        """With a current mirror as its data directory."""
+        current = self.keeper.current
+        in_use = [path for path in current if not self._is_open or self.keeper.place_of(path) in self.mirrors.places]
+        return finding.located(self._start.config, (in_use or current)[0])
+
+    def open(self) -> None:
+        """Raises StoreDamaged, Unavailable, OSError."""
+        identity = identities.load(self.config.data)
+        if self._start.is_forced:
+            _give_up_vote(self.config, identity)
+        self.keeper.open()
+        try:
+            self.mirrors = MirrorSet(self.keeper.places, identity.cluster_id, self.keeper.record)
+        except MirrorDamaged as damage:
+            self._read_last = damage.place.journal.parent
+            raise
+        self._is_open = True
+        self.identity = replace(identity, directory=self.config.data, files=self.keeper)
+
+    def close(self) -> None:
+        if self._is_open:
+            self._read_last, self._is_open = self._read_now(), False
+            self.mirrors.close()
+            self.keeper.close()
+
+    def keep_one(self) -> NodeConfig:
+        """Give up all mirrors but the one that is read, and return the configuration with that one. Raises OSError."""
+        if self._is_open:
+            self._read_last = self._read_now()
+            self.mirrors.keep_only(self.mirrors.places[0], NOT_WANTED)
+        self.keeper.keep_only(self._read_last)
+        return self.config
+
+    def _read_now(self) -> Path:
+        return self.mirrors.places[0].journal.parent
+
+
+def _give_up_vote(config: NodeConfig, identity: Identity) -> None:
+    """A journal that may be old has forgotten votes and acknowledgements: other voters must not rely on it."""
+    log.error("this node starts from disks that may be out of date, as its operator has asked", data=str(config.data))
+    store = GenerationStore(config.registry_path)
+    try:
+        is_alone = rebirth.is_alone(identity, store.reader())
+    finally:
+        store.close()
+    if not is_alone:
+        rebirth.put_aside(config.data)
+
+
+def only_mirror(config: NodeConfig) -> NodeConfig:
+    """Give up all mirrors of a stopped node but the newest, before it gets another identity. Raises OSError.
+
+    The others would bring the former node back when this one is lost.
+    """
+    found = finding.find_for(config)
+    if found is None or found.best is None:
+        return config
+    keeper = Keeper(starting.forced(config, found, found.best))
+    keeper.open()
+    return keeper.config

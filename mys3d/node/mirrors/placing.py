@@ -1,0 +1,273 @@
+"""Decides which disks of a node have its mirrors, and fills and removes them.        Floor: composition root.
+
+Called by: life. The data directory has a mirror while its disk is in service. Further ones go to other disks, those
+without moving parts first, because each write waits for the slowest. Law: a new mirror is filled before an old one is
+given up, and no two lie on one disk. An empty mount point is filled only after an operator has replaced its disk.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Final, TypeVar
+
+import structlog
+import trio
+
+from mys3d import devices, limits
+from mys3d.blobs.identity import is_there
+from mys3d.consensus.mirrors import MirrorSet
+from mys3d.durable import sync_folder
+from mys3d.duties.duty import NEVER, Duty
+from mys3d.errors import Unavailable
+from mys3d.node.mirror_lists import finding
+from mys3d.node.mirror_lists.at_once import at_once
+from mys3d.node.mirrors import files
+from mys3d.node.mirrors.keeper import NOT_WANTED, Keeper
+from mys3d.placement import copies_per_node, mirrors_per_node, replicas_of
+from mys3d.ports import DirectoryUsage, Mirror, Mirrors, Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import ChangeSettings
+
+log = structlog.get_logger("mys3d.node")
+
+T = TypeVar("T")
+
+_EMPTY: Final = "it is missing or empty"
+
+
+@dataclass(frozen=True, slots=True)
+class Site:
+    """A directory that may have a mirror."""
+
+    path: Path
+    disks: tuple[str, ...]
+    is_slow: bool = False
+    free_bytes: int = 0
+
+
+def chosen(sites: Sequence[Site], current: Sequence[Path], home: Path, count: int) -> list[Path]:
+    """The best `count` sites on different disks."""
+    found: list[Site] = []
+    order = sorted(
+        sites, key=lambda site: (site.path != home, site.path not in current, site.is_slow, -site.free_bytes)
+    )
+    for site in order:
+        if all(set(site.disks).isdisjoint(other.disks) for other in found):
+            found.append(site)
+    return [site.path for site in found[:count]]
+
+
+class Placing:
+    """The duty. It changes nothing before `begin`: until then the registry may lag behind the log."""
+
+    def __init__(self, ports: Ports, keeper: Keeper, mirrors: MirrorSet) -> None:
+        self._ports: Final = ports
+        self._keeper: Final = keeper
+        self._mirrors: Final = mirrors
+        self._home: Final = keeper.config.named_data
+        self._looking: Final = trio.Lock()
+        self._looked = trio.Event()
+        self._has_begun = False
+        self._wanted_count = len(keeper.current)
+        self._uses_home = keeper.listed is None or keeper.listed.uses_home
+        self._is_home_replaced = False  # an operator has said so, and it has no list yet
+        self._is_home_empty = False
+        self._filling: Path | None = None
+        self._wiped: set[Path] = set()
+        self._retries: dict[Path, tuple[float, float]] = {}  # of a lost mirror: when, and the pause before that
+        self._disks = {path: self._disks_of(path) for path in keeper.current}  # as last seen
+        self.duty: Final = Duty(ports, "mirrors", self._look, self._rest_seconds, changes=(ChangeSettings,))
+        ports.disks.subscribe(self.duty.wake)
+
+    async def begin(self) -> None:
+        """The registry has caught up. Waits a while for the mirrors, so that the first write finds them."""
+        self._has_begun = True
+        self.duty.wake()
+        with trio.move_on_after(limits.mirror_first_seconds):
+            await self._looked.wait()
+
+    def report(self) -> Mirrors:
+        """A lost mirror is listed for as long as it is missed."""
+        keeper, current = self._keeper, self._current()
+        troubles = dict(keeper.troubles) if len(current) < self._wanted_count else {}
+        if self._uses_home and (self._is_home_empty or self._home in keeper.troubles):
+            troubles[self._home] = keeper.troubles.get(self._home, _EMPTY)
+        paths = dict.fromkeys([*current, *filter(None, [self._filling]), *troubles])
+        each = [
+            Mirror(
+                str(path), self._disks.get(path, ()), path in current, troubles.get(path, "") * (path not in current)
+            )
+            for path in paths
+        ]
+        return Mirrors(self._wanted_count, tuple(each))
+
+    async def use_data_directory(self, is_used: bool) -> None:
+        """Take a data directory on a disk of its own into service again, or out of it. Raises Unavailable."""
+        if self._keeper.listed is None:
+            raise Unavailable(f"{self._home} has the only copy of this node's metadata: run `mys3d survive` first")
+        if is_used and (missing := await trio.to_thread.run_sync(devices.missing_mount, self._home)) is not None:
+            raise Unavailable(f"nothing is mounted at {missing}, where the disk for {self._home} belongs")
+        async with self._looking:
+            self._uses_home = self._is_home_replaced = is_used
+            self._retries.pop(self._home, None)
+            await trio.to_thread.run_sync(self._keeper.forgive, self._home)
+        self.duty.wake()
+
+    def _rest_seconds(self) -> float:
+        is_plain = self._keeper.listed is None and not queries.settings(self._ports.registry.view()).survive
+        return NEVER if is_plain else limits.mirror_placing_seconds
+
+    def _current(self) -> list[Path]:
+        return [path for path in self._keeper.current if self._keeper.place_of(path) in self._mirrors.places]
+
+    async def _look(self) -> None:
+        if self._keeper.failure is not None:
+            raise self._keeper.failure
+        if not self._has_begun:
+            return
+        try:
+            async with self._looking:
+                await self._arrange()
+        finally:
+            self._looked.set()
+
+    async def _arrange(self) -> None:
+        keeper, view = self._keeper, self._ports.registry.view()
+        layout, survive = queries.layout(view), queries.settings(view).survive
+        replicas = 1 if layout is None else replicas_of(layout)
+        self._wanted_count = mirrors_per_node(replicas, survive)
+        if keeper.listed is None and self._wanted_count == 1:
+            return
+        directories = self._ports.blobs.usage().directories
+        (home,) = await _in_time([partial(self._home_site, directories)])
+        sites = await trio.to_thread.run_sync(self._sites, None if isinstance(home, OSError) else home, directories)
+        if keeper.listed is None and len(chosen(sites, (), self._home, 2)) < 2:
+            return
+        await self._drop_lost()
+        sites = await self._without_resting(sites)
+        describe = partial(keeper.describe, survive=survive, copies_count=copies_per_node(replicas, survive))
+        await trio.to_thread.run_sync(partial(describe, [site.path for site in sites], uses_home=self._uses_home))
+        self._is_home_replaced = False
+        wanted = chosen(
+            [site for site in sites if site.path in keeper.disks], self._current(), self._home, self._wanted_count
+        )
+        for path in wanted:
+            if path not in self._current():
+                await self._fill(path)
+        await self._give_up([path for path in self._current() if path not in wanted], directories)
+        await self._wipe([path for path in keeper.disks if path not in (*self._current(), *wanted)])
+
+    # --- Which directories may have one
+
+    def _sites(self, home: Site | None, directories: Sequence[DirectoryUsage]) -> list[Site]:
+        """One directory on each disk in service."""
+        serving = [each for each in directories if not each.offline and not each.is_leaving]
+        sites = [] if home is None else [home]
+        known = (*self._keeper.current, *self._keeper.disks)
+        for each in sorted(serving, key=lambda each: Path(each.path) / finding.FOLDER not in known):
+            if all(site.disks[0] != each.disk for site in sites):
+                folder = Path(each.path)
+                sites.append(
+                    Site(folder / finding.FOLDER, (each.disk,), devices.is_rotational(folder), each.free_bytes)
+                )
+        self._disks = self._disks | {site.path: site.disks for site in sites}
+        return sites
+
+    def _home_site(self, directories: Sequence[DirectoryUsage]) -> Site | None:
+        """A data directory follows the directories for blobs that lie in it."""
+        inner = [each for each in directories if Path(each.path).is_relative_to(self._home)]
+        is_served = any(not each.offline and not each.is_leaving for each in inner)
+        if inner:
+            self._uses_home = is_served or (self._uses_home and not all(each.is_leaving for each in inner))
+        if not self._uses_home or (inner and not is_served):
+            self._is_home_empty = False  # its disk is reported as that of these directories
+            return None
+        is_known = self._keeper.listed is None or is_served or self._is_home_replaced
+        self._is_home_empty = not is_known and finding.read(self._home / finding.LIST_NAME) is None
+        if self._is_home_empty:
+            return None
+        disks = self._disks_of(self._home)
+        merged = {part: each.disk for each in directories for part in each.disk.split("+")}
+        return Site(self._home, tuple(merged.get(disk.split("+")[0], disk) for disk in disks)) if disks else None
+
+    def _disks_of(self, path: Path) -> tuple[str, ...]:
+        """Empty: it cannot be read."""
+        try:
+            return tuple(dict.fromkeys(map(devices.disk_of, (path, self._keeper.place_of(path).registry))))
+        except OSError:
+            return ()
+
+    async def _without_resting(self, sites: Sequence[Site]) -> list[Site]:
+        """A directory whose mirror has failed is tried again after a pause; at once if its disk was replaced."""
+        now, paths = trio.current_time(), [site.path for site in sites]
+        for path in list(self._keeper.troubles):
+            due, pause = self._retries.get(path, (NEVER, limits.mirror_placing_seconds / 2))
+            if path not in paths:
+                self._retries.pop(path, None)
+            elif due == NEVER:
+                pause = min(2 * pause, limits.mirror_again_seconds_max)
+                self._retries[path] = (now + pause, pause)
+                continue
+            elif due > now:
+                continue
+            else:
+                self._retries[path] = (NEVER, pause)
+            if path in paths or path != self._home or not self._is_home_empty:
+                await trio.to_thread.run_sync(self._keeper.forgive, path)
+        usable = [site for site in sites if site.path not in self._keeper.troubles]
+        new = [site.path for site in usable if site.path not in self._keeper.disks]
+        errors = await _in_time([partial(self._make, path) for path in new])
+        failed = [path for path, error in zip(new, errors, strict=True) if error is not None]
+        return [site for site in usable if site.path not in failed]
+
+    def _make(self, path: Path) -> None:
+        if path != self._home and not is_there(path.parent):
+            raise FileNotFoundError(f"{path.parent} is no directory for blobs any more")
+        path.mkdir(mode=0o700, parents=path == self._home and self._is_home_replaced, exist_ok=True)
+        sync_folder(path.parent)
+
+    # --- Changes
+
+    async def _drop_lost(self) -> None:
+        """Give up mirrors that have left the list, because a small file could not be written there."""
+        for place in self._mirrors.places:
+            if place not in self._keeper.places and place in self._mirrors.places:
+                await self._mirrors.drop(place, "it has left the list")
+
+    async def _fill(self, path: Path) -> None:
+        self._filling = path
+        self._wiped.discard(path)
+        try:
+            await self._mirrors.add(self._keeper.place_of(path))
+        except Unavailable as error:
+            await trio.to_thread.run_sync(self._keeper.note_loss, path, str(error))
+            raise
+        finally:
+            self._filling = None
+        log.info("the metadata is mirrored to another disk", path=str(path))
+
+    async def _give_up(self, paths: Sequence[Path], directories: Sequence[DirectoryUsage]) -> None:
+        """Mirrors that are not wanted any more: as many as are too many, and those on a disk that is being removed."""
+        leaving = [Path(each.path) / finding.FOLDER for each in directories if each.is_leaving]
+        for path in paths:
+            must_go = path in leaving or (path == self._home and not self._uses_home)
+            if len(self._current()) > (1 if must_go else self._wanted_count):
+                await self._mirrors.drop(self._keeper.place_of(path), NOT_WANTED)
+                await self._wipe([path])
+
+    async def _wipe(self, paths: Sequence[Path]) -> None:
+        """An old mirror has the keys, and metadata that was deleted since."""
+        for path in paths:
+            if path not in self._wiped:
+                try:
+                    with trio.move_on_after(limits.mirror_open_seconds):
+                        wipe = partial(files.wipe, path, self._keeper.place_of(path))
+                        await trio.to_thread.run_sync(wipe, abandon_on_cancel=True)
+                except OSError as error:
+                    log.warning("an old mirror of the metadata is not removed", path=str(path), why=str(error))
+                self._wiped.add(path)
+
+
+async def _in_time(works: Sequence[Callable[[], T]]) -> list[T | OSError]:
+    return await trio.to_thread.run_sync(partial(at_once, works, needs_one=False))

@@ -1,0 +1,59 @@
+"""Any disk of a node leads to its newest mirror."""
+
+import shutil
+from dataclasses import replace
+
+import pytest
+
+from mys3d.config import BlobsFolder
+from mys3d.node.mirror_lists import finding
+
+
+def test_a_node_without_mirrors_is_its_directory(make_box) -> None:
+    box = make_box(2)
+    assert finding.find_for(box.config) is None
+    assert finding.best_place(box.disks[0], box.config.state) == box.disks[0]
+
+
+@pytest.mark.parametrize("named", ["d1", "d2", "d3/blobs", "d2/blobs/mirror"])
+def test_each_name_leads_to_the_data_directory_or_to_its_stand_in(make_box, named) -> None:
+    box = make_box(3)
+    box.with_lists(1)
+    assert finding.best_place(box.root / named, box.config.state) == box.places[0]
+    box.unplug(1)
+    assert finding.best_place(box.root / named, box.config.state) == box.places[1]
+
+
+def test_a_stale_data_directory_leads_to_the_current_mirror(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    box.unplug(1)
+    box.keeper()
+    box.plug(1)
+    assert finding.best_place(box.disks[0], None) == box.places[1]
+
+
+def test_disks_are_recognised_when_their_mount_points_are_swapped(make_box) -> None:
+    box = make_box(3)
+    box.with_lists(1)
+    box.disks[0].rename(box.root / "x"), box.disks[2].rename(box.disks[0]), (box.root / "x").rename(box.disks[2])
+    found = finding.find_for(box.config)
+    assert found.evidence.is_proven
+    assert set(found.usable) == {box.disks[2], box.places[1]}
+
+
+def test_a_copy_of_a_node_does_not_use_the_disks_of_the_original(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    shutil.copytree(box.disks[0], box.root / "copy")
+    copy = replace(box.config, data=box.root / "copy", blobs=(BlobsFolder(box.root / "copy" / "blobs", None),))
+    assert list(finding.find_for(copy).records) == [box.root / "copy"]
+
+
+def test_a_list_with_a_flipped_bit_is_not_believed(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    path = box.places[0] / finding.LIST_NAME
+    path.write_bytes(path.read_bytes().replace(b'"survive":1', b'"survive":0'))
+    assert finding.read(path) is None
+    assert box.current() == [box.places[1]]

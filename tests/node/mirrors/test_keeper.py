@@ -1,0 +1,74 @@
+"""The list and the small files of a running node."""
+
+import shutil
+
+import pytest
+
+from mys3d.node import founding
+from mys3d.node.mirror_lists import finding
+from mys3d.node.world import MachineClock, MachineEntropy
+
+
+def test_a_node_without_mirrors_gets_no_further_file(make_box) -> None:
+    box = make_box(2)
+    founding.open_identity(box.config, MachineEntropy(), MachineClock())
+    keeper = box.keeper()
+    keeper.write("cluster.key", b"new")
+    keeper.close()
+    assert keeper.read("cluster.key") == b"new"
+    assert list(box.root.rglob("*mirror*")) == []
+
+
+def test_a_file_goes_to_every_mirror_and_to_no_other_disk(make_box) -> None:
+    box = make_box(3)
+    box.with_lists(1).write("cluster.key", b"new")
+    assert [(place / "cluster.key").exists() for place in box.places] == [True, True, False]
+    assert (box.places[1] / "cluster.key").read_bytes() == b"new"
+
+
+def test_a_mirror_that_misses_a_file_is_stale_from_then_on(make_box) -> None:
+    box = make_box(2)
+    keeper = box.with_lists(1)
+    box.unplug(1)
+    keeper.write("credentials", b"new")
+    assert (keeper.read("credentials"), list(keeper.troubles)) == (b"new", [box.places[0]])
+    assert keeper.audit_folder() == box.places[1] / "audit"
+    box.plug(1)
+    assert box.current() == [box.places[1]]
+
+
+def test_if_no_mirror_takes_a_file_all_stay(make_box) -> None:
+    box = make_box(2)
+    keeper = box.with_lists(1)
+    box.unplug(1, 2)
+    with pytest.raises(FileNotFoundError):
+        keeper.write("credentials", b"new")
+    assert keeper.current == tuple(box.places)
+
+
+def test_a_start_completes_a_write_that_was_interrupted_between_mirrors(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    (box.places[0] / "credentials").write_bytes(b"new")
+    box.keeper()
+    assert (box.places[1] / "credentials").read_bytes() == b"new"
+
+
+def test_no_write_continues_after_more_failures_at_once_than_are_survived(make_box) -> None:
+    box = make_box(4)
+    keeper = box.with_lists(1)
+    box.unplug(1, 3)
+    for _ in range(2):
+        with pytest.raises(OSError, match="2 disks failed at once"):
+            keeper.record((keeper.place_of(box.places[1]),), {keeper.place_of(box.places[0]): "broken"})
+    box.plug(1, 3)
+    assert box.keeper().current == (box.places[1],)
+
+
+def test_an_image_that_was_taken_during_a_run_is_stale_after_it(make_box) -> None:
+    box = make_box(2)
+    keeper = box.with_lists(1)
+    shutil.copy(box.places[0] / finding.LIST_NAME, box.root / "image")
+    keeper.close()
+    shutil.copy(box.root / "image", box.places[0] / finding.LIST_NAME)
+    assert box.current() == [box.places[1]]

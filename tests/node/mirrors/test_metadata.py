@@ -1,0 +1,64 @@
+"""Damage to one mirror costs nothing, and a node that gets another identity leaves no former self behind."""
+
+import shutil
+
+import pytest
+
+from mys3d.node import recovering
+from mys3d.node.mirror_lists import finding
+from mys3d.node.mirrors.metadata import only_mirror
+from mys3d.node.mirrors.starting import Unproven, choose
+from mys3d.node.world import MachineClock, MachineEntropy
+from tests.node.box import until
+
+
+def test_after_a_change_of_identity_the_other_mirrors_do_not_start(make_box) -> None:
+    box = make_box(3)
+    box.with_lists(1)
+    assert only_mirror(box.config).data == box.places[0]
+    box.unplug(1)
+    with pytest.raises(Unproven):
+        choose(box.config)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("part", ["journal", "registry", "tls"])
+async def test_a_single_node_heals_the_loss_of_a_part_of_its_data_directory(make_box, part) -> None:
+    box = make_box(2)
+    async with box.running():
+        await box.put("kept", b"1")
+    shutil.rmtree(box.disks[0] / part)
+    async with box.running():
+        await until(lambda: box.current() == box.places)
+    box.unplug(2)
+    async with box.running():
+        assert await box.get("kept") == b"1"
+
+
+@pytest.mark.slow
+async def test_a_node_is_recovered_from_a_mirror(make_box) -> None:
+    box = make_box(3)
+    async with box.running() as node:
+        await box.put("kept", b"1")
+        former = node.ports.node
+    box.unplug(1)
+    new = recovering.recover(choose(box.config).config, MachineClock(), MachineEntropy())
+    box.plug(1)
+    async with box.running() as node:
+        assert (await box.get("kept"), node.ports.node) == (b"1", new)
+        await until(lambda: finding.node_in(box.places[0]) == new != former)
+
+
+@pytest.mark.slow
+async def test_a_forced_start_serves_what_the_stale_disk_has(make_box) -> None:
+    box = make_box(2)
+    async with box.running():
+        await box.put("old", b"1")
+    box.unplug(1)
+    async with box.running():
+        await box.put("new", b"2")
+    box.plug(1), box.unplug(2)
+    with pytest.raises(Unproven) as refusal:
+        choose(box.config)
+    async with box.running(accepted_loss=refusal.value.number):
+        assert [await box.get("old"), await box.get("new")] == [b"1", 404]

@@ -1,0 +1,89 @@
+"""Which disks of a running node have its mirrors."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from mys3d.node.mirrors.placing import Site, chosen
+from mys3d.registry.commands import ChangeSettings
+from tests.node.box import until
+
+LARGE = bytes(range(256)) * 100
+
+
+def current(node) -> set[Path]:
+    return {Path(each.path) for each in node.ports.mirrors().each if each.is_current}
+
+
+def test_the_data_directory_comes_first_then_what_is_filled_then_fast_and_empty_disks() -> None:
+    home, filled, fast, roomy, small, beside = map(Path, "abcdef")
+    sites = [
+        Site(small, ("5",), True, 1), Site(roomy, ("4",), True, 9), Site(fast, ("3",), False, 1),
+        Site(filled, ("2",), True, 1), Site(beside, ("registry",), False, 99), Site(home, ("1", "registry"), True),
+    ]  # fmt: skip
+    assert chosen(sites, [filled], home, 9) == [home, filled, fast, roomy, small]
+    assert chosen(sites, [filled], home, 2) == [home, filled]
+
+
+@pytest.mark.slow
+async def test_a_node_goes_on_without_its_first_disk_and_mirrors_to_another(make_box) -> None:
+    box = make_box(3)
+    async with box.running() as node:
+        assert len(current(node)) == 2
+        await box.put("before", b"1")
+        box.unplug(1)
+        await box.put("after", LARGE)
+        await until(lambda: current(node) == set(box.places[1:]))
+        assert list(box.disks[0].iterdir()) == []
+    box.plug(1), box.unplug(2)
+    async with box.running() as node:
+        assert [await box.get("before"), await box.get("after")] == [b"1", LARGE]
+        await until(lambda: current(node) == {box.places[0], box.places[2]})
+
+
+@pytest.mark.slow
+async def test_mirrors_follow_the_setting_and_leave_no_keys_behind(make_box) -> None:
+    box = make_box(4)
+    async with box.running(cluster={"survive": 0}) as node:
+        assert (current(node), list(box.root.rglob("mirrors.json"))) == ({box.places[0]}, [])
+        await node.ports.registry.propose(ChangeSettings(survive=2))
+        await until(lambda: len(current(node)) == 3)
+        await node.ports.registry.propose(ChangeSettings(survive=0))
+        await until(lambda: list(box.root.rglob("cluster.key")) == [box.places[0] / "cluster.key"])
+    box.unplug(2, 3, 4), box.lose_note()
+    async with box.running():
+        await box.put("alone", b"1")
+
+
+@pytest.mark.slow
+async def test_the_first_disk_can_be_removed(make_box) -> None:
+    box = make_box(3)
+    async with box.running() as node:
+        await box.put("kept", LARGE)
+        await node.ports.disks.remove(str(box.disks[0]))
+        await until(lambda: len(node.ports.blobs.usage().directories) == 2)
+        await until(lambda: not (box.disks[0] / "cluster.key").exists())
+    async with box.running() as node:
+        assert await box.get("kept") == LARGE
+        assert {Path(each.path) for each in node.ports.mirrors().each} == set(box.places[1:])
+
+
+@pytest.mark.slow
+async def test_a_data_directory_on_its_own_disk_is_filled_again_only_when_it_was_replaced(make_box) -> None:
+    box = make_box(3)
+    box.config = replace(box.config, blobs=box.config.blobs[1:])
+    async with box.running():
+        await box.put("kept", b"1")
+    box.unplug(1)
+    async with box.running() as node:
+        await until(lambda: current(node) == set(box.places[1:]))
+        assert [each.path for each in node.ports.mirrors().each if each.trouble] == [str(box.disks[0])]
+        assert list(box.disks[0].iterdir()) == []
+        await node.placing.use_data_directory(True)
+        await until(lambda: box.places[0] in current(node) and len(node.ports.mirrors().each) == 2)
+        await node.placing.use_data_directory(False)
+        await until(
+            lambda: {Path(each.path) for each in node.ports.mirrors().each} == current(node) == set(box.places[1:])
+        )
+        assert await box.get("kept") == b"1"

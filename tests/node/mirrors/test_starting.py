@@ -1,0 +1,99 @@
+"""A node starts only from disks that are proven to be current, or on its operator's word."""
+
+import shutil
+
+import pytest
+
+from mys3d.node.mirror_lists import finding
+from mys3d.node.mirrors.starting import Unproven, choose
+
+
+def stale_first_disk(make_box):
+    """Two disks, of which the node has gone on with the second. Only the first is there now."""
+    box = make_box(2)
+    box.with_lists(1)
+    box.unplug(1)
+    box.keeper()
+    box.plug(1), box.unplug(2)
+    return box
+
+
+def refusal_of(box, **changes) -> Unproven:
+    with pytest.raises(Unproven) as raised:
+        box.keeper(**changes)
+    return raised.value
+
+
+def test_the_remaining_mirror_stands_in_for_the_data_directory(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    box.unplug(1)
+    config = choose(box.config).config
+    assert (config.data, config.registry_path) == (box.places[1], box.places[1] / "registry")
+    assert config.named_data == box.disks[0]
+    assert list(box.disks[0].iterdir()) == []
+
+
+def test_a_stale_disk_alone_is_refused_with_and_without_the_note(make_box) -> None:
+    box = stale_first_disk(make_box)
+    assert f"out of date: the current metadata is on {box.disks[1] / 'blobs'}" in str(refusal_of(box))
+    box.lose_note()
+    assert "may be out of date" in str(refusal_of(box))
+
+
+def test_the_word_of_the_operator_counts_once(make_box) -> None:
+    box = stale_first_disk(make_box)
+    number = refusal_of(box).number
+    assert f"--accept-data-loss {number}" in refusal_of(box, accepted_loss=number + 1).remedy
+    assert box.keeper(accepted_loss=number).current == (box.places[0],)
+    assert not choose(box.config).is_forced
+    assert finding.find_for(box.config).evidence.newest.number != number
+
+
+def test_the_disk_that_had_the_newer_writes_is_not_overwritten_when_it_returns(make_box) -> None:
+    box = stale_first_disk(make_box)
+    box.keeper(accepted_loss=refusal_of(box).number)
+    box.plug(2)
+    assert "cannot be merged" in str(refusal_of(box))
+    box.unplug(1)
+    assert box.keeper(accepted_loss=refusal_of(box).number).current == (box.places[1],)
+
+
+def test_without_any_mirror_there_is_nothing_to_accept(make_box) -> None:
+    box = make_box(3)
+    box.with_lists(1)
+    box.unplug(1, 2)
+    refusal = refusal_of(box)
+    assert (refusal.number, "restore a backup" in refusal.remedy) == (0, True)
+
+
+def test_an_image_from_before_the_mirrors_is_stale(make_box) -> None:
+    box = make_box(3)
+    box.with_lists(1)
+    (box.places[0] / finding.LIST_NAME).unlink()
+    assert choose(box.config).mirrors == (box.places[1],)
+
+
+@pytest.mark.parametrize("name", ["identity", "tls/node.pem"])
+def test_a_mirror_with_a_damaged_identity_is_left_out(make_box, name) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    (box.places[0] / name).write_bytes(b"rot")
+    assert choose(box.config).mirrors == (box.places[1],)
+
+
+def test_a_damaged_list_is_not_taken_for_no_list(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    box.unplug(2), box.lose_note()
+    (box.places[0] / finding.LIST_NAME).write_bytes(b"rot")
+    assert "is damaged" in str(refusal_of(box))
+
+
+def test_the_note_of_a_former_node_does_not_hinder_a_new_one(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    for disk in box.disks:
+        shutil.rmtree(disk)
+    assert box.with_lists(1).current == tuple(box.places)
+    assert not choose(box.config).is_forced
