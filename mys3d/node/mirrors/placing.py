@@ -136,7 +136,8 @@ class Placing:
         keeper, view = self._keeper, self._ports.registry.view()
         layout, survive = queries.layout(view), queries.settings(view).survive
         replicas = 1 if layout is None else replicas_of(layout)
-        self._wanted_count = mirrors_per_node(replicas, survive)
+        own = queries.member(view, self._ports.node)
+        self._wanted_count = 1 if own is not None and own.is_witness else mirrors_per_node(replicas, survive)
         if keeper.listed is None and self._wanted_count == 1:
             return
         directories = self._ports.blobs.usage().directories
