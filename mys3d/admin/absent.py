@@ -10,6 +10,7 @@ from typing import Final
 from mys3d.admin.reports import Reports
 from mys3d.duties.membership import holds_nothing
 from mys3d.duties.rebuilds import Rebuild, Stage
+from mys3d.engine.admission import name_or_id
 from mys3d.model.members import Intent, Member, MemberState
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.units import size, span
@@ -79,8 +80,7 @@ def absent_members(reports: Reports, rebuilds: Iterable[Rebuild], now: int) -> I
             if rebuild is not None and rebuild.stage is Stage.RETURNED_FULL:
                 yield RETURNED_FULL.problem(member.name, node=member.name, lacking=size(rebuild.lacking_bytes))
             continue
-        is_name_shared = sum(other.name == member.name for other in reports.members) > 1
-        values = {"word": member.id if is_name_shared else member.name}
+        values = {"word": name_or_id(reports.members, member)}
         if rebuild is not None:
             values |= {"nodes": reports.named(rebuild.nodes), "wait": span((rebuild.starts_at - now) / 1000)}
         yield _template(reports, member, rebuild).problem(member.name, member.away_since, **values)

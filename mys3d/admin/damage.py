@@ -12,7 +12,7 @@ import msgspec
 import trio
 
 from mys3d.admin import calls
-from mys3d.admin.members import if_lost
+from mys3d.admin.members import Presence, if_lost
 from mys3d.admin.tag_warnings import tag_warnings
 from mys3d.duties.comparison import Comparison, Finding
 from mys3d.duties.repair import MissingCopies
@@ -138,7 +138,7 @@ async def find_lost(ports: Ports, missing: MissingCopies) -> LostReport:
 def _advice(ports: Ports, survey: Survey) -> str:
     if survey.silent:
         member = min(survey.silent, key=lambda each: each.name)
-        return f"{member.name} does not answer: {if_lost(ports, queries.members(ports.registry.view()), member)}"
+        return f"{member.name} does not answer: {if_lost(Presence.now(ports), member)}"
     if survey.away:
         return "mount the disk and restart its node; if it is lost for good, restart the node without it in --blobs"
     return ""

@@ -6,8 +6,8 @@ mistake: a node that answers, or one of the last three that hold copies, needs -
 that reads and writes continue while it is away; if that is not certain, the answer is no.
 """
 
-from collections.abc import Callable
-from dataclasses import replace
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, replace
 from typing import Final, TypedDict
 
 import msgspec
@@ -16,24 +16,26 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
 from mys3d.admin.reports import Reports, collect_reports
-from mys3d.admin.tolerance import losses_survived, obstacles
+from mys3d.admin.tolerance import Nodes, losses_survived, obstacles
 from mys3d.admin.troubles import Trouble
 from mys3d.duties.layouts import begin, gains, nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
 from mys3d.duties.scrub import Scrub
 from mys3d.engine.admission import (
+    how_to_give_up,
     how_to_replace,
     is_up,
     member_called,
-    refuse_if_reached,
+    reachers_of,
+    refuse_if_running,
     refuse_loss_of_single_copies,
     word_for,
 )
 from mys3d.engine.keychain import Keychain
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.access import Authority
-from mys3d.model.members import Intent, Member, MemberState
+from mys3d.model.members import Intent, Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import NodeId
 from mys3d.placement import replicas_count, write_quorum
 from mys3d.ports import Ports
@@ -65,6 +67,31 @@ class Departure(msgspec.Struct, frozen=True):
     stops_requests: bool = False  # some reads or writes fail while the node is away
 
 
+@dataclass(frozen=True, slots=True)
+class Presence:
+    """The members at one moment, as far as refusals and their advice depend on them."""
+
+    members: tuple[Member, ...]
+    connected: Nodes  # to the node that decides
+    holding: Nodes  # they vote, or are homes
+    single_copies: tuple[SingleCopies, ...]
+
+    @classmethod
+    def reported(cls, reports: Reports) -> "Presence":
+        return cls(reports.members, reports.connected, _holding(reports.voters, reports.layout), reports.single_copies)
+
+    @classmethod
+    def now(cls, ports: Ports) -> "Presence":
+        view = ports.registry.view()
+        members = queries.members(view)
+        connected = frozenset(member.id for member in members if is_up(ports, member))
+        return cls(
+            members, connected, _holding(queries.voters(view), queries.layout(view)), queries.single_copies(view)
+        )
+
+
+INSIST: Final = 2
+OTHERS_MIN: Final = 3  # as many members as a blob has copies
 _INTENTS: Final = {Act.DRAIN: Intent.DRAIN, Act.LEAVE: Intent.LEAVE, Act.PAUSE: Intent.PAUSE, Act.STAY: Intent.STAY}
 
 
@@ -79,52 +106,57 @@ async def depart(
     """Plan it, and begin it unless `dry_run` is set. Raises Rejected (unknown, unsafe), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     reports = await collect_reports(ports, missing, scrub)
-    members = reports.members
-    member = member_called(members, request.node or ports.node)
-    await _refuse(ports, members, member, request.act)
+    member = member_called(reports.members, request.node or ports.node)
+    _refuse(reports, member, request.act)
     planned = await _plan(ports, reports, member, request.act)
     if request.dry_run:
         return planned
     if request.act is Act.REPLACE:
-        await expel_member(ports, keys, new_authority, calls.Remove(member.id))
+        await expel_member(ports, keys, new_authority, calls.Remove(member.id, INSIST))  # it was checked above
     else:
         await ports.registry.propose(UpdateMember(member.id, intent=_INTENTS[request.act]))
     return msgspec.structs.replace(planned, is_begun=True)
 
 
-async def _refuse(ports: Ports, members: tuple[Member, ...], member: Member, act: Act) -> None:
+def _refuse(reports: Reports, member: Member, act: Act) -> None:
+    presence = Presence.reported(reports)
     if act is Act.REPLACE:
-        await refuse_risk(ports, members, member)
-    if act in (Act.DRAIN, Act.LEAVE) and (obstacle := _obstacle_to_draining(ports, members, member)):
+        reachers = [
+            reports.named([node]) for node, each in reports.answers.items() if member.id in (each.reaches or ())
+        ]
+        _refuse_removal(presence, member, reachers)
+    if act in (Act.DRAIN, Act.LEAVE) and (obstacle := _obstacle_to_draining(presence, member)):
         raise Rejected(Reason.STILL_NEEDED, obstacle)
 
 
-def _obstacle_to_draining(ports: Ports, members: tuple[Member, ...], member: Member) -> str:
+def _obstacle_to_draining(presence: Presence, member: Member) -> str:
     """Why its copies cannot be moved off a member now, and what to do. Empty: they can."""
-    if not is_up(ports, member):
-        return f"{member.name} does not answer: {if_lost(ports, members, member)}"
+    if member.id not in presence.connected:
+        return f"{member.name} does not answer: {if_lost(presence, member)}"
+    members = presence.members
     others = [other for other in members if other.is_storage() and other.id != member.id]
     excluded = [other for other in members if other.is_excluded and other.is_staying() and len(others) < OTHERS_MIN]
-    silent = [other for other in (*others, *excluded) if not is_up(ports, other)]
+    silent = [other for other in (*others, *excluded) if other.id not in presence.connected]
     if silent:
-        return f"{silent[0].name} does not answer, and may be needed: {if_lost(ports, members, silent[0])}"
+        return f"{silent[0].name} does not answer, and may be needed: {if_lost(presence, silent[0])}"
     if not others:
         return f"only {member.name} can hold the objects: add a node first, with `mys3d token` and `mys3d join -`"
     return ""
 
 
-def if_lost(ports: Ports, members: tuple[Member, ...], member: Member) -> str:
+def if_lost(presence: Presence, member: Member) -> str:
     """What to do about a member that does not answer, while the others have a majority."""
-    view = ports.registry.view()
-    if _is_one_of_the_last(ports, members, member):
-        return f"start it; if it is lost for good, {how_to_replace(view, member)}"
-    return f"start it; if it is lost for good: mys3d replace {word_for(view, member)}"
+    if any(each.node == member.id for each in presence.single_copies):
+        return how_to_give_up(presence.members, member)
+    if _is_one_of_the_last(presence, member):
+        return f"start it; if it is lost for good, {how_to_replace(presence.members, member)}"
+    return f"start it; if it is lost for good: mys3d replace {word_for(presence.members, member)}"
 
 
 async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Departure:
     members, layout = reports.members, reports.layout
     staying = [other for other in members if other.is_storage() and other.id != member.id]
-    up = [other for other in staying if is_up(ports, other)]
+    up = [other for other in staying if other.id in reports.connected]
     moves = act in (Act.DRAIN, Act.LEAVE, Act.REPLACE) and member.is_storage()
     after = staying if moves or act is not Act.STAY else [*staying, member]
     change = begin(layout, tuple(after)) if moves else None
@@ -136,7 +168,7 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
         moved_bytes = int(size * sum(gained.values()))
         seconds = int(size * max(gained.values()) / limits.moved_bytes_per_second)
     copies = replicas_count(len(staying) + member.is_storage())
-    is_held = is_up(ports, member) and act is not Act.PAUSE
+    is_held = member.id in reports.connected and act is not Act.PAUSE
     copies_now = min(copies, len(up) + 1) if is_held else min(copies - (member.id in nodes_of(layout.base)), len(up))
     copies_after = replicas_count(len(staying)) if moves else copies
     meanwhile = reports.resources if is_held else reports.resources.without(frozenset({member.id}))
@@ -149,10 +181,6 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
     return Departure(
         member.id, member.name, act, moved_bytes, seconds, copies_now, copies_after, may_fail, False, stops
     )
-
-
-INSIST: Final = 2
-OTHERS_MIN: Final = 3  # as many members as a blob has copies
 
 
 async def expel_member(
@@ -170,47 +198,49 @@ async def expel_member(
 async def remove_member(ports: Ports, request: calls.Remove) -> Leaving:
     """Have a member leave. Raises Rejected (unknown, refused for safety), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
-    members = queries.members(ports.registry.view())
-    member = member_called(members, request.node)
+    presence = Presence.now(ports)
+    member = member_called(presence.members, request.node)
     if member.id == ports.node:
         raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers this call itself: send it to another node")
     if not member.is_witness and all(
-        each.is_witness or each.state is MemberState.LEAVING for each in members if each != member
+        each.is_witness or each.state is MemberState.LEAVING for each in presence.members if each != member
     ):
         raise Rejected(
             Reason.STILL_NEEDED, f"{member.name} is the only storage machine, and a witness holds no objects"
         )
     if request.force < INSIST:
-        await refuse_risk(ports, members, member)
+        _refuse_removal(presence, member, await reachers_of(ports, member))
     if member.state is not MemberState.LEAVING:
         await ports.registry.propose(UpdateMember(member.id, state=MemberState.LEAVING))
     return {"node": member.id, "name": member.name}
 
 
-async def refuse_risk(ports: Ports, members: tuple[Member, ...], member: Member) -> None:
-    """Raise Rejected for a member that may be needed."""
-    view = ports.registry.view()
-    if is_up(ports, member):
-        raise Rejected(Reason.STILL_NEEDED, _if_it_answers(ports, members, member))
-    await refuse_if_reached(ports, member)
-    refuse_loss_of_single_copies(view, member)
-    if _is_one_of_the_last(ports, members, member):
-        forced = f"to continue with fewer copies: mys3d remove {word_for(view, member)} --force --force"
+def _refuse_removal(presence: Presence, member: Member, reachers: Sequence[str]) -> None:
+    """Raise Rejected for a member that may be needed. `reachers`: the names of the members that reach it."""
+    members = presence.members
+    if member.id in presence.connected:
+        raise Rejected(Reason.STILL_NEEDED, _if_it_answers(presence, member))
+    refuse_if_running(member, reachers)
+    refuse_loss_of_single_copies(members, presence.single_copies, member)
+    if _is_one_of_the_last(presence, member):
+        forced = f"to continue with fewer copies: mys3d remove {word_for(members, member)} --force --force"
         found = f"{_others_count(members, member)} members would remain, and {OTHERS_MIN} hold the copies"
-        raise Rejected(Reason.STILL_NEEDED, f"{found}: {how_to_replace(view, member)}; {forced}")
+        raise Rejected(Reason.STILL_NEEDED, f"{found}: {how_to_replace(members, member)}; {forced}")
 
 
-def _if_it_answers(ports: Ports, members: tuple[Member, ...], member: Member) -> str:
-    word = word_for(ports.registry.view(), member)
-    if not holds(ports, member.id):
+def _if_it_answers(presence: Presence, member: Member) -> str:
+    word = word_for(presence.members, member)
+    if member.id not in presence.holding:
         return f"{member.name} answers: stop it, then run `mys3d remove {word}`"
-    if obstacle := _obstacle_to_draining(ports, members, member):
+    if obstacle := _obstacle_to_draining(presence, member):
         return f"{member.name} answers, and cannot be emptied now, because {obstacle}"
     return f"{member.name} answers: empty it first with `mys3d drain {word}`"
 
 
-def _is_one_of_the_last(ports: Ports, members: tuple[Member, ...], member: Member) -> bool:
-    return not member.is_witness and _others_count(members, member) < OTHERS_MIN and holds(ports, member.id)
+def _is_one_of_the_last(presence: Presence, member: Member) -> bool:
+    return (
+        not member.is_witness and _others_count(presence.members, member) < OTHERS_MIN and member.id in presence.holding
+    )
 
 
 def _others_count(members: tuple[Member, ...], member: Member) -> int:
@@ -218,12 +248,8 @@ def _others_count(members: tuple[Member, ...], member: Member) -> int:
     return sum(other.id != member.id and not other.is_witness for other in counted)
 
 
-def holds(ports: Ports, node: NodeId) -> bool:
-    """True when `node` votes, or is a home."""
-    view = ports.registry.view()
-    layout = queries.layout(view)
-    homes = layout.base + layout.target if layout is not None else ()
-    return node in queries.voters(view) or any(node in each for each in homes)
+def _holding(voters: Iterable[NodeId], layout: Layout | None) -> Nodes:
+    return frozenset(voters).union(*(() if layout is None else (nodes_of(layout.base), nodes_of(layout.target))))
 
 
 class StopVerdict(msgspec.Struct, frozen=True):

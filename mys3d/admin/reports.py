@@ -24,7 +24,7 @@ from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import own_status
 from mys3d.errors import Unavailable
-from mys3d.model.members import Layout, Member, MemberState
+from mys3d.model.members import Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import LogIndex, NodeId, Partition
 from mys3d.placement import copies_per_node, mirrors_per_node, replicas_count, write_quorum
 from mys3d.ports import NodeStatus, Ports
@@ -48,6 +48,7 @@ class Reports:
     late: Nodes = frozenset()  # they follow the leader, and did not apply in time what it had committed
     waiting: Nodes = frozenset()  # they still wait for the push of a blob that was committed before the question
     offsets: Offsets = field(default_factory=dict)
+    single_copies: tuple[SingleCopies, ...] = ()
 
     @cached_property
     def names(self) -> dict[NodeId, str]:
@@ -72,10 +73,14 @@ class Reports:
         return frozenset(member.id for member in self.members if member.state is not MemberState.JOINING)
 
     @cached_property
+    def connected(self) -> Nodes:
+        """`node` reaches them, even if they were too slow to answer."""
+        return frozenset(self.answers).union(self.answers[self.node].reaches or ())
+
+    @cached_property
     def up(self) -> Nodes:
         """They answered, or `node` is not connected to them and another member is."""
-        connected = self.answers[self.node].reaches or ()
-        return frozenset(self.answers).union((reached(self.answers) & self.names.keys()).difference(connected))
+        return frozenset(self.answers).union((reached(self.answers) & self.names.keys()) - self.connected)
 
     @property
     def down(self) -> Nodes:
@@ -256,6 +261,7 @@ async def collect_reports(ports: Ports, missing: MissingCopies, scrub: Scrub) ->
         is_confirmed=index is not None and leader is not None,
         late=frozenset(node for node in following if answers[node].raft.applied_index < committed),
         offsets=offsets,
+        single_copies=queries.single_copies(view),
         waiting=frozenset(node for node, answer in answers.items() if _awaits_push(answer, committed)),
     )
 

@@ -7,6 +7,7 @@ member, and only while no member reaches it.
 
 import contextlib
 import shlex
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 import msgspec
@@ -15,7 +16,7 @@ import trio
 from mys3d import limits
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.digest import digest_of
-from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions, Member, MemberState
+from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions, Member, MemberState, SingleCopies
 from mys3d.model.names import Instant, NodeId
 from mys3d.ports import JoinAdmission, Ports
 from mys3d.registry import queries
@@ -86,50 +87,70 @@ def replaceable(ports: Ports, name: str) -> Member:
     member = member_called(queries.members(ports.registry.view()), name)
     if is_up(ports, member):
         raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers, and only a node that is down can be replaced")
-    refuse_loss_of_single_copies(ports.registry.view(), member)
+    view = ports.registry.view()
+    refuse_loss_of_single_copies(queries.members(view), queries.single_copies(view), member)
     return member
 
 
 async def refuse_if_reached(ports: Ports, member: Member) -> None:
     """Raise Rejected if another member reaches this one: it runs, and only its link to this node is broken."""
-    reaching: list[str] = []
+    refuse_if_running(member, await reachers_of(ports, member))
+
+
+async def reachers_of(ports: Ports, member: Member) -> list[str]:
+    """The names of the other members that say that they reach this one."""
+    reachers: list[str] = []
 
     async def ask(other: Member) -> None:
         with contextlib.suppress(Unavailable):  # it cannot tell
             if member.id in ((await ports.peers.status(other.id)).reaches or ()):
-                reaching.append(other.name)
+                reachers.append(other.name)
 
     with trio.move_on_after(limits.status_deadline_seconds):
         async with trio.open_nursery() as nursery:
             for other in queries.members(ports.registry.view()):
                 if other.id not in (ports.node, member.id) and ports.peers.reachable(other.id):
                     nursery.start_soon(ask, other)
-    if reaching:
-        found = f"{member.name} is running: {min(reaching)} reaches it, and this node does not"
+    return reachers
+
+
+def refuse_if_running(member: Member, reachers: Sequence[str]) -> None:
+    if reachers:
+        found = f"{member.name} is running: {min(reachers)} reaches it, and this node does not"
         raise Rejected(Reason.STILL_NEEDED, f"{found}: repair the link, or stop {member.name} first")
 
 
-def refuse_loss_of_single_copies(view: Reader, member: Member) -> None:
+def refuse_loss_of_single_copies(
+    members: Sequence[Member], single_copies: Sequence[SingleCopies], member: Member
+) -> None:
     """Raise Rejected if this member has acknowledged writes alone that no other machine has fetched."""
-    count = sum(each.blobs_count for each in queries.single_copies(view) if each.node == member.id)
+    count = sum(each.blobs_count for each in single_copies if each.node == member.id)
     if count:
         found = f"{member.name} holds the only copy of {count} blob{'s' * (count > 1)}, which it acknowledged alone"
-        forced = f"mys3d remove {word_for(view, member)} --force --force"
-        raise Rejected(Reason.STILL_NEEDED, f"{found}: start it; if it is lost for good, accept that loss: {forced}")
+        raise Rejected(Reason.STILL_NEEDED, f"{found}: {how_to_give_up(members, member)}")
+
+
+def how_to_give_up(members: Sequence[Member], member: Member) -> str:
+    """For a member that is down with the only copy of some writes."""
+    forced = f"mys3d remove {word_for(members, member)} --force --force"
+    return f"start it; if it is lost for good, accept the loss of its last writes: {forced}"
 
 
 def is_up(ports: Ports, member: Member) -> bool:
     return member.id == ports.node or ports.peers.reachable(member.id)
 
 
-def word_for(view: Reader, member: Member) -> str:
+def name_or_id(members: Sequence[Member], member: Member) -> str:
     """How a suggested command names a member: by its name, or by its id where 0.1 let two have the same."""
-    is_shared = any(other.name == member.name and other.id != member.id for other in queries.members(view))
-    return shlex.quote(member.id if is_shared else member.name)
+    return member.id if any(other.name == member.name and other.id != member.id for other in members) else member.name
 
 
-def how_to_replace(view: Reader, member: Member) -> str:
-    word = word_for(view, member)
+def word_for(members: Sequence[Member], member: Member) -> str:
+    return shlex.quote(name_or_id(members, member))
+
+
+def how_to_replace(members: Sequence[Member], member: Member) -> str:
+    word = word_for(members, member)
     return f"run `mys3d token --replace {word}` on a member, and `mys3d join - --replace {word}` on the new machine"
 
 
@@ -154,10 +175,12 @@ def _refuse_other_purpose(ports: Ports, predecessor: Member | None, options: Joi
     view = ports.registry.view()
     wanted = replaceable(ports, options.replaces) if options.replaces else None
     if predecessor is not None and wanted != predecessor:
-        command = f"mys3d join - --replace {word_for(view, predecessor)}"
+        command = f"mys3d join - --replace {word_for(queries.members(view), predecessor)}"
         raise Rejected(Reason.STILL_NEEDED, f"this token was made to replace {predecessor.name}: {command}")
     if wanted is not None and predecessor is None:
-        raise Rejected(Reason.STILL_NEEDED, f"this token only adds a node: {how_to_replace(view, wanted)}")
+        raise Rejected(
+            Reason.STILL_NEEDED, f"this token only adds a node: {how_to_replace(queries.members(view), wanted)}"
+        )
     former = queries.member(view, NodeId(options.former_id)) if options.former_id else None
     if former is not None and former != predecessor and former.state is not MemberState.LEAVING:
         raise Rejected(Reason.MEMBER_EXISTS, f"{former.name} is still a member of this cluster")
@@ -177,7 +200,7 @@ async def _add(ports: Ports, command: JoinMember) -> None:
         holder = next((member for member in queries.members(view) if member.name == command.name), None)
         if error.reason is not Reason.NAME_TAKEN or holder is None or is_up(ports, holder):
             raise
-        advice = f"to take its place, {how_to_replace(view, holder)}"
+        advice = f"to take its place, {how_to_replace(queries.members(view), holder)}"
         raise Rejected(Reason.NAME_TAKEN, f"{holder.name} is a member that does not answer: {advice}") from error
 
 
