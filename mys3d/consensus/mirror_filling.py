@@ -70,7 +70,7 @@ class Filling:
 
     def copy_rows(self) -> None:
         """Make the incoming directory a copy of the rows as they are now."""
-        checkpoint = self._on_source(self._export)
+        checkpoint = self._on_source(partial(self._store.export_one, self._source))
         try:
             self._copy_checkpoint(checkpoint)
         finally:
@@ -109,11 +109,6 @@ class Filling:
             self._refuse_without_journal()
             self._mirrors.on(self._mirror, self._finish_journal, limits.mirror_hang_seconds)
             self._mirrors.admit(self._mirror)
-
-    def _export(self) -> Checkpoint:
-        if self._source.backlog:
-            self._store.flush_one(self._source)
-        return self._source.store.export()
 
     def _copy_checkpoint(self, checkpoint: Checkpoint) -> None:
         """RocksDB never changes a file of rows, so one that was copied before stays."""

@@ -146,7 +146,7 @@ class MirrorList:
             if len(failed) == len(self.current):
                 raise errors[failed[0]]
             for mirror in failed:
-                self.lose(mirror, str(errors[mirror]))
+                self.lose(mirror, _cause_of(mirror, errors[mirror]))
 
     def keep_only(self, kept: Mirror, why: str, *, is_installing: bool = False) -> None:
         """Lose all other mirrors, and record that. Blocking. Raises Unavailable: `kept` itself is lost."""
@@ -232,6 +232,13 @@ class MirrorList:
         if errors:
             raise errors.pop(mirror)
         return values[mirror]
+
+
+def _cause_of(mirror: Mirror, error: Exception) -> str:
+    """A journal explains its errors as the end of the node, which the loss of one mirror is not."""
+    if isinstance(error, OSError) and isinstance(error.__cause__, OSError):
+        return f"the journal in {mirror.place.journal} cannot be written: {error.__cause__.strerror}"
+    return str(error)
 
 
 def _begun(mirror: Mirror) -> Mirror:

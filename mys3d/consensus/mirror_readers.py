@@ -2,7 +2,7 @@
 
 Law: a reader changes only to a mirror with the same rows, so its caller notices nothing; a scan continues after the
 last row that it returned. Where there is no such mirror, the error reaches the caller.
-LIMIT: a lookup is made on the event loop, so one that waits for a hung disk stops the node until the system gives up.
+LIMIT: lookups run on the event loop, so one that has to read from a hung disk stops the node until that read fails.
 """
 
 from collections.abc import Callable, Iterator, Sequence

@@ -97,14 +97,8 @@ class MirrorIncoming:
             _on(self._mirrors, self._mirror, self._incoming.abandon)
 
 
-def export_of(mirrors: MirrorList, flush: Flush) -> MirrorExport:
+def export_of(mirrors: MirrorList, export: Callable[[Mirror], Checkpoint]) -> MirrorExport:
     """Freeze a copy on the first mirror that can. For a thread. Raises Unavailable."""
-
-    def export(mirror: Mirror) -> Checkpoint:
-        if mirror.backlog:
-            flush(mirror)
-        return mirror.store.export()
-
     return MirrorExport(mirrors, *_on_first(mirrors, export))
 
 

@@ -19,6 +19,7 @@ import trio
 
 from mys3d import limits
 from mys3d.consensus.applier import Writes
+from mys3d.consensus.generations import Checkpoint
 from mys3d.consensus.mirror_list import Mirror, MirrorList, is_fault_of_disk
 from mys3d.consensus.mirror_readers import FailoverReader, FailoverSnapshot
 from mys3d.consensus.mirror_snapshots import MirrorExport, MirrorIncoming, export_of, incoming_of
@@ -138,14 +139,14 @@ class MirroredStore:
         self._on_all(self._mirrors.written, self.flush_one, limits.mirror_flush_seconds, is_fault_of_disk)
 
     def export(self) -> MirrorExport:
-        return export_of(self._mirrors, self.flush_one)
+        return export_of(self._mirrors, self.export_one)
 
     def prove(self) -> None:
         """Read the rows of every mirror from its disk, one after the other. Raises StoreDamaged, Unavailable."""
         errors: dict[Mirror, Exception] = {}
         for mirror in self._mirrors.current:
             try:
-                self._mirrors.on(mirror, mirror.store.prove)
+                self._mirrors.on(mirror, partial(self._prove_one, mirror))
             except (Unavailable, OSError) as error:
                 errors[mirror] = error
         self._mirrors.judge(errors, _is_damage)
@@ -192,6 +193,11 @@ class MirroredStore:
                 mirror.store.flush()  # which ends a stall for lack of memory
                 self._catch_up(mirror, limits.mirror_merged_batches_max)
         mirror.store.flush()
+
+    def export_one(self, mirror: Mirror) -> Checkpoint:
+        """Freeze a copy of one mirror, with its backlog. For a thread. Raises Unavailable."""
+        self._before_copy(mirror)
+        return mirror.store.export()
 
     def tend(self, seconds: float) -> None:
         """On the loop, every `seconds`: continue with backlogs, and let go of lost mirrors."""
@@ -309,6 +315,15 @@ class MirroredStore:
         why = f"the registry has to be opened again on another disk: {self._live.mirror.loss}"
         self._stuck, self.has_given_up_rows = StoreStuck(why), True
         raise StoreStuck(why)
+
+    def _prove_one(self, mirror: Mirror) -> None:
+        self._before_copy(mirror)
+        mirror.store.prove()
+
+    def _before_copy(self, mirror: Mirror) -> None:
+        """rocksdict 0.3.29 stops all threads while it makes a copy, but not during a flush: that meets a hung disk."""
+        if mirror.backlog or len(self._mirrors.written) > 1:
+            self.flush_one(mirror)
 
     def _purge_one(self, mirror: Mirror) -> None:
         if mirror.backlog:

@@ -24,6 +24,7 @@ from mys3d.consensus.mirror_threads import Results, in_background
 from mys3d.consensus.mirrored_journal import MirroredJournal
 from mys3d.consensus.mirrored_store import MirroredStore
 from mys3d.consensus.segments import JournalDamaged
+from mys3d.consensus.store import spare_threads
 from mys3d.consensus.ticker import in_thread
 from mys3d.errors import Unavailable
 
@@ -45,6 +46,8 @@ class MirrorSet:
         self._unlisted: Final[set[Mirror]] = set()  # their filling failed: they are emptied when they are closed
         self._adding: Final = trio.Lock()
         self._changed = trio.Event()
+        if len(places) > 1:
+            spare_threads()
         try:
             if open_mirrors(self._mirrors, cluster_id):
                 self._record_losses()
@@ -143,6 +146,7 @@ class MirrorSet:
             self._mirrors.record_losses()
 
     async def _fill(self, mirror: Mirror) -> None:
+        spare_threads()
         filling = Filling(self._mirrors, self.store, self._journal, mirror)
         await _abandonable(filling.prepare)
         await _abandonable(filling.copy_rows)

@@ -25,6 +25,7 @@ from rocksdict import (
     BlockBasedOptions,
     Cache,
     Checkpoint,
+    Env,
     Options,
     Rdict,
     WriteBatch,
@@ -85,6 +86,13 @@ def _manifest(path: Path) -> bytes:
     if manifest.parent != path or not manifest.name.startswith("MANIFEST-") or not manifest.is_file():
         raise StoreDamaged(f"the registry in {path} is damaged: {current.name} names no MANIFEST")
     return manifest.read_bytes()
+
+
+def spare_threads() -> None:
+    """All stores of a process share one thread that flushes and one that compacts, and a hung disk would keep both."""
+    shared = Env()
+    shared.set_high_priority_background_threads(limits.mirror_store_threads)
+    shared.set_low_priority_background_threads(limits.mirror_store_threads)
 
 
 class RocksStore:

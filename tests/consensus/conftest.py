@@ -296,15 +296,21 @@ def store(tmp_path):
 
 
 @pytest.fixture
-def one(tmp_path, monkeypatch):
-    """A started node with one mirror and the entries 2 to 5. Nothing waits for a real disk."""
+def disks(tmp_path, monkeypatch):
+    """The empty disks of a node with mirrors. Nothing waits for a real disk."""
     monkeypatch.setattr(durable, "_is_temporary", True)
     monkeypatch.setattr(limits, "mirror_wait_seconds", 0.01)
     monkeypatch.setattr(mirrors, "gc", types.SimpleNamespace(collect=lambda: gc.collect(1)))  # a full one is slow here
-    machine = mirrored.Machine(tmp_path).start()
-    machine.append(4)
+    machine = mirrored.Machine(tmp_path)
     yield machine
     machine.stop()
+
+
+@pytest.fixture
+def one(disks):
+    """A started node with one mirror and the entries 2 to 5."""
+    disks.start().append(4)
+    return disks
 
 
 @pytest.fixture

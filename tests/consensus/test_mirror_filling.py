@@ -65,6 +65,7 @@ async def test_only_files_of_a_journal_and_a_registry_are_removed_from_the_place
     two.assert_whole(two.a, two.b)
 
 
+@pytest.mark.slow
 async def test_a_failure_of_any_write_to_the_new_disk_leaves_the_set_as_it_was(one, monkeypatch):
     write, left = mirror_filling.write_all, [0]
 
@@ -88,6 +89,7 @@ async def test_a_failure_of_any_write_to_the_new_disk_leaves_the_set_as_it_was(o
 
 
 @pytest.mark.parametrize("name", STEPS[1:4])
+@pytest.mark.slow
 async def test_a_cancelled_filling_lists_nothing_and_may_be_repeated(one, monkeypatch, name):
     with monkeypatch.context() as patch, trio.CancelScope() as scope:
         before(patch, name, scope.cancel)
@@ -121,6 +123,7 @@ async def test_a_purge_gives_a_filling_up_and_waits_until_its_files_are_removed(
     assert waits == [str(one.b.registry)] and is_empty(one.b) and one.store.unpurged() == ()
 
 
+@pytest.mark.slow
 async def test_a_rotten_journal_is_not_copied_and_the_next_attempt_has_another_source(two):
     (path,) = two.a.journal.glob("*.log")
     with path.open("r+b") as file:
@@ -132,6 +135,7 @@ async def test_a_rotten_journal_is_not_copied_and_the_next_attempt_has_another_s
     two.assert_whole(two.b, two.c)
 
 
+@pytest.mark.slow
 async def test_a_source_that_vanishes_fails_only_the_filling(two, monkeypatch):
     before(monkeypatch, "copy_journal", lambda: (shutil.rmtree(two.a.journal), two.disk.look()))
     with pytest.raises(Unavailable):

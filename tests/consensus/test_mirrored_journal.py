@@ -1,6 +1,7 @@
 """A write of the journal returns only when every listed mirror has it."""
 
 import errno
+import os
 import shutil
 import threading
 
@@ -39,6 +40,13 @@ async def test_the_mirrors_are_written_at_the_same_time(three, monkeypatch):
     on_write(monkeypatch, dict.fromkeys(three.listed, barrier.wait))
     three.append()
     three.assert_whole(three.a, three.b, three.c)
+
+
+async def test_the_reason_of_a_loss_does_not_say_that_the_node_ends(two):
+    os.close(two.mirror(two.a).disk._file)
+    two.mirror(two.a).disk._file = -1
+    two.append()
+    assert two.lost == {two.a: f"the journal in {two.a.journal} cannot be written: Bad file descriptor"}
 
 
 @pytest.mark.parametrize("number", [errno.EIO, errno.ENOSPC])

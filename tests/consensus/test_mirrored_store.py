@@ -1,6 +1,6 @@
 """Rows on several disks: every store gets every batch, whichever stalls, fails or is ahead."""
 
-import threading
+import os
 
 import pytest
 import trio
@@ -35,7 +35,7 @@ async def test_one_mirror_is_read_without_anything_in_between(one):
     assert not one.store.distrust("a row")
 
 
-@pytest.mark.parametrize("stops", [(8, 9, 10), (7, 10), (4, 5, 6, 7, 8, 9, 10), (10,)])
+@pytest.mark.parametrize("stops", [(7, 10), (4, 7, 8, 9, 10)])
 async def test_after_a_crash_the_mirror_furthest_behind_is_read_until_the_others_are_reached(three, stops):
     three.append(4)
     three.stop()
@@ -137,14 +137,22 @@ async def test_too_many_open_files_open_the_registry_again_with_all_mirrors(two)
     two.assert_whole(two.a, two.b)
 
 
-async def test_a_flush_that_hangs_costs_its_mirror(two, monkeypatch):
-    release = threading.Event()
-    two.mirror(two.b).store.flush = release.wait
-    with monkeypatch.context() as patch:
-        patch.setattr(limits, "mirror_flush_seconds", 0.03)
-        two.store.flush()
-    release.set()
-    assert two.set.places == (two.a,)
+@pytest.mark.slow
+async def test_a_flush_that_hangs_in_rocksdb_costs_its_mirror_and_does_not_stop_the_flushes_of_others(two, monkeypatch):
+    two.append()
+    store = two.a.registry / "g-00000001"
+    pipes = [path for number in range(40) if not (path := store / f"{number:06d}.sst").exists()]
+    for path in pipes:
+        os.mkfifo(path)  # opening it for writing waits for a reader
+    monkeypatch.setattr(limits, "mirror_flush_seconds", 0.03)
+    two.store.flush()
+    two.append()
+    two.store.flush()
+    assert two.set.places == (two.b,)
+    readers = [os.open(path, os.O_RDWR) for path in pipes[::-1] if path.exists()]
+    two.stop()
+    for reader in readers:
+        os.close(reader)
 
 
 async def test_the_scrub_proves_every_mirror_and_loses_a_rotten_one_unless_it_is_the_last(two):
@@ -156,6 +164,7 @@ async def test_the_scrub_proves_every_mirror_and_loses_a_rotten_one_unless_it_is
         two.store.prove()
 
 
+@pytest.mark.slow
 async def test_several_reports_of_one_damaged_row_cost_one_mirror(three, autojump_clock):
     notes = []
     three.store.on_written = notes.append

@@ -171,6 +171,18 @@ async def test_a_copy_that_two_tasks_remove_is_closed_once(source):
     assert exports[0].is_closed and snapshots.held_index() is None
 
 
+async def test_a_copy_whose_disk_is_lost_is_not_offered_again(source):
+    def lost(*_):
+        raise Unavailable("its mirror is lost")
+
+    _, _, snapshots = source
+    offer = await snapshots.open(0)
+    snapshots._kept[offer.id].export.read = lost
+    with pytest.raises(Unavailable, match="is lost"):
+        await snapshots.piece(offer.id, 0, 0, 1)
+    assert (await snapshots.open(0)).id != offer.id
+
+
 async def test_only_pieces_of_the_copy_are_read(source):
     _, _, snapshots = source
     offer = await snapshots.open(0)
