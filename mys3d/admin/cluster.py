@@ -9,6 +9,7 @@ from typing import TypedDict
 import msgspec
 
 from mys3d.admin import calls
+from mys3d.admin.growth import joining_notes
 from mys3d.admin.survive import refuse_without_plan
 from mys3d.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties.repair import MissingCopies
@@ -43,6 +44,7 @@ async def change_settings(ports: Ports, request: calls.Request) -> dict[str, obj
 class TokenAnswer(TypedDict):
     token: str
     expires_at: int
+    notes: tuple[str, ...]  # what to know before a machine joins with it
 
 
 async def new_token(
@@ -57,7 +59,8 @@ async def new_token(
         replaces = member.id
     secret, expires_at = await create_token(ports, replaces=replaces)
     keys.check(queries.keyring(ports.registry.view()))
-    return {"token": join_token(secret), "expires_at": expires_at}
+    notes = () if replaces else joining_notes(ports.registry.view())
+    return {"token": join_token(secret), "expires_at": expires_at, "notes": notes}
 
 
 class Rotated(TypedDict):

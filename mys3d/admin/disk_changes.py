@@ -82,6 +82,8 @@ async def add_disks(
     if not request.paths:
         raise Rejected(Reason.DISKS_UNFIT, "no disk is named: mys3d disk add PATH")
     reports = await collect_reports(ports, missing, scrub)
+    if any(member.id == ports.node and member.is_witness for member in reports.members):
+        raise Rejected(Reason.DISKS_UNFIT, "a witness stores no objects: type this on a machine that does")
     changes: list[_Change] = []
     for path in request.paths:
         changes.append(await _addition(ports, reports, path, request.force))

@@ -4,6 +4,7 @@ Law: it says what new writes get, from what this node knows alone; it asks no ot
 than several directories suggest reads that here, with the command that helps.
 """
 
+from mys3d.admin.growth import joining_notes
 from mys3d.admin.space import fitting_bytes, rooms_of
 from mys3d.duties.layouts import nodes_of
 from mys3d.model.units import counted, size
@@ -18,9 +19,13 @@ def greeting(ports: Ports) -> tuple[str, ...]:
     assert layout is not None, "a node that is ready knows its layout"
     is_alone = nodes_of(layout.base) | nodes_of(layout.target) == {ports.node}
     usage, survive = ports.blobs.usage(), queries.settings(view).survive
-    if not is_alone:
-        return lines_of_a_member(usage)
-    return lines_of_one_machine(usage, survive, is_copying=ports.copies.blobs_lacking > 0)
+    if is_alone:
+        return lines_of_one_machine(usage, survive, is_copying=ports.copies.blobs_lacking > 0)
+    member = queries.member(view, ports.node)
+    is_new = (
+        member is not None and member.is_staying() and not member.is_witness and ports.node not in nodes_of(layout.base)
+    )
+    return *lines_of_a_member(usage), *(joining_notes(view, ports.node) if is_new else ())
 
 
 def lines_of_a_member(usage: DiskUsage) -> tuple[str, ...]:

@@ -15,10 +15,12 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
+from mys3d.admin.growth import Shrinking, shrinking
+from mys3d.admin.plans import stored_of
 from mys3d.admin.reports import Reports, collect_reports
 from mys3d.admin.tolerance import Nodes, losses_survived, obstacles
 from mys3d.admin.troubles import Trouble
-from mys3d.duties.layouts import begin, gains, nodes_of
+from mys3d.duties.layouts import begin, gains_of, nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
 from mys3d.duties.scrub import Scrub
@@ -65,6 +67,8 @@ class Departure(msgspec.Struct, frozen=True):
     may_fail: int  # further nodes, while it goes on, without loss of data or standstill
     is_begun: bool
     stops_requests: bool = False  # some reads or writes fail while the node is away
+    lowers: tuple[str, ...] = ()  # what is survived less afterwards
+    notes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -160,13 +164,11 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
     moves = act in (Act.DRAIN, Act.LEAVE, Act.REPLACE) and member.is_storage()
     after = staying if moves or act is not Act.STAY else [*staying, member]
     change = begin(layout, tuple(after)) if moves else None
-    moved_bytes = seconds = 0
-    if change is not None:
-        target = tuple(tuple(change.nodes[number] for number in homes) for homes in change.target)
-        gained = gains(msgspec.structs.replace(layout, target=target))
-        _, size = await ports.registry.scan(queries.average_partition)
-        moved_bytes = int(size * sum(gained.values()))
-        seconds = int(size * max(gained.values()) / limits.moved_bytes_per_second)
+    partition = await ports.registry.scan(queries.average_partition)
+    gained = [0] if change is None else list(gains_of(layout, change).values())
+    rest = shrinking(reports, member, stored_of(partition)) if act in (Act.DRAIN, Act.LEAVE) else Shrinking()
+    moved_bytes = int(partition[1] * sum(gained)) + rest.copied_bytes
+    seconds = int((partition[1] * max(gained) + rest.copied_bytes) / limits.moved_bytes_per_second)
     copies = replicas_count(len(staying) + member.is_storage())
     is_held = member.id in reports.connected and act is not Act.PAUSE
     copies_now = min(copies, len(up) + 1) if is_held else min(copies - (member.id in nodes_of(layout.base)), len(up))
@@ -179,7 +181,18 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
     lacks = obstacles(meanwhile, frozenset())
     stops = act is Act.PAUSE and (Trouble.VOTE_NEEDED in lacks or Trouble.SPACE_NEEDED in lacks)
     return Departure(
-        member.id, member.name, act, moved_bytes, seconds, copies_now, copies_after, may_fail, False, stops
+        member.id,
+        member.name,
+        act,
+        moved_bytes,
+        seconds,
+        copies_now,
+        copies_after,
+        may_fail,
+        False,
+        stops,
+        rest.lowers,
+        rest.notes,
     )
 
 

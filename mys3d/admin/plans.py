@@ -121,7 +121,7 @@ def setup_of(reports: Reports) -> Setup:
         for member in reports.members
         if member.id in homes
     }
-    return Setup(machines, reports.settings)
+    return Setup(machines, reports.settings, any(each.is_witness and each.is_staying() for each in reports.members))
 
 
 def stored_of(partition: tuple[float, float], partitions_count: int = limits.partitions_count) -> Stored:

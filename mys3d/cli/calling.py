@@ -59,6 +59,14 @@ def plan_options(command: Any) -> Any:
     return command
 
 
+def warning_lines(plan: Mapping[str, Any]) -> Iterator[str]:
+    """What a plan lowers, and its notes. Earlier releases have neither."""
+    if plan.get("lowers"):
+        yield "  THIS LOWERS THE PROTECTION"
+    yield from (f"    {figure}" for figure in plan.get("lowers", ()))
+    yield from (f"  note: {note}" for note in plan.get("notes", ()))
+
+
 def confirm_plan(yes: bool) -> None:
     """Ask whether to begin; end the command if not, or if there is no terminal."""
     if not yes and not (sys.stdin.isatty() and ask_yes("begin?")):

@@ -16,7 +16,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options
+from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options, warning_lines
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit
 from mys3d.cli.output import echo, rich_console
@@ -196,10 +196,7 @@ def plan_lines(plan: Answer) -> Iterator[str]:
     yield f"  usable space   {before} now, {after} afterwards; about {size(plan['stored_bytes'])} are stored"
     yield f"  to be copied   {_copying(plan)}"
     yield f"  then survives  {plan['survives']}"
-    if plan["lowers"]:
-        yield "  THIS LOWERS THE PROTECTION"
-    yield from (f"    {figure}" for figure in plan["lowers"])
-    yield from (f"  note: {note}" for note in plan["notes"])
+    yield from warning_lines(plan)
 
 
 def _copying(plan: Answer) -> str:

@@ -12,7 +12,7 @@ import click
 
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
-from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options
+from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options, warning_lines
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit
 from mys3d.cli.output import echo
@@ -146,7 +146,7 @@ def _plan_lines(plan: dict[str, Any]) -> list[str]:
         ]
     if plan.get("stops_requests"):  # releases up to 0.2 do not say
         lines.append("  the other nodes are too few: requests will fail while it is stopped")
-    return lines
+    return [*lines, *map(with_data, warning_lines(plan))]
 
 
 def _nodes(count: int) -> str:

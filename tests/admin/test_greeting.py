@@ -31,6 +31,11 @@ def test_a_degraded_machine_names_the_disk_and_promises_only_what_is_left():
     assert len(lines(1, 0, out=[1])) == 1
 
 
+async def test_a_machine_that_has_just_joined_hears_what_that_changes(make_grid):
+    grid = await make_grid(2, grown=False)
+    assert greeting(grid[1].ports)[0].startswith("With two machines, reads and writes stop")
+
+
 async def test_a_member_of_a_cluster_does_not_call_itself_unprotected(make_grid):
     node = (await make_grid(3))[0]
     node.blobs.usage = lambda: machine(2)["disk"]

@@ -72,6 +72,11 @@ async def test_a_plan_tells_what_moves_and_changes_nothing(make_settled: MakeGri
     assert homes(grid) == {0, 1, 2, 3}
 
 
+async def test_the_plan_to_shrink_names_what_it_lowers(make_settled: MakeGrid, autojump_clock: MockClock) -> None:
+    plan = await ask(await make_settled(2), Act.DRAIN, 1, dry_run=True)
+    assert "machines that may fail without loss of data: 0 instead of 1" in plan.lowers
+
+
 async def test_a_drained_member_has_neither_homes_nor_a_vote_and_can_be_taken_back(
     make_settled: MakeGrid, autojump_clock: MockClock
 ) -> None:

@@ -57,7 +57,7 @@ class Answers(http.server.BaseHTTPRequestHandler):
         allowed = self.headers["Authorization"] == f"Bearer {TOKEN}"
         is_known = not self.path.endswith("/key-root")  # it is as old as the first release
         status = (200 if is_known else 404) if allowed else 401
-        self.answer(status, {"token": "MYS1.aa.bb@127.0.0.1:1", "expires_at": 0})
+        self.answer(status, {"token": "MYS1.aa.bb@127.0.0.1:1", "expires_at": 0, "notes": ["Two need both."]})
 
     def answer(self, status: int, body: dict[str, Any]) -> None:
         data = json.dumps(body).encode()

@@ -61,6 +61,13 @@ def test_each_command_begins_with_a_yes_what_was_planned(
     assert "n4" in mys3d(*words, "--yes", "--data", tmp_path).stdout
 
 
+def test_a_plan_that_lowers_the_protection_says_so(
+    mys3d: Any, asked: list[Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(PLAN, "lowers", ["machines: 0 instead of 1"])
+    assert "THIS LOWERS THE PROTECTION\n    machines: 0 instead of 1" in mys3d("leave", "--dry-run").stderr
+
+
 def test_whether_a_node_may_be_stopped_is_an_exit_code(mys3d: Any, asked: list[Any], tmp_path: Path) -> None:
     assert mys3d("safe-to-stop", "n4", "--data", tmp_path).exit_code == 0
     result = mys3d("safe-to-stop", "--json", "--data", tmp_path)

@@ -53,9 +53,10 @@ async def _map(visit: Visit) -> dict[str, Any]:
 async def invite(visit: Visit) -> Response:
     """A token for one more machine, as text and as a picture."""
     replaces = visit.given.get("replace", "")
-    token = (await visit.visitor.ask(NewToken(replaces)))["token"]
+    answer = await visit.visitor.ask(NewToken(replaces))
+    token = answer["token"]
     command = shlex.join(["mys3d", "join", "-", *(["--replace", replaces] if replaces else []), "--data", "/srv/s3"])
-    return visit.show("token.html", token=token, picture=picture_of(token), command=command)
+    return visit.show("token.html", token=token, picture=picture_of(token), command=command, notes=answer["notes"])
 
 
 @page("/plan")

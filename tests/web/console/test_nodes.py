@@ -49,6 +49,10 @@ async def test_a_token_that_leads_other_machines_nowhere_says_so(root: Any, monk
     assert "No other machine can join" in (await root.post("new-token")).text
 
 
+async def test_a_token_for_a_second_machine_says_that_both_are_needed(root: Any) -> None:
+    assert "reads and writes stop while either is down" in (await root.post("new-token")).text
+
+
 async def test_the_plan_says_why_nothing_can_move(root: Any) -> None:
     answer = await root.get("plan?node=n1&act=drain")
     assert answer.status == 409

@@ -1,0 +1,92 @@
+"""What a machine that joins or leaves does to the protection.        Floor: admin (pure).
+
+Called by: cluster (tokens), greeting, members. Law: no step lowers the number of failures that are survived, with or
+without a pause, unless a sentence has said so before. tests/admin/test_growth.py compares them with the model.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from typing import Final
+
+from mys3d import limits
+from mys3d.admin.plans import Stored, in_words, lowered, setup_of
+from mys3d.admin.reports import Reports
+from mys3d.admin.survive import advice_on_disks
+from mys3d.errors import Reason, Rejected
+from mys3d.model.members import Member
+from mys3d.model.names import NodeId
+from mys3d.model.units import size
+from mys3d.registry import queries
+from mys3d.registry.transaction import Reader
+
+BOTH_NEEDED: Final = (
+    "With two machines, reads and writes stop while either is down, until a witness or a third machine has joined."
+)
+WRITES_NEED_BOTH: Final = (
+    "With two machines and a witness, writes stop while either is down, unless single_machine_writes is on."
+)
+SMALLER_DECIDES: Final = "Each machine holds every object, so the smallest one limits the usable space."
+ONE_COPY_EACH: Final = (
+    "With survive 1 each of two machines keeps one copy. If the new one has a single disk, it is down when that fails."
+)
+TWO_COPIES_EACH: Final = (
+    "With survive 2 each of two machines keeps two copies, and requests continue without one disk instead of two. "
+    "If the new one has a single disk, it is down when that fails, and its loss together with the other machine "
+    "loses data."
+)
+THREE_MACHINES: Final = (
+    "From three storage machines on, each keeps one copy of an object and of the metadata, whatever survive says. "
+    "A write is acknowledged when two have it, and requests continue without one machine or one disk."
+)
+FEWER_COPIES: Final = "The four copies of survive 2 then become three: two disks may be lost at once instead of three."
+
+
+@dataclass(frozen=True, slots=True)
+class Shrinking:
+    """What a member's departure means for those that stay."""
+
+    copied_bytes: int = 0  # between their own disks
+    lowers: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+
+
+def joining_notes(view: Reader, newcomer: NodeId | None = None) -> tuple[str, ...]:
+    """For a machine that is about to store objects. `newcomer`: it has joined already."""
+    others = [each for each in queries.members(view) if each.id != newcomer and each.is_staying()]
+    machines_count = sum(not each.is_witness for each in others)
+    return before_joining(machines_count, queries.settings(view).survive, has_witness=machines_count < len(others))
+
+
+def before_joining(machines_count: int, survive: int, *, has_witness: bool = False) -> tuple[str, ...]:
+    """What to know before one more machine joins so many that store objects."""
+    if machines_count >= limits.replicas_max:
+        return ()
+    if machines_count == 2:
+        return (THREE_MACHINES, *[FEWER_COPIES] * (survive == 2), SMALLER_DECIDES)
+    copies = [(), (ONE_COPY_EACH,), (TWO_COPIES_EACH,)][survive]
+    return (WRITES_NEED_BOTH if has_witness else BOTH_NEEDED, *copies, SMALLER_DECIDES)
+
+
+def shrinking(reports: Reports, member: Member, stored: Stored) -> Shrinking:
+    """Raises Rejected STILL_NEEDED: the further copies that `survive` then asks for do not fit."""
+    before = setup_of(reports)
+    machines = {node: disks for node, disks in before.machines.items() if node != member.id}
+    has_witness = any(each.is_witness and each.is_staying() and each.id != member.id for each in reports.members)
+    after = replace(before, machines=machines, has_witness=has_witness)
+    if not machines or after == before or len(machines) >= limits.replicas_max:
+        return Shrinking()
+    further = {node: after.copies_on(node) - before.copies_on(node) for node in machines}
+    for node, count in further.items():
+        if count > 0 and (lacking_bytes := after.lacking_bytes(node, stored.bytes_count)):
+            name, survive = reports.names[node], reports.settings.survive
+            found = f"with survive {survive}, {name} would keep {after.copies_on(node)} copies, which do not fit"
+            advice = f"delete {size(lacking_bytes)}, add a disk there with `mys3d disk add PATH`"
+            raise Rejected(Reason.STILL_NEEDED, f"{found}: {advice}, or choose `mys3d survive {survive - 1}`")
+
+    def notes() -> Iterator[str]:
+        yield f"afterwards the cluster survives {in_words(after.tolerance)}"
+        yield f"the usable space is then {size(after.usable_bytes)} instead of {size(before.usable_bytes)}"
+        yield from advice_on_disks(reports, after)
+
+    copied_bytes = stored.bytes_count * sum(max(0, count) for count in further.values())
+    return Shrinking(copied_bytes, lowered(before.tolerance, after.tolerance), tuple(notes()))

@@ -1,0 +1,77 @@
+"""No step of growing or shrinking lowers the protection without saying so first."""
+
+from itertools import product
+
+import pytest
+
+from mys3d.admin import growth
+from mys3d.admin.growth import Shrinking, before_joining, shrinking
+from mys3d.admin.plans import Stored, lowered
+from mys3d.admin.tolerance import planned_tolerance
+from mys3d.errors import Rejected
+from mys3d.web.console.words import FRENCH, retold
+from tests.reports import directory, machine, reports, survive
+
+ROOM = directory().room_bytes
+SOME = Stored(1000, 10**9)
+# For each figure of the model, the sentences that say that it becomes lower.
+SAID_BY = {
+    "disks": {growth.ONE_COPY_EACH, growth.TWO_COPIES_EACH},
+    "disks_without_loss": {growth.FEWER_COPIES},
+    "failures_without_loss": {growth.TWO_COPIES_EACH},
+}
+
+
+@pytest.mark.parametrize("has_witness", [False, True])
+def test_whatever_a_new_machine_lowers_has_a_sentence(has_witness):
+    seen = set()
+    for failures, machines_count, old, new in product(range(3), range(1, 5), (1, 2, 3, 4), (1, 2, 4)):
+        more = {"has_witness": has_witness, "writes_alone": True}
+        before = planned_tolerance([old] * machines_count, failures, **more)
+        after = planned_tolerance([*[old] * machines_count, new], failures, **more)
+        notes = set(before_joining(machines_count, failures, has_witness=has_witness))
+        for figure in (name for name in before.__struct_fields__ if getattr(after, name) < getattr(before, name)):
+            assert notes & SAID_BY.get(figure, set()), (figure, failures, machines_count, old, new)
+            seen.add(figure)
+    assert "disks_without_loss" in seen and (has_witness or seen == SAID_BY.keys())
+
+
+def test_a_second_machine_hears_of_the_witness_and_a_third_of_the_quorum():
+    assert "until a witness" in before_joining(1, 0)[0]
+    assert "single_machine_writes" in before_joining(1, 0, has_witness=True)[0]
+    assert "acknowledged when two have it" in before_joining(2, 0)[0]
+    assert before_joining(3, 2) == ()
+
+
+def leaving(state, stored=SOME):
+    return shrinking(state, state.members[-1], stored)
+
+
+def test_the_last_machine_makes_the_further_copies_on_its_own_disks():
+    rest = leaving(reports(2, settings=survive(1), n1=machine(2), n2=machine(2)))
+    assert (rest.copied_bytes, rest.lowers) == (10**9, ("machines that may fail without loss of data: 0 instead of 1",))
+    assert rest.notes[1] == "the usable space is then 90.0 GB instead of 180 GB"
+
+
+def test_further_copies_that_do_not_fit_are_refused():
+    state = reports(2, settings=survive(1), n1=machine(2), n2=machine(2))
+    with pytest.raises(Rejected, match=r"n1 would keep 2 copies, which do not fit: delete 14\.5 GB, .* survive 0"):
+        leaving(state, Stored(1, 10**11))
+    assert leaving(reports(2, n1=machine(2), n2=machine(2)), Stored(1, 10**11)).copied_bytes == 0
+
+
+def test_a_last_machine_with_too_few_disks_is_named():
+    rest = leaving(reports(2, settings=survive(2), n2=machine(4, 2)))
+    assert rest.lowers[0] == "disks that may fail without loss of data: 0 instead of 2"
+    assert rest.notes[-1].startswith("survive 2 needs 3 disks, and n1 has 1 in service")
+
+
+def test_from_three_machines_to_two_requests_need_both_and_from_four_nothing_changes():
+    assert "machines that may be down while reads continue: 0 instead of 1" in leaving(reports(3)).lowers
+    assert leaving(reports(4)) == Shrinking()
+
+
+def test_the_console_has_every_sentence_in_french():
+    notes = {note for more in product((1, 2), range(3)) for note in before_joining(*more)}
+    figures = lowered(planned_tolerance([1, 1, 1], 0), planned_tolerance([1], 0))
+    assert [each for each in (*notes, growth.WRITES_NEED_BOTH, *figures) if retold(FRENCH, each) == each] == []
