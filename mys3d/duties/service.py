@@ -16,7 +16,7 @@ from mys3d.duties.scrub import Scrub
 from mys3d.engine.admission import admit
 from mys3d.engine.get import read_here
 from mys3d.engine.hashing import names
-from mys3d.engine.homes import is_witness
+from mys3d.engine.homes import disks_min, is_witness
 from mys3d.engine.survey import is_held_here
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import traffic
@@ -57,7 +57,7 @@ class Service:
             raise Damaged(digest, self._ports.node, f"{length} bytes with another digest arrived")
         self._ports.pace.requested_bytes += length
         try:
-            await self._ports.blobs.put(digest, data, touch)
+            await self._ports.blobs.put(digest, data, touch, disks_min(self._ports))
         except Unavailable:
             self._missing.want(BlobRef(digest, length))  # an older copy may have been found damaged meanwhile
             raise

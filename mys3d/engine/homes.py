@@ -110,3 +110,12 @@ def is_witness(ports: Ports) -> bool:
 def is_in_charge(ports: Ports) -> bool:
     """True when this node leads, and does the work of a leader. A witness leads only until another voter can."""
     return ports.registry.status().is_leader and not is_witness(ports)
+
+
+def disks_min(ports: Ports) -> int:
+    """On how many of its disks this node keeps a pushed blob at least: on two while its copy may be the only one."""
+    pair = single_machine.pair(ports.registry.view())
+    if ports.node not in pair:
+        return 1
+    is_alone = ports.node in (remaining_machine(ports, pair), queries.single_writer(ports.registry.view()))
+    return limits.single_machine_disks if is_alone else 1

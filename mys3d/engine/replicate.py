@@ -17,7 +17,7 @@ import trio
 from mys3d import limits
 from mys3d.engine.get import read_blob
 from mys3d.engine.holdings import Holdings, keep_touched
-from mys3d.engine.homes import others, present_layout, quorum_of, remaining_machine, single_writer
+from mys3d.engine.homes import disks_min, others, present_layout, quorum_of, remaining_machine, single_writer
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
@@ -98,7 +98,7 @@ async def _copy_to_quorum(
 
 async def _put_here(ports: Ports, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
     with trio.move_on_after(limits.push_deadline_seconds):
-        await ports.blobs.put(digest, data, touch)
+        await ports.blobs.put(digest, data, touch, disks_min(ports))
         return
     raise Unavailable(f"blob {digest.hex()}: this node's disk took longer than {limits.push_deadline_seconds} s")
 

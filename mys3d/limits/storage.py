@@ -146,6 +146,7 @@ seal_wait_seconds: Final = 2.0  # a seal waits this long for members to apply th
 push_deadline_seconds: Final = 10.0  # for a disk, or a peer, to store a blob; time on a link that moves does not count
 fetch_deadline_seconds: Final = 30.0  # the same to read one
 single_machine_wait_seconds: Final = 1.0  # then the other machine counts as down; a broken lane is back sooner
+single_machine_disks: Final = 2  # that keep a blob which one of two machines acknowledges alone, if it has so many
 single_machine_look_seconds: Final = 0.2  # between two checks whether it is, while the setting applies
 single_writer_wait_seconds: Final = 4.0  # a write waits this long for that decision, and for an election before it
 single_writer_poll_seconds: Final = 0.05  # ... and looks for it this often

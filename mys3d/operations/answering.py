@@ -84,7 +84,7 @@ def failure_of(request: Request, error: Exception) -> S3Error:
     match error:
         case WritesPaused():
             log.warning("unavailable", request=request.id, why=str(error))
-            return S3Error("ServiceUnavailable", f"Nothing was changed: {error}.")
+            return S3Error("SlowDown", f"Nothing was changed: {error}.")
         case Unavailable():
             log.warning("unavailable", request=request.id, why=str(error))
             return S3Error("SlowDown", "The cluster cannot answer now; nothing was changed.")

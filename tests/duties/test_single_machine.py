@@ -52,6 +52,7 @@ async def test_each_machine_writes_alone_and_the_other_fetches_it_at_once(make_p
             began = trio.current_time()
             blobs = [await town.put(town.grid[door], f"{lost} {door}") for door in (left, W)]
             assert limits.single_machine_wait_seconds <= trio.current_time() - began <= 2.0
+            assert [town.grid[left].blobs.disks_min[blob.digest] for blob in (*blobs, town.blobs[0])] == [2, 2, 1]
             assert await read(town, W, town.blobs[0]) == b"before 0"
             status = await town.grid[W].service.on_status()
             assert status.single_copies == (SingleCopies(town.grid.ids[left], 2, 6),)
