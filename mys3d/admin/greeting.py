@@ -4,28 +4,47 @@ Law: it says what new writes get, from what this node knows alone; it asks no ot
 than several directories suggest reads that here, with the command that helps.
 """
 
+from collections.abc import Sequence
+
 from mys3d.admin.growth import joining_notes
 from mys3d.admin.space import fitting_bytes, rooms_of
+from mys3d.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.duties.layouts import nodes_of
+from mys3d.engine.homes import is_witness
+from mys3d.model.members import Member
 from mys3d.model.units import counted, size
 from mys3d.placement import copies_per_node, default_survive
 from mys3d.ports import DiskUsage, Ports
-from mys3d.registry import queries
+from mys3d.registry import queries, single_machine
 
 
 def greeting(ports: Ports) -> tuple[str, ...]:
     view = ports.registry.view()
     layout = queries.layout(view)
     assert layout is not None, "a node that is ready knows its layout"
+    if is_witness(ports):
+        return lines_of_a_witness(queries.members(view), queries.settings(view))
     is_alone = nodes_of(layout.base) | nodes_of(layout.target) == {ports.node}
     usage, survive = ports.blobs.usage(), queries.settings(view).survive
     if is_alone:
         return lines_of_one_machine(usage, survive, is_copying=ports.copies.blobs_lacking > 0)
     member = queries.member(view, ports.node)
-    is_new = (
-        member is not None and member.is_staying() and not member.is_witness and ports.node not in nodes_of(layout.base)
-    )
+    is_new = member is not None and member.is_staying() and ports.node not in nodes_of(layout.base)
     return *lines_of_a_member(usage), *(joining_notes(view, ports.node) if is_new else ())
+
+
+def lines_of_a_witness(members: Sequence[Member], settings: ClusterSettings) -> tuple[str, ...]:
+    role = "this node is a witness: it stores no objects, and holds all metadata and the keys"
+    machines = [each for each in members if each.is_staying() and not each.is_witness]
+    if len(machines) != 2:
+        return role, f"it has no vote beside {counted(len(machines), 'storage machine')}: only two need a witness"
+    names = " or ".join(sorted(each.name for each in machines))
+    survived = f"when `mys3d status` is healthy, reads continue while {names} is down"
+    if not single_machine.obstacle(members, [each.id for each in machines], settings):
+        return role, f"{survived}, and so do writes, which are then on one machine until the other has fetched them"
+    if settings.write_quorum is WriteQuorum.ALL:
+        return role, f"{survived}; writes need both, because write_quorum is all"
+    return role, f"{survived}; writes need both, unless you accept its risk: `mys3d settings single_machine_writes=on`"
 
 
 def lines_of_a_member(usage: DiskUsage) -> tuple[str, ...]:

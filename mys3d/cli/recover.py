@@ -30,15 +30,20 @@ from mys3d.node.recovering import Holdings
 from mys3d.node.world import MachineClock, MachineEntropy
 
 _DIAL_SECONDS: Final = 3.0
+_ON_A_WITNESS: Final = (
+    "start it and one storage machine, which are a majority, or recover on a storage machine; if both have lost their "
+    "metadata, --from-witness makes this a storage node, to which they bring their blobs"
+)
 
 
 @click.command()
 @click.option("--data", metavar="DIR", help="The stopped node's directory [MYS3D_DATA, ./mys3d-data].")
 @click.option("--dry-run", is_flag=True, help="Report what the node holds and change nothing.")
 @click.option("--force", is_flag=True, help="Although something listens where another member did.")
+@click.option("--from-witness", is_flag=True, help="Although this is a witness: it becomes a storage node.")
 @click.option("--yes", is_flag=True, help="Do not ask for the name of the node.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
-def recover(data: str | None, dry_run: bool, force: bool, yes: bool, as_json: bool) -> None:
+def recover(data: str | None, dry_run: bool, force: bool, from_witness: bool, yes: bool, as_json: bool) -> None:
     """Make a new cluster from one node, when most of the others are lost, for good.
 
     While a majority of the nodes can still come back, start them instead: nothing is lost then. What was written while
@@ -57,6 +62,8 @@ def recover(data: str | None, dry_run: bool, force: bool, yes: bool, as_json: bo
         if dry_run:
             echo(json.dumps(held and asdict(held)) if as_json else "nothing was changed")
             return
+        if held is not None and held.is_witness and not from_witness:
+            raise Failure(f"{config.name} is a witness, and holds no objects", _ON_A_WITNESS, Exit.REFUSED)
         if held is not None and not force:
             _refuse_company(held)
         _confirm(config.name, yes)

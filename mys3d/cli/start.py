@@ -25,6 +25,7 @@ from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import echo
 from mys3d.cli.suggestions import COMMAND, data_words, with_data
 from mys3d.cli.temporary import banner, keeping_nothing, temporary_option
+from mys3d.cli.witness import offer_single_machine_writes
 from mys3d.config import NodeConfig
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.config.saved_text import encoding_of
@@ -94,10 +95,23 @@ def run_temporary(config: NodeConfig, *, until_stdin_closes: bool, words: Sequen
 @click.option("--token-file", metavar="FILE", help="Read the token from this file [MYS3D_TOKEN_FILE].")
 @click.option("--replace", "replaces", metavar="NODE", default="", help="Take the place of this dead node.")
 @click.option("--rejoin", is_flag=True, help="DIR is that of a former member: keep its blobs, and nothing else.")
+@click.option("--witness", is_flag=True, help="Only vote, and store no objects: the third member beside two machines.")
+@click.option(
+    "--single-machine-writes/--no-single-machine-writes",
+    default=None,
+    help="With --witness: let one machine acknowledge writes while the other is down, or do not ask.",
+)
 @node_options
 @click.option("--until-stdin-closes", is_flag=True, hidden=True)
 def join(
-    token: str | None, token_file: str | None, replaces: str, rejoin: bool, until_stdin_closes: bool, **flags: Any
+    token: str | None,
+    token_file: str | None,
+    replaces: str,
+    rejoin: bool,
+    witness: bool,
+    single_machine_writes: bool | None,
+    until_stdin_closes: bool,
+    **flags: Any,
 ) -> None:
     """Join this machine to a cluster and run its node.
 
@@ -108,7 +122,12 @@ def join(
     `mys3d token --replace NODE`.
 
     --rejoin is for a node that was removed, or left behind by `mys3d recover`: it brings its blobs back.
+
+    With --witness, two machines keep serving reads when either is down. It holds all metadata and the keys.
     """
+    if single_machine_writes is not None and not witness:
+        message = "--single-machine-writes is an option of --witness"
+        raise Failure(message, "on a running cluster: mys3d settings single_machine_writes=on", Exit.USAGE)
     token, token_file = source_of(token, token_file)
     join_here(
         _config_of(flags, until_stdin_closes),
@@ -117,6 +136,8 @@ def join(
         until_stdin_closes=until_stdin_closes,
         replaces=replaces,
         is_rejoin=rejoin,
+        is_witness=witness,
+        single_machine_writes=single_machine_writes,
     )
 
 
@@ -129,8 +150,10 @@ def join_here(
     words: Sequence[str] = (),
     replaces: str = "",
     is_rejoin: bool = False,
+    is_witness: bool = False,
+    single_machine_writes: bool | None = None,
 ) -> None:
-    """Join, and run the new node. `words` as with `run_here`."""
+    """Join, and run the new node. `words` as with `run_here`. `single_machine_writes` None: ask, on a terminal."""
     _refuse_wrong_directory(config.data)
     if (config.data / IDENTITY_NAME).exists() and not is_rejoin:
         here = data_words(config.data)
@@ -138,12 +161,15 @@ def join_here(
         again = f"if it was removed, or the cluster was recovered without it: mys3d join - --rejoin{option} {here}"
         raise Failure(f"{config.data} belongs to a node already", f"run it: mys3d start {here}; {again}", Exit.REFUSED)
     _refuse_missing_disk(config)
-    if is_rejoin:
+    if is_rejoin and not is_witness:
         _refuse_empty_hands(config)
     _refuse_ports(config)
     line = token if token_file is None else read_token(token_file)
     assert line is not None, "a token or its file was given"
-    _serve(config, partial(_join, config, line, replaces, is_rejoin), until_stdin_closes, words)
+    writes_alone = is_witness and offer_single_machine_writes(single_machine_writes)
+    _serve(
+        config, partial(_join, config, line, replaces, is_rejoin, is_witness, writes_alone), until_stdin_closes, words
+    )
 
 
 def _config_of(flags: dict[str, Any], until_stdin_closes: bool) -> NodeConfig:
@@ -286,12 +312,16 @@ def uncollected() -> Iterator[None]:
         gc.enable()
 
 
-async def _join(config: NodeConfig, token: str, replaces: str, is_rejoin: bool) -> NodeConfig:
+async def _join(
+    config: NodeConfig, token: str, replaces: str, is_rejoin: bool, is_witness: bool = False, writes_alone: bool = False
+) -> NodeConfig:
     """Join; if that fails, say what to do."""
     from mys3d.node.joining import join_cluster
 
     try:
-        return await join_cluster(config, token, replaces, is_rejoin=is_rejoin)
+        return await join_cluster(
+            config, token, replaces, is_rejoin=is_rejoin, is_witness=is_witness, single_machine_writes=writes_alone
+        )
     except Rejected as error:
         raise _refusal_of(error, config, replaces, is_rejoin) from error
     except Unavailable as error:

@@ -22,7 +22,7 @@ from mys3d.ports import JoinAdmission, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import CreateToken, JoinMember, UpdateMember
 from mys3d.registry.levels import LEVEL, obstacle
-from mys3d.registry.members import UNIQUE_NAMES, lowest_level
+from mys3d.registry.members import UNIQUE_NAMES, lowest_level, obstacle_to_witness
 from mys3d.registry.transaction import Reader
 
 TOKEN_SECRET_BYTES = 16
@@ -61,6 +61,8 @@ async def admit(ports: Ports, command: JoinMember, options: JoinOptions = PLAIN_
         await ports.registry.barrier()  # it may have been made through another node a moment ago
     predecessor = _replaced_by_token(ports.registry.view(), command.secret_digest)
     _refuse_other_purpose(ports, predecessor, options)
+    if options.is_witness or (predecessor is not None and predecessor.is_witness):
+        command = _as_witness(ports.registry.view(), command, options, predecessor)
     if predecessor is None:
         await _add(ports, command)
     else:
@@ -186,6 +188,24 @@ def _refuse_other_purpose(ports: Ports, predecessor: Member | None, options: Joi
         raise Rejected(Reason.MEMBER_EXISTS, f"{former.name} is still a member of this cluster")
 
 
+def _as_witness(view: Reader, command: JoinMember, options: JoinOptions, predecessor: Member | None) -> JoinMember:
+    """Raises Rejected where a witness makes no sense. The token stays good."""
+    if predecessor is not None and not predecessor.is_witness:
+        raise Rejected(
+            Reason.STILL_NEEDED, f"{predecessor.name} stores objects, and a witness does not: join without --witness"
+        )
+    replaces = None if predecessor is None else predecessor.id
+    if found := obstacle_to_witness(view, replaces):
+        raise Rejected(Reason.STILL_NEEDED, found)
+    return msgspec.structs.replace(
+        command,
+        capacity_bytes=0,
+        is_witness=True,
+        replaces=replaces,
+        single_machine_writes=options.single_machine_writes,
+    )
+
+
 async def _add(ports: Ports, command: JoinMember) -> None:
     """While a member runs the first release, the row has no certificate: the node adds it later."""
     if obstacle(ports.registry.view(), command):
@@ -275,12 +295,13 @@ def _difference(ports: Ports, description: Description) -> UpdateMember | None:
     member = queries.member(ports.registry.view(), ports.node)
     if member is None:
         return None  # not admitted yet: the row is written by the join itself
+    capacity_bytes = 0 if member.is_witness else description.capacity_bytes
     change = UpdateMember(
         ports.node,
         addresses=None if member.addresses == description.addresses else description.addresses,
         zone=None if member.zone == description.zone else description.zone,
         name=None if member.name == description.name else description.name,
-        capacity_bytes=None if member.capacity_bytes == description.capacity_bytes else description.capacity_bytes,
+        capacity_bytes=None if member.capacity_bytes == capacity_bytes else capacity_bytes,
         level=None if member.level >= LEVEL else LEVEL,
     )
     return None if change == UpdateMember(ports.node) else change

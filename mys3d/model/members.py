@@ -90,6 +90,8 @@ class JoinOptions(msgspec.Struct, frozen=True):
     takes_name: bool = False  # of that member
     takes_zone: bool = False
     former_id: str = ""  # the node that its directory belongs to so far
+    is_witness: bool = False  # the successor of a witness is one in any case
+    single_machine_writes: bool = False  # of a witness: switch this setting on
 
 
 PLAIN_JOIN: Final = JoinOptions()

@@ -13,7 +13,7 @@ from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.members import JoinOptions
-from mys3d.node import founding, rejoining
+from mys3d.node import founding, recovering, rejoining
 from mys3d.node.mirrors.metadata import only_mirror
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
@@ -23,12 +23,20 @@ from mys3d.peers.join import Candidate, Token, join, parse_token
 log = structlog.get_logger("mys3d.node")
 
 
-async def join_cluster(config: NodeConfig, token: str, replaces: str = "", *, is_rejoin: bool = False) -> NodeConfig:
+async def join_cluster(
+    config: NodeConfig,
+    token: str,
+    replaces: str = "",
+    *,
+    is_rejoin: bool = False,
+    is_witness: bool = False,
+    single_machine_writes: bool = False,
+) -> NodeConfig:
     """Present `token` to the member that made it and write this node's identity. Returns the configuration with the
     name that the node has now: without a configured one it gets the host name, with a number where that is taken.
 
     `replaces`: a dead member. The node gets its name and zone, unless it is configured with its own.
-    `is_rejoin`: the directory is that of a former member, and keeps its blobs.
+    `is_rejoin`: the directory is that of a former member, and keeps its blobs. A former witness is one again.
     Raises Unavailable (unreachable, directory not usable, malformed token), Rejected (TOKEN_INVALID, NAME_TAKEN, ...).
     """
     founding.refuse_unfinished(config)
@@ -43,6 +51,8 @@ async def join_cluster(config: NodeConfig, token: str, replaces: str = "", *, is
     else:
         founding.check_registry_is_new(config)
     former = _former_identity(config) if is_rejoin else None
+    if former is not None:
+        is_witness = _role_after_rejoin(config, former, is_witness=is_witness)
     owners = founding.owners_of_blobs(config) | ({} if former is None else {config.data: former.cluster_id})
     candidate = Candidate(
         name=config.name,
@@ -55,6 +65,8 @@ async def join_cluster(config: NodeConfig, token: str, replaces: str = "", *, is
             takes_name=bool(replaces) and "name" not in config.remembered,
             takes_zone=bool(replaces) and "zone" not in config.remembered,
             former_id="" if former is None else former.node,
+            is_witness=is_witness,
+            single_machine_writes=single_machine_writes,
         ),
         owners=owners,
     )
@@ -69,6 +81,20 @@ def _former_identity(config: NodeConfig) -> Identity | None:
     except Unavailable as error:
         log.info("the former identity is not known", why=str(error))
         return None
+
+
+def _role_after_rejoin(config: NodeConfig, former: Identity, *, is_witness: bool) -> bool:
+    """True: it joins as a witness. Raises Rejected for a storage member that asks for that: no one would fetch its
+    blobs."""
+    try:
+        row = recovering.own_row(config, former)
+    except Unavailable as error:
+        log.info("the former role is not known", why=str(error))
+        return is_witness
+    if row is not None and is_witness and not row.is_witness:
+        advice = "rejoin without --witness, or join as a witness with an empty directory"
+        raise Rejected(Reason.STILL_NEEDED, f"{config.data} belongs to a former storage member: {advice}")
+    return is_witness or (row is not None and row.is_witness)
 
 
 async def _join_by_a_free_name(config: NodeConfig, token: Token, candidate: Candidate) -> NodeConfig:

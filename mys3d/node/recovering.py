@@ -23,6 +23,7 @@ from mys3d.engine.keychain import Keychain, openers_of
 from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import Unavailable
 from mys3d.model.access import Credential
+from mys3d.model.members import Member
 from mys3d.model.names import Instant, LogIndex, NodeId, Term
 from mys3d.node import founding, refounding, stopped
 from mys3d.node.mirrors.metadata import only_mirror
@@ -47,6 +48,7 @@ class Holdings:
     blobs_bytes: int
     missing_count: int  # blobs that its rows name, and that it does not hold
     missing_bytes: int
+    is_witness: bool = False
 
 
 async def look(config: NodeConfig) -> Holdings:
@@ -62,7 +64,18 @@ async def look(config: NodeConfig) -> Holdings:
                 found[place + 1] += blob.length
         objects = sum(1 for _ in rows.scan(*keys.stretch(keys.LIVE)))
         others = {each.name: each.addresses.peers for each in queries.members(rows) if each.id != identity.node}
-        return Holdings(others, queries.now(rows), objects, *found)
+        own = queries.member(rows, identity.node)
+        held_count, held_bytes, missing_count, missing_bytes = found
+        is_witness = own is not None and own.is_witness
+        return Holdings(
+            others, queries.now(rows), objects, held_count, held_bytes, missing_count, missing_bytes, is_witness
+        )
+
+
+def own_row(config: NodeConfig, identity: Identity) -> Member | None:
+    """What a stopped node was, by its own rows. None: they do not name it. Raises Unavailable."""
+    with _rows(config, identity) as rows:
+        return queries.member(rows, identity.node)
 
 
 def recover(config: NodeConfig, clock: Clock, entropy: Entropy) -> NodeId:
@@ -89,7 +102,7 @@ def recover(config: NodeConfig, clock: Clock, entropy: Entropy) -> NodeId:
             index, term = queries.applied(rows)
             belonging = (row for row in rows.scan(b"", _END) if refounding.belongs(row[0]))
             kept = refounding.with_targets(belonging, vault, openers, entropy)
-            others = {each.name for each in queries.members(rows) if each.id != before.node}
+            others = {each.name for each in queries.members(rows) if each.id != before.node and not each.is_witness}
             origin = refounding.Origin(index, term, cluster.region, _bounded([*sorted(others), *not_returned(rows)]))
             key_again = taken_over(vault, openers, entropy)
             refounding.write_rows(config, identity, kept, origin, sealed_again, key_again, entropy)

@@ -35,6 +35,7 @@ from mys3d.registry.commands import JoinMember
 from mys3d.registry.levels import LEVEL
 
 _TOKEN: Final = re.compile(r"MYS1\.([0-9a-f]{64})\.([0-9a-f]{32})@([^\s@]+:[0-9]{1,5})")
+_NO_WITNESSES: Final = "at `$.capacity_bytes`"  # in the words with which 0.1 and 0.2 refuse the Join of a witness
 log = structlog.get_logger("mys3d.peers")
 
 
@@ -92,7 +93,7 @@ async def join(token: Token, directory: Path, candidate: Candidate, entropy: Ent
         incarnation=incarnation,
         addresses=candidate.addresses,
         zone=candidate.zone,
-        capacity_bytes=candidate.capacity_bytes,
+        capacity_bytes=None if candidate.options.is_witness else candidate.capacity_bytes,
         level=LEVEL,
         now=candidate.now,
         options=candidate.options,
@@ -177,6 +178,9 @@ def _refuse_other_cluster(authority_pem: bytes, owners: Mapping[Path, bytes]) ->
 def _refusal(refused: Refused, token: Token) -> Exception:
     if refused.reason == Reason.TOKEN_INVALID:
         return Rejected(Reason.TOKEN_INVALID, "the token has expired or was used: make another with `mys3d token`")
+    if not refused.reason and _NO_WITNESSES in refused.message:
+        found = f"the member at {token.address} runs software that knows no witnesses"
+        return Rejected(Reason.STILL_NEEDED, f"{found}: upgrade all members first")
     if refused.reason in set(Reason):
         return Rejected(Reason(refused.reason), refused.message)
     return Unavailable(f"{token.address} did not admit this node: {refused.message}")
@@ -241,7 +245,7 @@ async def _grant(join: Join, me: Identity, trust: Trust, service: PeerService, c
             incarnation=join.incarnation,
             addresses=join.addresses,
             zone=join.zone,
-            capacity_bytes=join.capacity_bytes,
+            capacity_bytes=join.capacity_bytes or 0,
             level=join.level,
             certificate=pki.der_of(certificate),
         ),

@@ -73,7 +73,7 @@ class Join(msgspec.Struct, frozen=True):
     incarnation: bytes
     addresses: Addresses
     zone: str
-    capacity_bytes: int
+    capacity_bytes: int | None  # None: a witness. 0.1 and 0.2 refuse that, and would else make it a storage member
     level: int = 0  # of commands that the software knows (registry/levels.py)
     now: int = 0  # its clock, milliseconds since 1970; 0: earlier releases do not send it
     options: JoinOptions = PLAIN_JOIN  # 0.1 and 0.2 neither send nor read it

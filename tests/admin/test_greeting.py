@@ -1,6 +1,9 @@
 """What a node says of its disks when it starts."""
 
 from mys3d.admin.greeting import greeting, lines_of_one_machine
+from mys3d.cluster_settings import SingleMachineWrites, WriteQuorum
+from mys3d.registry.commands import ChangeSettings
+from tests.grid import add_node, join
 from tests.reports import directory, disk, machine
 
 
@@ -40,3 +43,18 @@ async def test_a_member_of_a_cluster_does_not_call_itself_unprotected(make_grid)
     node = (await make_grid(3))[0]
     node.blobs.usage = lambda: machine(2)["disk"]
     assert greeting(node.ports) == ("2 disks with 180 GB free; `mys3d status` shows what the cluster survives",)
+
+
+async def test_a_witness_says_what_it_holds_and_what_is_survived(make_grid):
+    grid = await make_grid(2)
+    add_node(grid, 2)
+    await join(grid, 2, is_witness=True)
+    role, survived = greeting(grid[2].ports)
+    assert "all metadata and the keys" in role
+    assert "reads continue while n1 or n2 is down" in survived and "single_machine_writes=on" in survived
+    await grid[0].ports.registry.propose(ChangeSettings(single_machine_writes=SingleMachineWrites.ON))
+    assert "and so do writes" in greeting(grid[2].ports)[1]
+    await grid[0].ports.registry.propose(ChangeSettings(write_quorum=WriteQuorum.ALL))
+    assert "writes need both, because write_quorum is all" in greeting(grid[2].ports)[1]
+    await join(grid, 3)
+    assert "no vote beside 3 storage machines" in greeting(grid[2].ports)[1]

@@ -60,3 +60,13 @@ def test_a_directory_without_a_node_is_refused(mys3d: Any, tmp_path: Path) -> No
     assert mys3d("recover", "--data", tmp_path).exit_code == Exit.NOT_FOUND
     (tmp_path / "dev.json").touch()
     assert mys3d("recover", "--data", tmp_path).exit_code == Exit.USAGE
+
+
+def test_a_witness_is_recovered_only_on_request(mys3d: Any, survivor: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def look(_: object) -> Holdings:
+        return Holdings({"n1": "127.0.0.1:1"}, Instant(0), 5, 0, 0, 6, 7000, is_witness=True)
+
+    monkeypatch.setattr(recover.recovering, "look", look)
+    refused = mys3d("recover", "--data", survivor, "--yes", "--force")
+    assert (refused.exit_code, "is a witness, and holds no objects" in refused.output) == (Exit.REFUSED, True)
+    assert mys3d("recover", "--data", survivor, "--yes", "--from-witness").exit_code == Exit.OK

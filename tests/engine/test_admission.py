@@ -290,3 +290,48 @@ async def test_a_node_that_is_still_a_member_does_not_rejoin_and_one_that_was_re
     await grid[0].ports.registry.propose(UpdateMember(grid.ids[2], state=MemberState.LEAVING))
     await admit(grid[0].ports, join(secret), JoinOptions(former_id=grid.ids[2]))
     assert states(grid)["n9"] is MemberState.JOINING
+
+
+WITNESS = JoinOptions(is_witness=True)
+
+
+async def test_a_witness_joins_without_capacity_keeps_none_and_may_switch_the_setting_on(make_grid: MakeGrid) -> None:
+    grid = await make_grid(2)
+    ports, (secret, _) = grid[0].ports, await create_token(grid[0].ports)
+    await admit(ports, join(secret), JoinOptions(is_witness=True, single_machine_writes=True))
+    await announce(replace(ports, node=NEW), Description(b"i" * 16, Addresses("s:9", "a:9", "p:9"), None, 10**9))
+    member = queries.member(ports.registry.view(), NEW)
+    assert member is not None and (member.is_witness, member.capacity_bytes) == (True, 0)
+    assert queries.settings(ports.registry.view()).single_machine_writes == "on"
+
+
+@pytest.mark.parametrize(
+    "why", ["join a second machine first", "is the witness of this cluster", "upgrade n1, n2 first"]
+)
+async def test_a_witness_is_refused_with_the_reason_and_the_token_stays_good(
+    make_grid: MakeGrid, why: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ports = (await make_grid(1 if "second" in why else 2))[0].ports
+    if "witness" in why:
+        await admit(ports, join((await create_token(ports))[0]), WITNESS)
+    if "upgrade" in why:
+        monkeypatch.setattr("mys3d.registry.members.WITNESSES", LEVEL + 1)
+    secret, _ = await create_token(ports)
+    with pytest.raises(Rejected, match=why):
+        await admit(ports, msgspec.structs.replace(join(secret), node=NodeId("f" * 32), name="w"), WITNESS)
+    assert queries.has_token(ports.registry.view(), digest_of(secret))
+    assert queries.settings(ports.registry.view()).single_machine_writes == "off"
+
+
+async def test_the_successor_of_a_witness_is_one_and_that_of_a_machine_is_not(make_grid: MakeGrid) -> None:
+    grid = await make_grid(2)
+    ports, successor = grid[0].ports, NodeId("f" * 32)
+    await admit(ports, join((await create_token(ports))[0]), WITNESS)
+    grid.network.partition(grid.ids[1])
+    command = msgspec.structs.replace(join((await create_token(ports, replaces=grid.ids[1]))[0]), node=successor)
+    with pytest.raises(Rejected, match="n2 stores objects"):
+        await admit(ports, command, JoinOptions("n2", is_witness=True))
+    command = msgspec.structs.replace(join((await create_token(ports, replaces=NEW))[0]), node=successor)
+    await admit(ports, command, JoinOptions("n9", takes_name=True))
+    member = queries.member(ports.registry.view(), successor)
+    assert member is not None and (member.name, member.is_witness) == ("n9", True)

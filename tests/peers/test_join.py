@@ -2,6 +2,7 @@
 
 import dataclasses
 
+import msgspec
 import pytest
 import trio
 
@@ -9,7 +10,7 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.access import Authority
 from mys3d.model.digest import digest_of
-from mys3d.model.members import Addresses
+from mys3d.model.members import Addresses, JoinOptions
 from mys3d.peers import frames, identity, join, messages, pki
 from mys3d.peers.frames import FrameParser, Kind
 from mys3d.peers.messages import Grant, Join, Refused
@@ -263,3 +264,16 @@ async def test_blobs_of_another_cluster_are_refused_before_the_token_is_sent(doo
     assert cluster.services[room.A].joins == []
     own = dataclasses.replace(candidate, owners={tmp_path / "a": room.CLUSTER})
     assert (await join.join(token, tmp_path / "new", own, FakeEntropy("j"))).cluster_id == room.CLUSTER
+
+
+async def test_a_member_of_an_earlier_release_refuses_a_witness_and_is_named(
+    door, cluster, room, tmp_path, monkeypatch
+):
+    """Such a member does not read the options, so it would admit a storage member."""
+    token, candidate = door
+    earlier = msgspec.defstruct("Join", [("format", int), ("secret", bytes), ("capacity_bytes", int)])
+    monkeypatch.setattr(join, "_read", lambda frame: messages.decode(frame.payload, earlier))
+    witness = dataclasses.replace(candidate, options=JoinOptions(is_witness=True))
+    with pytest.raises(Rejected, match="knows no witnesses: upgrade all members first"):
+        await join.join(token, tmp_path / "new", witness, FakeEntropy("j"))
+    assert cluster.services[room.A].joins == []
