@@ -8,7 +8,7 @@ Measured: one `run_sync_soon` for a batch of 256 costs 2.1 us a task, a thread h
 
 import queue
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
 import outcome
@@ -51,6 +51,9 @@ class Committer:
 
     def is_writing(self, digest: Digest) -> bool:
         return digest in self._waiting
+
+    def writing(self) -> Collection[Digest]:
+        return self._waiting
 
     async def write(self, *blobs: NewBlob) -> None:
         """Return once all are durable and indexed. Writes of one digest become one. Raises Unavailable.

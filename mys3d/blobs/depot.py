@@ -2,14 +2,15 @@
 
 Called by: blobs.store. Law: when its directory goes offline, a depot holds nothing and accepts nothing from then on,
 but it still reads what can be verified. A broken index takes only its own directory offline; the store then opens it
-again as a new depot.
+again as a new depot. No caller waits for ever for a directory that is offline and hangs.
 """
 
 import contextlib
 import math
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import TypeVar, TypeVarTuple, Unpack
 
@@ -48,40 +49,89 @@ class World:
     calls: DiskCalls
     space: Callable[[Path], Space]
     monotonic: Callable[[], float]
-    threads: trio.CapacityLimiter
-    on_loss: Callable[[], None]  # called by any thread when held blobs were lost
-    on_damage: Callable[["Depot"], None]  # called on the loop, after a quarantine
+    on_offline: Callable[[], None]  # called by any thread
+    on_loss: Callable[[], None]  # called on the loop when held blobs were lost, and no reader knows it
+    on_damage: Callable[["Depot", Digest], None]  # called on the loop, after a quarantine
 
 
 class Depot:
     """One open directory of the store."""
 
-    def __init__(self, directory: Directory, capacity_bytes: int | None, world: World) -> None:
+    def __init__(self, directory: Directory, capacity_bytes: int | None, world: World, disk: str) -> None:
         self.directory = directory
         self.id = directory.identity.directory_id
-        self.weight = directory.space().size_bytes if capacity_bytes is None else capacity_bytes
+        self.own_disk = disk
+        self.disk = disk  # also that of other directories with which it has a drive in common
+        self.capacity_bytes = capacity_bytes  # its weight; None: the size of its file system
+        space = directory.space()
+        self.size_bytes, self.device = space.size_bytes, space.device
+        self.is_leaving = False
+        self.is_probed = False  # True while a probe runs
         self.damages_count = 0  # records found damaged since the start
         self._world = world
         self._reader = Reader(directory)
         self._verified = Verified()
-        self._committer = Committer(directory.commit)
+        self._committer = Committer(lambda blobs: self._timed(directory.commit, blobs))
+        self._threads = trio.CapacityLimiter(limits.blob_reads_waiting_max)  # a hanging disk keeps only its own
+        self._began: dict[object, float] = {}  # when each short call to the disk began that is running in a thread
+        self._waits: dict[trio.CancelScope, None] = {}  # of the tasks that wait for a thread
         self._damaged_at: deque[float] = deque(maxlen=limits.damages_per_minute_max)
         self._is_closed = False
         self._freeing = trio.Lock()  # holes are punched, and volumes removed, in turn
         self._users_count = 0  # calls under way that a close has to wait for
         self._unused = trio.lowlevel.ParkingLot()
-        directory.on_offline = world.on_loss
+        directory.on_offline = world.on_offline
         self._committer.start()
 
     async def close(self) -> None:
-        """Wait for the calls under way, then close. Later reads find nothing."""
+        """Wait for the calls under way, then close. Later reads find nothing. Files stay open if their disk hangs."""
         self._is_closed = True
         with trio.CancelScope(shield=True):
-            while self._users_count:
-                await self._unused.park()
-        await self._committer.stop()
-        with trio.CancelScope(shield=True):
+            began = self._world.monotonic()
+            while self._users_count or self._threads.borrowed_tokens or self._began:
+                is_hung = self.offline is not None and self.is_stalled()
+                if is_hung or self._world.monotonic() - began >= limits.disk_hung_seconds:
+                    self.directory.stop_serving("its disk does not answer")
+                    self._abandon_calls()
+                    log.error("blobs.left_open", folder=str(self.directory.folder), why=self.directory.failure)
+                    return
+                with trio.move_on_after(limits.disk_idle_look_seconds):
+                    await self._unused.park()
+            await self._committer.stop()
             await trio.to_thread.run_sync(self.directory.close)
+
+    def stalled_seconds(self) -> float:
+        """For how long the oldest read, write or probe has been waiting for the disk."""
+        began = list(self._began.values())
+        return self._world.monotonic() - min(began) if began else 0.0
+
+    def is_stalled(self) -> bool:
+        return bool(self._began) and self.stalled_seconds() >= limits.disk_stalled_seconds
+
+    def abandon_stalled_calls(self) -> None:
+        """If the disk hangs, let all who wait for it go on with Unavailable."""
+        if self.is_stalled():
+            self._abandon_calls()
+
+    def _abandon_calls(self) -> None:
+        for scope in self._waits:
+            scope.cancel()
+
+    async def probe(self) -> None:
+        self.is_probed = True
+        try:
+            with contextlib.suppress(Unavailable):  # it was closed, or hangs
+                await self._in_thread(self._timed, self.directory.probe, is_read=True)
+        finally:
+            self.is_probed = False
+
+    def _timed(self, function: Callable[[Unpack[Args]], T], *args: *Args) -> T:
+        call = object()
+        self._began[call] = self._world.monotonic()
+        try:
+            return function(*args)
+        finally:
+            del self._began[call]
 
     @property
     def offline(self) -> str | None:
@@ -122,19 +172,39 @@ class Depot:
         if self.directory.offline is not None:
             return set()
         try:
-            return await self._in_thread(lambda: set(self.directory.index.between(first, last)))
+            return await self._in_thread(lambda: set(self.directory.index.between(first, last)), is_read=True)
         except IndexLost as error:
             self.directory.lose_index(error)
-            return set()
+        except Unavailable:
+            if self.directory.offline is None:
+                raise
+        return set()
 
-    def has_room(self, wanted_bytes: int) -> bool:
-        return self.directory.offline is None and self.directory.space().has_room(wanted_bytes)
+    async def rows_of(self, edges: Sequence[tuple[Digest, Digest]]) -> list[tuple[BlobRef, bool]]:
+        """The blobs with a record in these ranges, and whether each is held; read in a thread. Raises Unavailable."""
+        rows = (row for first, last in edges for row in self.directory.index.records_between(first, last))
+        try:
+            return await self._in_thread(lambda: list(rows), is_read=True)
+        except IndexLost as error:
+            self.directory.lose_index(error)
+            raise
+
+    def has_room(self, wanted_bytes: int, copies_count: int = 1) -> bool:
+        """The configured capacity is that of the node, so it has to take all `copies_count` copies."""
+        if self.directory.offline is not None:
+            return False
+        space = self.directory.space()
+        is_allowed = space.spare_bytes is None or space.spare_bytes >= wanted_bytes * copies_count
+        return is_allowed and space.has_room(wanted_bytes)
 
     def room_bytes(self) -> int:
         return 0 if self.directory.offline is not None else max(0, self.directory.space().room_bytes)
 
     def is_writing(self, digest: Digest) -> bool:
         return self._committer.is_writing(digest)
+
+    def writing(self) -> Collection[Digest]:
+        return self._committer.writing()
 
     async def write(self, *blobs: NewBlob) -> None:
         """Make blobs durable here. Raises Unavailable."""
@@ -144,13 +214,18 @@ class Depot:
         for blob in blobs:
             self._verified.add(blob.digest, now)
 
-    async def read(self, digest: Digest, start: int, stop: int) -> Bytes | None:
-        """Return verified bytes, even if the directory is offline. Raises Damaged (and quarantines), Unavailable."""
+    async def read(self, digest: Digest, start: int, stop: int, seconds: float = math.inf) -> Bytes | None:
+        """Return verified bytes, even if the directory is offline.
+
+        Raises Damaged (and quarantines), Unavailable (also if the disk takes longer than `seconds`).
+        """
         place = None if self._is_closed else self.directory.index.find(digest)
         while place is not None:
             try:
-                return await self._read_at(digest, place, start, stop)
+                return await self._read_at(digest, place, start, stop, seconds)
             except Damaged as error:
+                if self._is_closed:
+                    return None
                 self._verified.discard(digest)
                 present = self.directory.index.record_of(digest)
                 if present == place:
@@ -164,19 +239,19 @@ class Depot:
         place = self.find(digest)
         if place is None:
             return False
-        await self._in_thread(self._reader.forget_cached, place)
+        await self._in_thread(self._reader.forget_cached, place, is_read=True)
         return await self.read(digest, 0, place.length) is not None
 
-    async def is_sound(self, digest: Digest) -> bool:
+    async def is_sound(self, digest: Digest, seconds: float = math.inf) -> bool:
         """True if the blob is held and was verified within 24 hours. Verifies it now if it was not."""
         if self.find(digest) is None:
             return False
         if not self._verified.holds(digest, self._world.monotonic()):
             try:
-                await self.read(digest, 0, limits.blob_bytes_max)
+                await self.read(digest, 0, limits.blob_bytes_max, seconds)
             except (Damaged, Unavailable):
                 return False
-        return self.find(digest) is not None
+        return self.find(digest) is not None and self.directory.is_present()
 
     def forget(self, digest: Digest) -> bool:
         """Delete a blob. Returns whether it was held."""
@@ -263,9 +338,21 @@ class Depot:
         if any(found):
             self._world.on_loss()
 
-    async def _in_thread(self, function: Callable[[Unpack[Args]], T], *args: *Args) -> T:
-        with self._in_use():
-            return await trio.to_thread.run_sync(function, *args, limiter=self._world.threads)
+    async def _in_thread(
+        self, function: Callable[[Unpack[Args]], T], *args: *Args, is_read: bool = False, seconds: float = math.inf
+    ) -> T:
+        """Raises Unavailable if it is abandoned. A cancelled caller leaves a read behind, and waits for all else."""
+        await trio.lowlevel.checkpoint_if_cancelled()
+        with self._in_use(), trio.move_on_after(seconds) as scope:
+            if self.offline is not None and self.is_stalled():
+                raise Unavailable(self.offline)
+            scope.shield = not is_read
+            self._waits[scope] = None
+            try:
+                return await trio.to_thread.run_sync(function, *args, limiter=self._threads, abandon_on_cancel=True)
+            finally:
+                del self._waits[scope]
+        raise Unavailable(f"the disk of {self.directory.folder} does not answer")
 
     @contextlib.contextmanager
     def _in_use(self) -> Iterator[None]:
@@ -301,12 +388,16 @@ class Depot:
             free_bytes=space.free_bytes,
             blobs_count=0 if directory.offline is not None else directory.index.blobs_count,
             is_writable=directory.offline is None and space.has_room(record_bytes(limits.blob_bytes_max)),
-            offline=directory.offline or "",
+            offline=directory.failure,
             damages_count=self.damages_count,
             unreadable_volumes_count=directory.unreadable_count,
             spare_bytes=space.spare_bytes,
             room_bytes=0 if directory.offline is not None else max(0, space.room_bytes),
             reclaimable_bytes=0 if directory.offline is not None else directory.reclaimable_bytes,
+            disk=self.disk,
+            is_leaving=self.is_leaving and directory.offline is None,
+            errors_count=directory.errors_count,
+            held_bytes=0 if directory.offline is not None else directory.index.held_bytes,
         )
 
     async def verify(self, volume: int, offset: int, bytes_max: int) -> Step:
@@ -340,7 +431,7 @@ class Depot:
         self._damaged_at.append(self._world.monotonic())
         where = {"folder": str(self.directory.folder), "volume": bad.place.volume, "offset": bad.place.offset}
         log.error("blobs.quarantined", blob=bad.digest.hex(), **where, why=str(bad.error))
-        self._world.on_damage(self)
+        self._world.on_damage(self, bad.digest)
         return True
 
     def damages_too_often(self) -> bool:
@@ -348,7 +439,7 @@ class Depot:
         found = self._damaged_at
         return len(found) == limits.damages_per_minute_max and found[-1] - found[0] < 60.0
 
-    async def _read_at(self, digest: Digest, place: Place, start: int, stop: int) -> Bytes:
+    async def _read_at(self, digest: Digest, place: Place, start: int, stop: int, seconds: float) -> Bytes:
         stop = min(stop, place.length)
         start = min(start, stop)
         data = None
@@ -358,7 +449,8 @@ class Depot:
             except Damaged:  # maybe only in the page cache: read it again from the disk
                 data = None
         if data is None:
-            data = await self._in_thread(self._reader.read_waiting, digest, place, start, stop)
+            read = partial(self._reader.read_waiting, digest, place, start, stop)
+            data = await self._in_thread(self._timed, read, is_read=True, seconds=seconds)
         if stop - start == place.length:
             self._verified.add(digest, self._world.monotonic())
         return data

@@ -7,6 +7,7 @@ records needs no free space.
 """
 
 import contextlib
+import errno
 import os
 import secrets
 import threading
@@ -21,7 +22,7 @@ import structlog
 from mys3d import limits
 from mys3d.blobs import opening, record, volume
 from mys3d.blobs.footprint import Footprint, Holes
-from mys3d.blobs.identity import Identity, claim
+from mys3d.blobs.identity import FILE, Identity, claim
 from mys3d.blobs.index import IndexLost, IndexStuck, NoRoom, Place, Position
 from mys3d.blobs.record import RecordHeader, VolumeHeader
 from mys3d.blobs.shelf import Shelf
@@ -60,9 +61,12 @@ class Directory:
 
         `expected` is the directory's id if it was used here before. Raises Unavailable, OSError.
         """
-        folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        if expected is None:
+            _create(folder)
         self.folder = folder
         self.offline: str | None = None  # None: in service
+        self.failure = ""  # the reason within `offline`
+        self.errors_count = 0
         self.is_index_lost = False  # True: it is offline because its index is broken
         self.is_index_stuck = False  # True: it is offline until it is reopened; nothing is broken
         self.on_offline: Callable[[], None] = _ignore  # called once, by any thread
@@ -80,6 +84,8 @@ class Directory:
         self.identity: Identity = claim(folder, cluster_id, expected)
         with contextlib.ExitStack() as undo:
             undo.callback(self._close_files)
+            self._identity_path = folder / FILE
+            self._device = os.stat(self._identity_path).st_dev
             # Volumes with an unreadable header. They are kept for manual recovery; their blobs count as missing.
             self.unreadable_count = opening.open_volumes(folder, self.identity, calls, self._volumes)
             self.index = opening.open_index(folder, self.identity, self._volumes)
@@ -201,6 +207,7 @@ class Directory:
             rest = list(blobs)
             while rest:
                 rows = self._append(rest)
+                self._check_present(volume.path_of(self.folder, rows[0][1].volume))
                 self._bury(self.index.add(rows, self._position()))
                 rest = rest[len(rows) :]
 
@@ -330,10 +337,44 @@ class Directory:
             self.take_offline(f"reading its free space: {error}")
             return Space(0, 0)
 
-    def take_offline(self, why: str, until: str = "its disk is repaired or replaced and this node restarted") -> None:
+    def probe(self) -> None:
+        """Go offline if the directory is gone, or its file system was shut down or made read-only.
+
+        Opening a file that is open already needs no access to the disk, so an idle one sleeps on.
+        """
+        try:
+            self._check_present()
+            os.close(os.open(self._identity_path, os.O_RDWR | os.O_CLOEXEC))
+        except OSError as error:
+            if error.errno not in (*volume.SCARCE, *volume.FULL, errno.EACCES, errno.EPERM):  # these prove nothing
+                self.take_offline(str(error))
+
+    def is_present(self) -> bool:
+        """False, and offline, if the directory was deleted or unmounted: its open files would still work."""
+        try:
+            self._check_present()
+        except OSError as error:
+            self.take_offline(str(error))
+        return self.offline is None
+
+    def _check_present(self, *others: Path) -> None:
+        found = os.stat(self._identity_path)
+        if (found.st_dev, found.st_ino) != (self._device, os.fstat(self.identity.lock_fd).st_ino):
+            raise OSError(errno.ESTALE, f"another directory is at {self.folder} now")
+        for path in others:
+            os.stat(path)
+
+    def take_offline(self, why: str) -> None:
+        """Count an error of the disk, and leave the service."""
+        self.errors_count += 1
         if self.offline is None:
-            self.offline = f"{self.folder} is offline until {until}: {why}"
             log.error("blobs.offline", folder=str(self.folder), why=why)
+            self.stop_serving(why)
+
+    def stop_serving(self, why: str) -> None:
+        if self.offline is None:
+            self.failure = why
+            self.offline = f"{self.folder} is offline: {why}"
             self.on_offline()
 
     def lose_index(self, error: IndexLost) -> None:
@@ -341,7 +382,7 @@ class Directory:
         if self.offline is None:
             self.is_index_stuck = isinstance(error, IndexStuck)
             self.is_index_lost = not self.is_index_stuck
-            self.take_offline(str(error), "it is opened again, in a few seconds")
+            self.take_offline(f"{error}; it is opened again in a few seconds")
 
     def close(self) -> None:
         """Close everything. Preallocated space is released, so that the next open has no tail to search."""
@@ -413,6 +454,14 @@ class Directory:
     def _close_files(self) -> None:
         self._volumes.close()
         self.identity.release()
+
+
+def _create(folder: Path) -> None:
+    """Create a directory and those around it, durably. Raises OSError."""
+    new = [place for place in (folder, *folder.parents) if not place.exists()]
+    folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+    for place in new:
+        sync_folder(place.parent)
 
 
 def _ignore() -> None:

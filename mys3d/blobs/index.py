@@ -192,6 +192,12 @@ class Index:
             if not PLACE.unpack(row)[3] & QUARANTINED:
                 yield Digest(key[1:])
 
+    def records_between(self, first: Digest, last: Digest) -> Iterator[tuple[BlobRef, bool]]:
+        """The blobs with a record from `first` to `last`, and whether each is held."""
+        for key, row in self._scan(BLOB + first, BLOB + last + b"\x00"):
+            _, _, length, flags, _ = PLACE.unpack(row)
+            yield BlobRef(Digest(key[1:]), length), not flags & QUARANTINED
+
     def within(self, volume: int, stretches: Sequence[tuple[int, int]]) -> list[tuple[Digest, Place]]:
         """The held blobs whose records begin in one of the given ranges of a volume. Scans the whole index."""
         if not stretches:

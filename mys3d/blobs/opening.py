@@ -91,6 +91,13 @@ def recover(index: Index, volumes: Shelf) -> Recovered:
     return Recovered(records_count, gaps_count)
 
 
+def delete_all(folder: Path) -> None:
+    """Delete the volumes and the index of a closed directory. Raises OSError."""
+    for path in volume.list_volumes(folder):
+        path.unlink()
+    remove(folder / _INDEX)
+
+
 class _Rows:
     """Writes the rows of one volume to the index in batches."""
 

@@ -1,34 +1,68 @@
-"""Choose the directory of each blob on a node, and remove duplicate copies.        Floor: blobs (driver).
+"""Choose the disks of each blob on a node.        Floor: blobs (pure).
 
-Law: the order depends only on the digest and the directories' ids and weights, so adding or removing a directory moves
-only its own share. A copy is removed only if another one in service on this node was verified, and its touch is kept.
-Duplicates exist after a disk returns whose blobs were meanwhile fetched into the other directories.
+Law: the order depends only on the digest and the directories' ids and weights, so adding or removing one of equal disks
+moves only its own share. Copies go to different disks, and the weights let unequal disks fill together.
 Source: Thaler & Ravishankar 1998, rendezvous hashing; weights as in Schindelhauer & Schomaker 2005: the score of a
-candidate is -weight / ln(uniform hash).
+candidate is -weight / ln(uniform hash). For several copies this is exponential order sampling (Rosén 1997): a disk that
+should hold the part p of all blobs gets the weight -ln(1 - p).
 """
 
 import math
 from collections import Counter
-from collections.abc import Sequence
-from typing import Final
+from collections.abc import Callable, Sequence
+from typing import Final, Protocol, TypeVar
 
-import trio
 from blake3 import blake3
 
-from mys3d.blobs.depot import Depot
-from mys3d.blobs.freshness import Touches
 from mys3d.model.digest import DIGEST_BYTES, Digest
-from mys3d.model.names import GcEpoch, Partition
+from mys3d.model.names import Partition
+from mys3d.placement import usable_bytes
 
 _SPAN: Final = 2.0**64
+_UNIT: Final = 1e12  # weights are whole numbers
+_CERTAIN: Final = 1e9  # in place of infinity, for a disk that should hold every blob
+
+
+class OnDisk(Protocol):
+    @property
+    def disk(self) -> str: ...
+
+
+D = TypeVar("D", bound=OnDisk)
+
+
+def weights_of(directories: Sequence[tuple[str, int]], copies_count: int) -> list[int]:
+    """The weights for `ordered` of directories, each given by its disk and its size in bytes."""
+    disks: Counter[str] = Counter()
+    for disk, size in directories:
+        disks[disk] += size
+    usable = usable_bytes(list(disks.values()), copies_count)
+    if copies_count == 1 or usable == 0:
+        return [size for _, size in directories]
+    rates = {disk: -math.log1p(-size / usable) if size < usable else _CERTAIN for disk, size in disks.items()}
+    return [int(_UNIT * rates[disk] * size / max(1, disks[disk])) for disk, size in directories]
 
 
 def ordered(digest: Digest, candidates: Sequence[tuple[bytes, int]]) -> list[int]:
-    """The positions of `candidates`, each a directory id and a weight in bytes, best first."""
+    """The positions of `candidates`, each a directory id and a weight, best first."""
     if len(candidates) == 1:
         return [0]
     scores = [_score(digest, directory_id, weight) for directory_id, weight in candidates]
     return sorted(range(len(candidates)), key=lambda position: (-scores[position], candidates[position][0]))
+
+
+def choose(order: Sequence[D], count: int, *tests: Callable[[D], bool]) -> list[D]:
+    """Up to `count` directories on different disks: the first that pass the first test, then the next, and so on."""
+    chosen: dict[str, D] = {}
+    for test in tests:
+        for each in order:
+            if len(chosen) < count and each.disk not in chosen and test(each):
+                chosen[each.disk] = each
+    return list(chosen.values())
+
+
+def disks_count(directories: Sequence[OnDisk]) -> int:
+    return len({each.disk for each in directories})
 
 
 def _score(digest: Digest, directory_id: bytes, weight: int) -> float:
@@ -36,37 +70,7 @@ def _score(digest: Digest, directory_id: bytes, weight: int) -> float:
     return -max(1, weight) / math.log((number + 0.5) / (_SPAN + 1))
 
 
-async def drop_doubles(depots: Sequence[Depot], touches: Touches, partition: Partition) -> int:
-    """Keep one copy of each blob of a partition, where a put would write it. Return how many were removed."""
-    serving = [depot for depot in depots if depot.offline is None]
-    counts: Counter[Digest] = Counter()
-    for depot in serving:
-        counts.update(await depot.held_of(*edges_of(partition)))
-    dropped_count = 0
-    for digest in [digest for digest, count in counts.items() if count > 1]:
-        dropped_count += await _keep_one(digest, serving, touches)
-        await trio.lowlevel.checkpoint()
-    return dropped_count
-
-
 def edges_of(partition: Partition) -> tuple[Digest, Digest]:
     """The first and the last digest of a partition."""
     first, rest = partition << 8 * DIGEST_BYTES - 10, (1 << 8 * DIGEST_BYTES - 10) - 1
     return Digest(first.to_bytes(DIGEST_BYTES, "big")), Digest((first | rest).to_bytes(DIGEST_BYTES, "big"))
-
-
-async def _keep_one(digest: Digest, depots: Sequence[Depot], touches: Touches) -> int:
-    order = [depots[position] for position in ordered(digest, [(depot.id, depot.weight) for depot in depots])]
-    for kept in order:
-        if await kept.is_sound(digest):
-            break
-    else:
-        return 0
-    dropped_count = 0
-    for depot in order:  # no await from here on, so the verified copy is still held
-        place = depot.find(digest)
-        if depot is kept or place is None or kept.find(digest) is None or depot.is_writing(digest):
-            continue
-        touches.touch(digest, GcEpoch(place.touch))
-        dropped_count += depot.forget(digest)
-    return dropped_count

@@ -26,7 +26,7 @@ class BlobsFolder(NamedTuple):
     """A directory for blobs."""
 
     path: Path
-    capacity_bytes: int | None  # None: the size of its file system
+    capacity_bytes: int | None = None  # None: the size of its file system
 
     def __str__(self) -> str:
         return str(self.path) if self.capacity_bytes is None else f"{self.path}={self.capacity_bytes}"

@@ -6,6 +6,7 @@ upload, a preallocated volume or a rebalance forecasts nothing. The hourly sampl
 
 import math
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
@@ -18,6 +19,7 @@ from mys3d.duties.duty import Duty
 from mys3d.duties.scrub import Load, Save
 from mys3d.duties.warnings import own_name, time_of
 from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.placement import usable_bytes
 from mys3d.ports import DirectoryUsage, DiskUsage, Ports
 from mys3d.registry import queries
 
@@ -39,8 +41,12 @@ log = structlog.get_logger("mys3d.duties")
 
 
 def room_bytes(disk: DiskUsage) -> int:
-    """Bytes of blobs that a node can still take. Directories on the same file system share its space."""
-    return sum(each.room_bytes for each in file_systems(disk))
+    """Bytes of blobs that a node can still take, with their copies. Directories on one file system share its space."""
+    rooms: Counter[str] = Counter()
+    for each in file_systems(disk):
+        rooms[each.disk or each.path] += each.room_bytes
+    allowed = [each.spare_bytes // disk.copies_count for each in disk.directories if each.spare_bytes is not None]
+    return max(0, min([usable_bytes(list(rooms.values()), disk.copies_count), *allowed]))
 
 
 def file_systems(disk: DiskUsage) -> list[DirectoryUsage]:

@@ -80,6 +80,28 @@ journal_reserve_bytes_max: Final = 256 * MIB  # ... and this much earlier where 
 journal_reserve_divisor: Final = 16  # of a small disk no more than this part of it
 disk_floor_divisor: Final = 4  # compaction leaves this part of the whole reserve to journal, registry and index
 
+# --- The disks of one node --------------------------------------------------------------------------------------
+disk_copies_max: Final = 3  # of a blob on one node: a single machine that survives two failures
+disk_probe_seconds: Final = 2.0  # between two checks that a directory is still there; they need no access to its disk
+disk_stalled_seconds: Final = 2.0  # a read or write that takes longer is also given to another disk
+disk_stalled_look_seconds: Final = 0.5  # how late a waiting write notices that
+disk_hung_seconds: Final = 30.0  # a disk that takes longer while others work has failed; Linux waits as long for SCSI
+disk_idle_look_seconds: Final = 0.02  # between two looks whether abandoned calls to a disk have ended
+directories_removed_max: Final = 256  # paths that a node remembers not to use, although they may be configured
+rebalance_room_percent: Final = 2  # of a disk that must be free for blobs to be moved there for balance
+disk_compare_blobs: Final = 4_000  # rows that one comparison of the disks reads, or one partition: 30 ms in threads
+disk_copy_blobs_max: Final = 128  # copied between disks at once: small ones share syncs ...
+disk_copy_bytes_max: Final = 8 * MIB  # ... and a put waits for this much at most
+disk_copy_rest_factor: Final = 1  # while there are requests, making lacking copies rests this much longer than it works
+disk_move_rest_factor: Final = 3  # ... and rebalancing
+disk_rest_seconds_max: Final = 2.0  # ... but at most this long
+disk_retry_seconds_min: Final = (
+    1.0  # until copies are tried again that could not be made, moved or dropped; doubling ...
+)
+disk_retry_seconds_max: Final = 60.0  # ... up to this ...
+disk_retry_rest_factor: Final = 10  # ... or to this much longer than the attempt took, up to an hour
+disk_retry_rest_seconds_max: Final = 3600.0
+
 # --- Placement --------------------------------------------------------------------------------------------------
 partitions_count: Final = 1024
 replicas_max: Final = 3

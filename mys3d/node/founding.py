@@ -11,6 +11,7 @@ from typing import Final
 
 import structlog
 
+from mys3d.blobs import roster
 from mys3d.blobs.identity import cluster_of
 from mys3d.config import NodeConfig, write_remembered
 from mys3d.engine.admission import Description
@@ -30,7 +31,7 @@ _ROWS: Final = ("GENERATION", "CURRENT")  # what names the rows, and what did be
 BEGUN_NAME: Final = "begun"
 JOURNAL_NAME: Final = "journal"
 REFOUNDING_NAME: Final = "refounding"  # here is what a restore or recover has not finished
-ROSTER_NAME: Final = "directories.json"
+ROSTER_NAME: Final = roster.NAME
 _EVERYWHERE: Final = {"0.0.0.0", "::", ""}
 
 

@@ -35,6 +35,7 @@ from mys3d.duties.alerts import QUESTION, Alerts
 from mys3d.duties.carrier import CarriedBodies
 from mys3d.duties.comparison import Comparison
 from mys3d.duties.counting import counting
+from mys3d.duties.disk_copies import DiskCopying
 from mys3d.duties.duty import Duty, run_duties
 from mys3d.duties.events import Events
 from mys3d.duties.filling import Filling
@@ -159,7 +160,7 @@ class Node:
         )
 
         # Ports
-        bare = Ports(identity.node, self.consensus, blobs, self.network, clock, entropy)
+        bare = Ports(identity.node, self.consensus, blobs, self.network, clock, entropy, disks=blobs.disks)
         self.carried = CarriedBodies(bare)
         self.placing = Placing(bare, metadata.keeper, metadata.mirrors)
         bare = replace(bare, carrier=self.carried, mirrors=self.placing.report)
@@ -214,6 +215,7 @@ class Node:
             *self.missing.duties,
             self.carried.duty,
             self.placing.duty,
+            DiskCopying(self.ports, self.missing).duty,
             self.scrub.duty,
             full_nodes(self.ports),
             *Membership(self.ports, self.missing).duties,

@@ -14,7 +14,7 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs.space import measure_beside
-from mys3d.blobs.store import BlobStore, Folder
+from mys3d.blobs.store import BlobStore
 from mys3d.blobs.volume import SCARCE
 from mys3d.config import NodeConfig
 from mys3d.consensus.consensus import StoreAhead
@@ -130,11 +130,14 @@ async def _lived(config: NodeConfig, stop: trio.Event, on_ready: Ready | None) -
 
 
 def _blobs_of(metadata: Metadata) -> BlobStore:
-    config = metadata.config
+    config, listed = metadata.config, metadata.keeper.listed
     return BlobStore(
-        [Folder(path, capacity) for path, capacity in config.blobs],
+        config.blobs,
         metadata.identity.cluster_id,
-        roster=config.data / founding.ROSTER_NAME,
+        roster=metadata.keeper,
+        data=config.data if listed is None else None,  # with mirrors, the data directory may be an empty mount point
+        copies_count=1 if listed is None else listed.copies_count,
+        mirrors_count=1 if listed is None else len(listed.mirrors),
         space=measure_beside([config.data, config.registry_path]),
         volumes_open_max=descriptors.volumes(),
         capacity_bytes=config.capacity_bytes,

@@ -11,12 +11,12 @@ from pathlib import Path
 import trio
 
 from mys3d.blobs.space import measure_beside
-from mys3d.blobs.store import BlobStore, Folder
+from mys3d.blobs.store import BlobStore
 from mys3d.config import NodeConfig
 from mys3d.consensus.store import RocksStore
+from mys3d.durable import Folder
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch
-from mys3d.node import founding
 from mys3d.peers.identity import Identity
 from mys3d.registry.transaction import Reader
 
@@ -26,9 +26,8 @@ _TOUCH = GcEpoch(0)
 
 def store_of(config: NodeConfig, identity: Identity) -> BlobStore:
     """The blobs of this node; to be entered in a Trio loop. Raises Unavailable then."""
-    folders = [Folder(path, capacity) for path, capacity in config.blobs]
     space = measure_beside([config.data, config.registry_path])
-    return BlobStore(folders, identity.cluster_id, roster=config.data / founding.ROSTER_NAME, space=space)
+    return BlobStore(config.blobs, identity.cluster_id, roster=Folder(config.data), data=config.data, space=space)
 
 
 async def keep(blobs: BlobStore, found: Iterable[tuple[BlobRef, bytes]]) -> None:

@@ -85,6 +85,7 @@ class DiskCopies:
     bytes_lacking: int = 0  # of the copies that they lack
     bytes_moving: int = 0  # still to be moved between disks, to rebalance or to empty one
     obstacle: str = ""  # why copies cannot be made or moved now
+    is_stuck: bool = False  # the obstacle is a failed attempt, and not a wait that ends by itself
 
 
 @dataclass(frozen=True, slots=True)

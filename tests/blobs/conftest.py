@@ -14,6 +14,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.footprint import Holes
@@ -23,6 +24,7 @@ from mys3d.blobs.volume import DiskCalls, punch_hole
 from mys3d.limits import MIB
 from mys3d.model.digest import Digest, digest_of
 from mys3d.ports import Buffer
+from tests.blobs.machine import Machine
 
 CLUSTER = b"cluster of tests"
 
@@ -216,3 +218,10 @@ def kill_writer() -> Callable[..., list[bytes]]:
 
     `salt` makes the bytes of one run differ from those of another."""
     return _kill_writer
+
+
+@pytest.fixture
+def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
+    for name in ("disk_probe_seconds", "disk_stalled_look_seconds", "disk_idle_look_seconds"):
+        monkeypatch.setattr(limits, name, 0.002)
+    return Machine(tmp_path)

@@ -11,7 +11,7 @@ import pytest
 import trio
 import trio.testing
 
-from mys3d import limits
+from mys3d import durable, limits
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
@@ -50,7 +50,9 @@ def open_several(tmp_path: Path, disks: Disks) -> Open:
     def make(names: Sequence[str] = "ab", capacities: Sequence[int | None] = (None,) * 9) -> BlobStore:
         (tmp_path / "data").mkdir(exist_ok=True)
         folders = [Folder(tmp_path / "mnt" / name, size) for name, size in zip(names, capacities, strict=False)]
-        return BlobStore(folders, CLUSTER, space=disks.space, roster=tmp_path / "data" / "directories.json")
+        return BlobStore(
+            folders, CLUSTER, space=disks.space, roster=durable.Folder(tmp_path / "data"), data=tmp_path / "data"
+        )
 
     return make
 
@@ -222,7 +224,7 @@ async def test_a_damaged_copy_does_not_hide_a_good_one_in_another_directory(
         await blobs.put(name, [data], EPOCH)
     async with open_several("b") as blobs:
         await blobs.put(name, [data], EPOCH)
-    async with open_several("ab") as blobs:
+    async with open_several("ab", [GIB, 1]) as blobs:  # the heavier one is read first
         rot(blobs, name)
         assert await blobs.read(name, 0, 100) == data
         assert blobs.holds(name)
@@ -257,7 +259,7 @@ async def test_a_missing_mount_is_out_of_service_and_not_filled(
         async with open_several() as blobs:
             assert 0 < sum(blobs.holds(name) for name in names) < 40
             assert [bool(each.offline) for each in blobs.usage().directories] == [False, True]
-            assert "mount its disk" in blobs.usage().directories[1].offline
+            assert "not mounted" in blobs.usage().directories[1].offline
             await fill(blobs, blob, 10, first=100)
     assert not any(disk.iterdir())
     disk.rmdir()
@@ -280,15 +282,24 @@ async def test_a_node_without_any_of_its_disks_starts_and_holds_nothing(
             await blobs.put(*blob_of(blob, 1), EPOCH)
 
 
-async def test_swapped_disks_are_refused(open_several: Open, tmp_path: Path) -> None:
-    async with open_several():
-        pass
+async def test_swapped_disks_are_recognised(open_several: Open, tmp_path: Path, blob: Build) -> None:
+    async with open_several() as blobs:
+        names = await fill(blobs, blob, 10)
     for source, target in [("a", "x"), ("b", "a"), ("x", "b")]:
         (tmp_path / "mnt" / source).rename(tmp_path / "mnt" / target)
-    with pytest.raises(Unavailable, match="right disk"):
-        async with open_several():
-            pass
-    async with open_several("x"):  # directories opened before the refusal were closed
+    async with open_several() as blobs:
+        assert all(map(blobs.holds, names))
+        assert [each.offline for each in blobs.usage().directories] == ["", ""]
+
+
+async def test_a_directory_that_another_store_has_open_stops_the_start(open_several: Open) -> None:
+    async with open_several():
+        pass
+    async with open_several("b"):
+        with pytest.raises(Unavailable, match="another process"):
+            async with open_several("ab"):
+                pass
+    async with open_several("a"):  # directories opened before the refusal were closed
         pass
 
 
@@ -365,7 +376,9 @@ async def test_damage_read_from_an_offline_directory_is_not_marked_there(
 
 async def test_a_roster_that_cannot_be_written_stops_the_start(tmp_path: Path, disks: Disks) -> None:
     with pytest.raises(Unavailable, match="cannot be written"):
-        async with BlobStore([Folder(tmp_path / "a")], CLUSTER, space=disks.space, roster=tmp_path / "no" / "r.json"):
+        async with BlobStore(
+            [Folder(tmp_path / "a")], CLUSTER, space=disks.space, roster=durable.Folder(tmp_path / "no")
+        ):
             pass
     async with BlobStore([Folder(tmp_path / "a")], CLUSTER, space=disks.space):  # it was closed again
         pass
@@ -400,7 +413,9 @@ async def test_a_wiped_directory_is_created_again_even_if_the_first_start_is_int
     folder = Folder(tmp_path / "data" / "blobs")
 
     def store() -> BlobStore:
-        return BlobStore([folder], CLUSTER, space=disks.space, roster=tmp_path / "data" / "directories.json")
+        return BlobStore(
+            [folder], CLUSTER, space=disks.space, roster=durable.Folder(tmp_path / "data"), data=tmp_path / "data"
+        )
 
     def end(*_: object) -> None:
         raise OSError(errno.EIO, "the power went")

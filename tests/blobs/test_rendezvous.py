@@ -1,26 +1,17 @@
-"""The choice of a directory by weight, and the removal of duplicate copies."""
+"""The choice of disks by weight."""
 
-from collections.abc import Callable, Sequence
-from pathlib import Path
+from typing import NamedTuple
 
 import pytest
-import trio
-from trio.testing import MockClock
 
-from mys3d import limits
-from mys3d.blobs.rendezvous import drop_doubles, edges_of, ordered
-from mys3d.blobs.space import Space
-from mys3d.blobs.store import BlobStore, Folder
-from mys3d.limits import MIB, TIB
-from mys3d.model.digest import Digest, digest_of, partition_of
-from mys3d.model.names import GcEpoch, Partition
+from mys3d.blobs.rendezvous import choose, edges_of, ordered, weights_of
+from mys3d.limits import TIB
+from mys3d.model.digest import digest_of, partition_of
+from mys3d.model.names import Partition
+from mys3d.placement import usable_bytes
 
 A, B, C = b"a" * 16, b"b" * 16, b"c" * 16
 NAMES = [digest_of(b"%d" % number) for number in range(20_000)]
-Build = Callable[..., tuple[Digest, bytes]]
-Open = Callable[[str], BlobStore]
-EPOCH = GcEpoch(4)
-COUNT = 40
 
 
 def firsts(candidates: list[tuple[bytes, int]]) -> list[bytes]:
@@ -52,27 +43,7 @@ def test_a_directory_of_weight_zero_is_the_last_choice() -> None:
     assert firsts([(A, 0), (B, TIB)]).count(A) == 0
 
 
-@pytest.fixture
-def open_several(tmp_path: Path) -> Open:
-    def make(names: str) -> BlobStore:
-        folders = [Folder(tmp_path / name) for name in names]
-        space = lambda folder: Space(512 * MIB, 300 * MIB, ord(folder.name[0]))  # noqa: E731
-        return BlobStore(folders, b"cluster of tests", space=space)
-
-    return make
-
-
-async def fill(blobs: BlobStore, blob: Build, touch: GcEpoch) -> None:
-    for seed in range(COUNT):
-        await blobs.put(blob(seed)[0], [blob(seed)[1]], touch)
-
-
-async def thin_out(blobs: BlobStore) -> int:
-    numbers: Sequence[Partition] = [Partition(number) for number in range(limits.partitions_count)]
-    return sum([await drop_doubles(blobs.depots, blobs._touches, number) for number in numbers])
-
-
-def test_the_edges_of_a_partition_are_its_own(blob: Build) -> None:
+def test_the_edges_of_a_partition_are_its_own() -> None:
     for number in (0, 1, 511, 1023):
         first, last = edges_of(Partition(number))
         assert partition_of(first) == partition_of(last) == number
@@ -80,64 +51,38 @@ def test_the_edges_of_a_partition_are_its_own(blob: Build) -> None:
     assert edges_of(Partition(1023))[1] == b"\xff" * 32
 
 
-async def test_one_copy_of_each_stays_where_a_put_would_write_it(open_several: Open, blob: Build) -> None:
-    for name in "ab":
-        async with open_several(name) as blobs:
-            await fill(blobs, blob, EPOCH)
-    async with open_several("ab") as blobs:
-        assert blobs.usage().blobs_count == 2 * COUNT
-        assert await thin_out(blobs) == COUNT
-        assert blobs.usage().blobs_count == COUNT
-        for seed in range(COUNT):
-            name, data = blob(seed)
-            assert await blobs.read(name, 0, len(data)) == data
-            assert blobs._in_order(name)[0].find(name) is not None
-        assert await thin_out(blobs) == 0
+class Place(NamedTuple):
+    number: int
+    disk: str
 
 
-async def test_a_damaged_copy_is_never_the_one_that_is_kept(
-    open_several: Open, blob: Build, rot: Callable[[BlobStore, Digest], None]
-) -> None:
-    for name in "ab":
-        async with open_several(name) as blobs:
-            await fill(blobs, blob, EPOCH)
-    async with open_several("ab") as blobs:
-        for seed in range(COUNT):
-            rot(blobs, blob(seed)[0])  # in the first directory
-        await thin_out(blobs)
-        for seed in range(COUNT):
-            name, data = blob(seed)
-            assert await blobs.read(name, 0, len(data)) == data
+def test_copies_go_to_different_disks_and_later_tests_only_fill_up() -> None:
+    order = [Place(number, disk) for number, disk in enumerate("aabcd")]
+    assert [each.number for each in choose(order, 3, bool)] == [0, 2, 3]
+    assert [each.number for each in choose(order, 3, lambda each: each.number in (1, 4), bool)] == [1, 4, 2]
 
 
-async def test_the_newer_touch_is_kept_whichever_copy_is_removed(open_several: Open, blob: Build) -> None:
-    for name, touch in (("a", 7), ("b", 8)):
-        async with open_several(name) as blobs:
-            await fill(blobs, blob, GcEpoch(touch))
-    async with open_several("ab") as blobs:
-        assert await thin_out(blobs) == COUNT
-        assert {blobs.touched(blob(seed)[0]) for seed in range(COUNT)} == {8}
+@pytest.mark.parametrize(
+    ("sizes", "copies"),
+    [([1, 1, 2], 2), ([1, 8], 2), ([2, 3, 4], 2), ([2, 2, 2, 5], 2), ([1, 2, 3, 4], 3), ([1, 1, 2, 4, 4, 8], 3)],
+)
+def test_unequal_disks_are_filled_almost_completely(sizes: list[int], copies: int) -> None:
+    usable = usable_bytes([size * TIB for size in sizes], copies)
+    rooms = [size * TIB * 2000 // usable for size in sizes]  # in blobs, of which 2,000 fit at best
+    places = [Place(number, str(number)) for number in range(len(sizes))]
+    weights = weights_of([(each.disk, sizes[each.number] * TIB) for each in places], copies)
+    candidates = [(bytes([number]) * 16, weight) for number, weight in enumerate(weights)]
+    stored_count = 0
+    for name in NAMES:
+        chosen = choose([places[at] for at in ordered(name, candidates)], copies, lambda each: rooms[each.number] > 0)
+        if len(chosen) < copies:
+            break
+        stored_count += 1
+        for each in chosen:
+            rooms[each.number] -= 1
+    assert 0.97 * 2000 <= stored_count <= 2000
 
 
-async def test_a_copy_in_an_offline_directory_does_not_count(open_several: Open, blob: Build) -> None:
-    for name in "ab":
-        async with open_several(name) as blobs:
-            await fill(blobs, blob, EPOCH)
-    async with open_several("ab") as blobs:
-        blobs.depots[0].directory.take_offline("for the test")
-        assert await thin_out(blobs) == 0
-        assert all(blobs.holds(blob(seed)[0]) for seed in range(COUNT))
-
-
-async def test_the_store_removes_duplicates_once_by_itself(
-    open_several: Open, blob: Build, autojump_clock: MockClock
-) -> None:
-    for name in "ab":
-        async with open_several(name) as blobs:
-            await fill(blobs, blob, EPOCH)
-    async with open_several("ab") as blobs, trio.open_nursery() as nursery:
-        autojump_clock.autojump_threshold = 0.002  # wait for the threads before the clock jumps
-        nursery.start_soon(blobs.maintain)
-        while blobs.usage().blobs_count > COUNT:  # noqa: ASYNC110
-            await trio.sleep(60.0)
-        nursery.cancel_scope.cancel()
+def test_directories_on_one_disk_share_its_weight() -> None:
+    first, second, third, fourth = weights_of([("a", TIB), ("a", TIB), ("b", 2 * TIB), ("c", 2 * TIB)], 2)
+    assert first == second == pytest.approx(third / 2) == pytest.approx(fourth / 2)

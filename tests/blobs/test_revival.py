@@ -81,7 +81,7 @@ async def test_no_touch_counts_as_old_after_its_row_was_lost(open_store: Open, b
         await blobs.put(blob(1)[0], [blob(1)[1]], EPOCH)
         break_index(blobs.depots[0].directory)
         assert not blobs.holds(blob(1)[0])
-        await blobs._revive(blobs.depots[0])
+        await blobs._depots.reopen_some()
         assert blobs.holds(blob(1)[0])
         assert blobs.touched(blob(1)[0]) == EPOCH
 
@@ -126,7 +126,7 @@ async def test_a_directory_whose_index_cannot_be_rebuilt_stays_out_of_service(
         for path in blobs.depots[0].directory.folder.glob("*.volume"):
             path.rename(path.with_suffix(".away"))
             path.mkdir()
-        await blobs._revive(blobs.depots[0])
+        await blobs._depots.reopen_some()
         assert blobs.depots == []
         assert "directory" in blobs.usage().directories[0].offline
         assert await blobs.read(name, 0, 10) is None
@@ -147,7 +147,7 @@ async def test_a_close_waits_for_calls_under_way_and_later_reads_find_nothing(
             await trio.testing.wait_all_tasks_blocked()
             assert await depot.read(name, 0, 10) is None
             assert depot.directory.index.find(name) is not None  # not closed yet
-        blobs.depots = []
+        blobs._depots.each = []
         await trio.testing.wait_all_tasks_blocked()
         with pytest.raises(Unavailable, match="is closed"):
             await depot._in_thread(int)

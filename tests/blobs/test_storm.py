@@ -4,6 +4,7 @@ Puts, deletions, damage, failures, missing mounts, lost indexes, compactions, du
 blob on a disk in service is held and read correctly, and no wrong byte is ever read.
 """
 
+import contextlib
 import shutil
 from collections.abc import Callable
 from pathlib import Path
@@ -11,10 +12,9 @@ from random import Random
 
 import pytest
 
-from mys3d import limits
+from mys3d import durable, limits
 from mys3d.blobs import record
 from mys3d.blobs.depot import Depot
-from mys3d.blobs.rendezvous import drop_doubles
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.errors import Damaged, Unavailable
@@ -43,7 +43,7 @@ class Storm:
 
     async def open(self) -> None:
         folders = [Folder(self.folder / "mnt" / name) for name in NAMES]
-        self.store = BlobStore(folders, bytes(16), space=self.space, roster=self.folder / "data" / "directories.json")
+        self.store = BlobStore(folders, bytes(16), space=self.space, roster=durable.Folder(self.folder / "data"))
         await self.store.__aenter__()
 
     async def close(self) -> None:
@@ -51,6 +51,9 @@ class Storm:
 
     def serving(self) -> dict[str, Depot]:
         return {depot.directory.folder.name: depot for depot in self.store.depots if depot.offline is None}
+
+    def holders(self, digest: Digest) -> set[str]:
+        return {name for name, depot in self.serving().items() if depot.find(digest) is not None}
 
     async def put(self) -> None:
         data = self.dice.randbytes(self.dice.choice(LENGTHS))
@@ -63,7 +66,7 @@ class Storm:
             assert not self.serving(), "a directory in service with room refused a blob"
             return
         self.bytes[digest] = data
-        holding = {name for name, depot in self.serving().items() if depot.find(digest) is not None}
+        holding = self.holders(digest)
         assert holding, "acknowledged, and held nowhere"
         fresh = await self.store.read(digest, 0, len(data))
         assert fresh == data
@@ -120,10 +123,15 @@ class Storm:
                 self.happened["removed"] = self.happened.get("removed", 0) + 1
 
     async def thin_out(self) -> None:
-        for partition in sorted({partition_of(digest) for digest in self.bytes}):
-            await drop_doubles(self.store.depots, self.store._touches, partition)
+        found = await self.store.disks.compare(sorted({partition_of(digest) for digest in self.bytes}))
+        before = {digest: self.holders(digest) for digest in self.sound}
+        with contextlib.suppress(Unavailable):  # the only copy of one was damaged
+            await self.store.disks.copy([each.blob for each in found if each.lacking_count])
+            await self.store.disks.tidy([each.blob for each in found if not each.lacking_count], EPOCH)
         for digest, names in self.sound.items():
-            left = {name for name, depot in self.serving().items() if depot.find(digest) is not None}
+            left = self.holders(digest)
+            if left != before[digest]:
+                names.update([name for name in sorted(left) if await self.is_right(name, digest)])
             assert left & names or not names & set(self.serving()), "the last good copy was removed"
             names -= set(self.serving()) - left
 

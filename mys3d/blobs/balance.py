@@ -1,0 +1,172 @@
+"""Compare the disks of a node, and copy, move and drop copies.        Floor: blobs (driver). Called by: blobs.disks.
+
+Law: a copy is dropped only in a step without an await in which the wanted number of others are held, verified, on
+different disks and not leaving. Its touch is kept. Blobs move for balance only while every directory is in service.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import trio
+
+from mys3d import limits
+from mys3d.blobs.depot import Depot
+from mys3d.blobs.depots import Depots, Lineup
+from mys3d.blobs.record import record_bytes
+from mys3d.blobs.rendezvous import choose, disks_count, edges_of
+from mys3d.blobs.writer import Job, Writer
+from mys3d.errors import Unavailable
+from mys3d.model.body import BlobRef
+from mys3d.model.digest import Digest, partition_of
+from mys3d.model.names import GcEpoch, Partition
+from mys3d.ports import Misplaced
+
+Rows = list[tuple[BlobRef, bool]]  # of one directory; False: the record is damaged
+
+
+@dataclass(frozen=True, slots=True)
+class _Room:
+    """Where copies may go at one moment. May be used by any thread."""
+
+    lineup: Lineup
+    roomy: Sequence[Depot]  # that take a copy which has no other place
+    ample: Sequence[Depot]  # that also take one for balance
+
+    def keepers(self, digest: Digest, holders: Sequence[Depot], count: int) -> list[Depot]:
+        """Up to `count` directories that should hold a blob. No copy moves within its disk."""
+        staying = [depot for depot in self.lineup.order(digest) if not depot.is_leaving]
+        held = {depot.disk: depot for depot in reversed(staying) if depot in holders}
+        order = [held.get(depot.disk, depot) for depot in staying]
+        return choose(order, count, lambda depot: depot in holders or depot in self.ample, self.roomy.__contains__)
+
+
+class Balance:
+    """As `compare`, `copy` and `tidy` of ports.Disks. One call at a time."""
+
+    def __init__(self, depots: Depots, writer: Writer) -> None:
+        self._depots: Final = depots
+        self._writer: Final = writer
+
+    async def compare(self, partitions: Sequence[Partition]) -> list[Misplaced]:
+        await self._wait_for_abandoned_writes(frozenset(partitions))
+        room, edges = self._room(), [edges_of(partition) for partition in partitions]
+        with self._writer.observing() as changed:
+            rows = {depot: await depot.rows_of(edges) for depot in room.lineup.serving}
+        found = await trio.to_thread.run_sync(_misplaced, room, rows)
+        return [each for each in found if not (each.lacking_count and each.blob.digest in changed)]
+
+    async def _wait_for_abandoned_writes(self, partitions: frozenset[Partition]) -> None:
+        """The writes of a cancelled put go on, and one of them may be refused."""
+        while True:
+            serving = self._depots.lineup().serving
+            if stalled := [depot for depot in serving if depot.is_stalled()]:
+                raise Unavailable(f"the disk of {stalled[0].directory.folder} does not answer")
+            writing = (digest for depot in serving for digest in depot.writing() if digest not in self._writer.busy)
+            if not any(partition_of(digest) in partitions for digest in writing):
+                return
+            await trio.sleep(limits.disk_idle_look_seconds)
+
+    def _room(self) -> _Room:
+        lineup, size = self._depots.lineup(), record_bytes(limits.blob_bytes_max)
+        rooms = {depot: depot.room_bytes() - size for depot in lineup.serving}
+        is_whole = len(lineup.serving) == len(self._depots.folders)  # else the blobs would soon move back
+        ample = [d for d, room in rooms.items() if room >= d.size_bytes * limits.rebalance_room_percent // 100]
+        return _Room(lineup, [depot for depot, room in rooms.items() if room >= 0], ample if is_whole else ())
+
+    async def copy(self, blobs: Sequence[BlobRef]) -> None:
+        writer, room = self._writer, self._room()
+        takers = [depot for depot in room.lineup.takers(writer.wanted()) if depot in room.roomy]
+        jobs: list[Job] = []
+        failures: list[Unavailable] = []
+        with writer.reserving([blob.digest for blob in blobs]):
+            for blob in blobs:
+                holders = list(writer.places(blob.digest))
+                if not 0 < disks_count(holders) < writer.wanted():
+                    continue
+                try:
+                    if disks_count([*holders, *takers]) == disks_count(holders):
+                        raise Unavailable("no other disk has free space for the lacking copies")
+                    if (data := await writer.read(blob.digest, holders)) is not None:
+                        jobs.append(Job(data, list(writer.places(blob.digest))))
+                except Unavailable as error:
+                    failures.append(error)
+            await writer.write(jobs)
+        if failures:
+            raise failures[0]
+
+    async def tidy(self, blobs: Sequence[BlobRef], touch_max: GcEpoch | None) -> None:
+        room = self._room()
+        plans: dict[Digest, list[Depot]] = {}
+        jobs: list[Job] = []
+        failures: list[Unavailable] = []
+        with self._writer.observing() as changed, self._writer.reserving([blob.digest for blob in blobs]):
+            for blob in blobs:
+                try:
+                    plans[blob.digest] = await self._prepare(blob.digest, room, touch_max, jobs)
+                except Unavailable as error:
+                    failures.append(error)
+            try:
+                await self._writer.write(jobs)
+            except Unavailable as error:
+                failures.append(error)
+            for digest, keepers in plans.items():
+                await trio.lowlevel.checkpoint()
+                is_verified = keepers == [depot for depot in keepers if await depot.is_sound(digest)]
+                if is_verified and digest not in changed:  # else a put may count on other copies
+                    self._drop_others(digest, keepers)
+        if failures:
+            raise failures[0]
+
+    async def _prepare(self, digest: Digest, room: _Room, touch_max: GcEpoch | None, jobs: list[Job]) -> list[Depot]:
+        """Return the directories that should hold a blob, and add the job that brings it there. Raises Unavailable."""
+        holders = list(self._writer.places(digest))
+        count = self._count_for(digest, touch_max)
+        keepers = room.keepers(digest, holders, count) if holders else []
+        if holders and len(keepers) < count:
+            raise Unavailable(f"a blob needs {count} disks, and {len(keepers)} that stay have free space for it")
+        done = [depot for depot in keepers if await depot.is_sound(digest)]
+        if len(done) < len(keepers) and (data := await self._writer.read(digest, [*done, *holders])) is not None:
+            jobs.append(Job(data, done, count, keepers))
+        return keepers
+
+    def _count_for(self, digest: Digest, touch_max: GcEpoch | None) -> int:
+        """On how many disks a blob has to stay."""
+        places, touches = self._writer.places(digest), self._depots.touches
+        touched = max([touches.epoch_of(digest), *(place.touch for place in places.values())])
+        is_old = touch_max is not None and touched <= touch_max and touches.remembers(GcEpoch(touch_max + 1))
+        return self._writer.wanted(1 if is_old else disks_count(list(places)))
+
+    def _drop_others(self, digest: Digest, keepers: Sequence[Depot]) -> None:
+        places = self._writer.places(digest)
+        kept = [depot for depot in keepers if depot in places and not depot.is_leaving]
+        if disks_count(kept) < max(len(keepers), self._writer.wanted()) or self._writer.is_writing(digest):
+            return
+        newest = max(place.touch for place in places.values())
+        if any(places[depot].touch < newest for depot in kept):
+            self._depots.touches.touch(digest, GcEpoch(newest))
+        for depot in self._depots.lineup().serving:
+            if depot not in kept:
+                depot.forget(digest)  # also a damaged record
+
+
+def _misplaced(room: _Room, rows: dict[Depot, Rows]) -> list[Misplaced]:
+    holders: dict[BlobRef, list[Depot]] = {}
+    damaged: set[Digest] = set()
+    for depot, own in rows.items():
+        for blob, is_held in own:
+            if is_held:
+                holders.setdefault(blob, []).append(depot)
+            else:
+                damaged.add(blob.digest)
+    found, wanted = list[Misplaced](), room.lineup.copies_count
+    for blob, depots in holders.items():
+        count = disks_count(depots)
+        if count < wanted:
+            found.append(Misplaced(blob, count, wanted - count, 0))
+            continue
+        moving = sum(depot not in depots for depot in room.keepers(blob.digest, depots, wanted))
+        moving = max(moving, wanted - disks_count([depot for depot in depots if not depot.is_leaving]))
+        if moving or len(depots) > wanted or blob.digest in damaged:
+            found.append(Misplaced(blob, count, 0, moving))
+    return found

@@ -1,0 +1,324 @@
+"""The directories of a node: which are in service, on which disks, and who hears of a change.        Floor: blobs.
+
+Called by: blobs.store, blobs.disks. Law: a directory that was used before never stops a start, and is never created
+again: it is out of service, and the others continue. Listeners hear of a loss before `usage` shows it.
+"""
+
+import contextlib
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+import structlog
+import trio
+
+from mys3d import devices, limits
+from mys3d.blobs.depot import Depot, World
+from mys3d.blobs.directory import Directory
+from mys3d.blobs.freshness import Touches
+from mys3d.blobs.identity import InUse
+from mys3d.blobs.index import IndexLost, IndexStuck, NoRoom
+from mys3d.blobs.rendezvous import disks_count, ordered, weights_of
+from mys3d.blobs.roster import Absent, Roster
+from mys3d.blobs.space import Space
+from mys3d.blobs.volume import SCARCE, DiskCalls
+from mys3d.config import BlobsFolder
+from mys3d.durable import Files
+from mys3d.errors import Unavailable
+from mys3d.model.digest import Digest, partition_of
+from mys3d.model.names import GcEpoch, Partition
+from mys3d.ports import DirectoryUsage, DiskUsage
+from mys3d.ports.disks import Suspicion
+
+log = structlog.get_logger("mys3d.blobs")
+
+
+@dataclass(frozen=True, slots=True)
+class Hardware:
+    """What a store asks of its machine. Tests replace it."""
+
+    calls: DiskCalls
+    space: Callable[[Path], Space]
+    disk_of: Callable[[Path], str]
+    monotonic: Callable[[], float]
+    volumes_open_max: int
+    capacity_bytes: int | None  # how much all directories together may hold; None: as much as fits on their disks
+
+
+@dataclass(frozen=True, slots=True)
+class Lineup:
+    """The directories in service at one moment. May be used by any thread."""
+
+    serving: tuple[Depot, ...]
+    disks_count: int
+    copies_count: int  # that the disks in service allow
+    candidates: tuple[tuple[bytes, int], ...]  # id and weight of each; one that is leaving comes last for every blob
+
+    def order(self, digest: Digest) -> list[Depot]:
+        return [self.serving[position] for position in ordered(digest, self.candidates)]
+
+    def takers(self, count: int) -> Sequence[Depot]:
+        """Those that get new blobs: one that is leaving only if the others are too few disks for `count` copies."""
+        staying = [depot for depot in self.serving if not depot.is_leaving]
+        return staying if disks_count(staying) >= count else self.serving
+
+
+class Depots:
+    """The open directories, and what is known of the others. Directories come and go only under `changing`."""
+
+    def __init__(self, cluster_id: bytes, hardware: Hardware, copies_count: int, mirrors_count: int) -> None:
+        self.each: list[Depot] = []  # open, in service or not
+        self.absent: Final[dict[Path, DirectoryUsage]] = {}  # directories that are not open, and why
+        self.folders: Final[dict[Path, BlobsFolder]] = {}  # of both kinds
+        self.roster = Roster(None)
+        self.hardware: Final = hardware
+        self.copies_count, self.mirrors_count = copies_count, mirrors_count
+        self.touches: Final = Touches()
+        self.newest_touch = GcEpoch(0)
+        self.changing: Final = trio.Lock()
+        self.suspicions_count = 0  # of those that may mean a lost copy
+        self.on_losses: Final[list[Callable[[], None]]] = []
+        self.on_changes: Final[list[Callable[[], None]]] = []
+        self.on_suspicions: Final[list[Suspicion]] = []
+        self.world: Final = World(
+            cluster_id, hardware.calls, self._space, hardware.monotonic, self._on_offline, self._notify, self._on_damage
+        )
+        self._lineup = Lineup((), 0, 1, ())
+        self._revived: Final[set[bytes]] = set()  # ids of directories whose index was rebuilt since the start
+        self._waiting: Final[dict[Path, bytes]] = {}  # absent ones that are opened once file descriptors are free
+
+    async def open(self, configured: Sequence[BlobsFolder], files: Files | None, data: Path | None) -> None:
+        """Raises Unavailable if a directory is in use by another process, or is new and foreign or unusable."""
+        self._token = trio.lowlevel.current_trio_token()
+        await trio.to_thread.run_sync(self._read_roster, configured, files)
+        for folder in self.folders.values():
+            try:
+                self.each.append(self._depot(await trio.to_thread.run_sync(self._open_first, folder.path, data)))
+            except (Absent, IndexLost, NoRoom) as error:
+                log.error("blobs.absent", folder=str(folder.path), why=str(error))
+                self._miss(folder.path, str(error))
+        present = {depot.directory.folder: depot.id for depot in self.each}
+        try:
+            await trio.to_thread.run_sync(self.roster.remember, present, list(self.absent))
+        except OSError as error:
+            raise Unavailable(f"the list of this node's directories cannot be written: {error}") from error
+        left = await trio.to_thread.run_sync(self.roster.folders, configured)
+        for path in [path for path in self.absent if all(folder.path != path for folder in left)]:
+            del self.absent[path], self.folders[path]  # it was added at this path, and is configured at another now
+        self.rearrange()
+
+    def _read_roster(self, configured: Sequence[BlobsFolder], files: Files | None) -> None:
+        self.roster = Roster(files)
+        self.folders.update({folder.path: folder for folder in self.roster.folders(configured)})
+        for folder in configured:
+            if self.roster.removed_at(folder.path) is not None:
+                log.info("blobs.ignored", folder=str(folder.path), why="it was removed with `mys3d disk remove`")
+
+    def _open_first(self, path: Path, data: Path | None) -> tuple[Directory, str]:
+        """Raises Absent if a directory was used before and cannot be used now, Unavailable for a new one."""
+        expected = self.roster.id_at(path)
+        try:
+            expected = self.roster.expected(path, list(self.folders), data)
+            if expected is None:
+                self.roster.forget(path)
+            return self.open_directory(path, expected)
+        except (OSError, IndexStuck) as error:
+            if expected is None:
+                raise Unavailable(f"{path} cannot be used: {error}") from error
+            if _is_lack_of_files(error):
+                self._waiting[path] = expected
+            raise Absent(f"it cannot be used: {error}") from error
+        except Unavailable as error:
+            if expected is None or isinstance(error, InUse):
+                raise
+            raise Absent(str(error)) from error
+
+    def open_directory(self, path: Path, expected: bytes | None) -> tuple[Directory, str]:
+        """Return it with the name of its disk. Waits for the disk. Raises Unavailable, OSError."""
+        world, disk = self.world, self.hardware.disk_of(path)
+        files_max = max(limits.volumes_open_min, self.hardware.volumes_open_max // max(1, len(self.folders)))
+        return Directory(path, world.cluster_id, world.calls, world.space, expected, files_max), disk
+
+    def _depot(self, opened: tuple[Directory, str]) -> Depot:
+        directory, disk = opened
+        return Depot(directory, self.folders[directory.folder].capacity_bytes, self.world, disk)
+
+    async def close(self) -> None:
+        for depot in self.each:
+            await depot.close()
+
+    def enter(self, folder: BlobsFolder, opened: tuple[Directory, str]) -> None:
+        """Take a directory into service while the others serve."""
+        self.folders[folder.path] = folder
+        self._waiting.pop(folder.path, None)
+        self.absent.pop(folder.path, None)
+        depot = self._depot(opened)
+        names = devices.merged(each.own_disk for each in (*self.each, depot))
+        is_harmless = not depot.directory.index.blobs_count and all(names[d.own_disk] == d.disk for d in self.each)
+        self.each = [*self.each, depot]
+        if depot.directory.index.blobs_count:
+            self.touches.touch_all(self.newest_touch)  # its rows may lack touches
+        self.rearrange(0 if is_harmless else limits.disk_copies_max)  # it may bring the only copy of a blob
+        self._notify()
+
+    async def take_out(self, depot: Depot, why: str) -> None:
+        """Close a directory. It is absent from then on."""
+        depot.directory.stop_serving(why)
+        self.lineup()
+        self.absent[depot.directory.folder] = replace(depot.usage(), offline=why)
+        self.each = [each for each in self.each if each is not depot]
+        await depot.close()
+
+    def drop(self, path: Path) -> None:
+        """Forget an absent directory."""
+        del self.absent[path], self.folders[path]
+        self._waiting.pop(path, None)
+        self.rearrange()
+
+    def _miss(self, folder: Path, why: str) -> None:
+        known = self.absent.get(folder) or DirectoryUsage(str(folder), 0, 0, 0, 0, False)
+        self.absent[folder] = replace(known, offline=why)
+
+    def lineup(self) -> Lineup:
+        """The directories in service now. One may fail in any thread: the listeners hear of it here at the latest."""
+        if any(depot.directory.offline is not None for depot in self._lineup.serving):
+            self.rearrange()
+            self._notify()
+        return self._lineup
+
+    def rearrange(self, lost_count: int = 0) -> None:
+        """Call this after the directories, or the number of copies, have changed."""
+        before = self._lineup.serving
+        self._line_up()
+        gone = [depot for depot in before if depot not in self._lineup.serving]
+        self.suspect(
+            None, lost_count + sum(not each.is_leaving or each.directory.index.blobs_count > 0 for each in gone)
+        )
+        for listener in self.on_changes:
+            listener()
+
+    def _line_up(self) -> None:
+        names = devices.merged(depot.own_disk for depot in self.each)
+        for depot in self.each:
+            depot.disk, depot.is_leaving = names[depot.own_disk], self.roster.is_leaving(depot.id)
+        serving = tuple(depot for depot in self.each if depot.offline is None)
+        sharing = Counter((depot.disk, depot.device) for depot in serving if depot.capacity_bytes is None)
+        sizes = [
+            (depot.disk, depot.capacity_bytes or depot.size_bytes // max(1, sharing[depot.disk, depot.device]))
+            for depot in serving
+        ]
+        sizes = [(disk, 0 if depot.is_leaving else size) for depot, (disk, size) in zip(serving, sizes, strict=True)]
+        copies_count = max(1, min(self.copies_count, disks_count(serving)))
+        candidates = zip((depot.id for depot in serving), weights_of(sizes, copies_count), strict=True)
+        self._lineup = Lineup(serving, disks_count(serving), copies_count, tuple(candidates))
+
+    def suspect(self, partition: Partition | None, lost_count: int) -> None:
+        self.suspicions_count += bool(lost_count)
+        for listener in self.on_suspicions:
+            listener(partition, lost_count)
+
+    def usage(self) -> DiskUsage:
+        self.lineup()
+        found = {depot: depot.usage() for depot in self.each}
+        lineup = self.lineup()  # asking for its space may take a directory offline
+        takers = lineup.takers(lineup.copies_count)
+        for depot in found:
+            if depot not in takers:
+                found[depot] = replace(found[depot], is_writable=False, room_bytes=0)
+        serving = [found[depot] for depot in lineup.serving]
+        systems = {each.device: each for each in serving}.values()
+        return DiskUsage(
+            sum(each.size_bytes for each in systems),
+            sum(each.free_bytes for each in systems),
+            sum(each.blobs_count for each in serving),
+            disks_count([each for each in serving if each.is_writable]) >= lineup.copies_count,
+            (*found.values(), *self.absent.values()),
+            lineup.copies_count,
+        )
+
+    async def reopen_some(self) -> None:
+        """Reopen the directories that this may repair."""
+        async with self.changing:
+            with trio.CancelScope(shield=True):
+                for depot in self.each:
+                    if self.may_revive(depot):
+                        self._revived.update([depot.id] if depot.directory.is_index_lost else [])
+                        await self.take_out(depot, "it is being reopened, and its index rebuilt if it is broken")
+                        self._waiting[depot.directory.folder] = depot.id
+                for path, expected in list(self._waiting.items()):
+                    await self._open_again(path, expected)
+
+    def may_revive(self, depot: Depot) -> bool:
+        """A broken index is rebuilt once; a second fault has other causes."""
+        return depot.directory.is_index_stuck or (depot.directory.is_index_lost and depot.id not in self._revived)
+
+    async def _open_again(self, path: Path, expected: bytes) -> None:
+        """While too many files are open, a later call tries again; any other error is final."""
+        try:
+            opened = await trio.to_thread.run_sync(self.open_directory, path, expected)
+        except (Unavailable, OSError) as error:
+            self._miss(path, str(error))
+            if not _is_lack_of_files(error):
+                del self._waiting[path]
+            return
+        log.warning("blobs.revived", folder=str(path), blobs=opened[0].index.blobs_count)
+        self.enter(self.folders[path], opened)
+
+    async def watch(self) -> None:
+        """Notice disks that are gone or hang, until cancelled."""
+        looks: dict[Depot, int] = {}
+        async with trio.open_nursery() as nursery:
+            while True:
+                await trio.sleep(limits.disk_probe_seconds)
+                looks = {depot: looks.get(depot, 0) + 1 for depot in self.each if self._hangs_alone(depot)}
+                for depot, count in looks.items():
+                    # Looks count as well as time: after a pause of this process, all calls have taken long.
+                    is_watched = count * limits.disk_probe_seconds >= limits.disk_hung_seconds / 2
+                    if is_watched and depot.stalled_seconds() >= limits.disk_hung_seconds:
+                        depot.directory.take_offline(f"its disk did not answer for {limits.disk_hung_seconds:.0f} s")
+                for depot in self.each:
+                    if depot.offline is not None:
+                        depot.abandon_stalled_calls()
+                    elif not depot.is_probed:
+                        nursery.start_soon(depot.probe)
+
+    def _hangs_alone(self, depot: Depot) -> bool:
+        others = (each for each in self.lineup().serving if each.disk != depot.disk)
+        return depot.offline is None and depot.is_stalled() and any(not each.is_stalled() for each in others)
+
+    def _space(self, path: Path) -> Space:
+        """The free space at `path`, and what is left of the configured capacity. Called by any thread."""
+        found = self.hardware.space(path)
+        if self.mirrors_count > 1 and not found.is_shared:
+            found = replace(found, is_shared=True)
+        if self.hardware.capacity_bytes is None:
+            return found
+        held_bytes = sum(depot.directory.index.held_bytes for depot in self.each if depot.offline is None)
+        return replace(found, spare_bytes=self.hardware.capacity_bytes - held_bytes)
+
+    def _on_damage(self, depot: Depot, digest: Digest) -> None:
+        """Take a directory with many damaged records offline if the others can take its place. Otherwise it stays in
+        service, for the sake of its good copies."""
+        self.suspect(partition_of(digest), 1)
+        if not depot.damages_too_often() or depot.offline is not None:
+            return
+        others = [other for other in self.lineup().serving if other is not depot]
+        room_bytes = sum(other.room_bytes() for other in others)
+        if disks_count(others) >= self.lineup().copies_count and room_bytes > depot.directory.index.held_bytes:
+            depot.directory.take_offline(f"{limits.damages_per_minute_max} damaged records within one minute")
+
+    def _on_offline(self) -> None:
+        """Called by any thread."""
+        with contextlib.suppress(trio.RunFinishedError):
+            self._token.run_sync_soon(self.lineup)
+
+    def _notify(self) -> None:
+        for listener in self.on_losses:
+            listener()
+
+
+def _is_lack_of_files(error: Exception) -> bool:
+    """True if too many files are open, which is temporary."""
+    return isinstance(error, IndexStuck) or (isinstance(error, OSError) and error.errno in SCARCE)

@@ -1,0 +1,248 @@
+"""Add, replace and remove the directories of a running node.        Floor: blobs (driver of ports.Disks).
+
+Called by: blobs.store. Law: a change counts from the moment it is on the roster, and one that a crash cut short can be
+repeated. A directory in service is given up only when it holds no blob.
+"""
+
+import os
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import structlog
+import trio
+
+from mys3d.blobs import identity, opening
+from mys3d.blobs.balance import Balance
+from mys3d.blobs.depot import Depot
+from mys3d.blobs.depots import Depots
+from mys3d.blobs.rendezvous import disks_count
+from mys3d.blobs.vetting import vet
+from mys3d.blobs.writer import Writer
+from mys3d.config import BlobsFolder
+from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.model.body import BlobRef
+from mys3d.model.names import GcEpoch, Partition
+from mys3d.placement import usable_bytes
+from mys3d.ports import Misplaced, NewDisk
+from mys3d.ports.disks import Suspicion
+
+log = structlog.get_logger("mys3d.blobs")
+
+
+class StoreDisks:
+    """The disks of a `BlobStore`."""
+
+    def __init__(self, depots: Depots, writer: Writer) -> None:
+        self.requests_count = 0
+        self._depots: Final = depots
+        self._balance: Final = Balance(depots, writer)
+
+    @property
+    def copies_count(self) -> int:
+        return self._depots.copies_count
+
+    def want(self, copies_count: int, mirrors_count: int) -> None:
+        depots = self._depots
+        depots.mirrors_count = mirrors_count
+        if copies_count != depots.copies_count:
+            depots.copies_count = copies_count
+            depots.rearrange()
+
+    def subscribe(self, listener: Callable[[], None]) -> None:
+        self._depots.on_changes.append(listener)
+
+    def subscribe_suspicions(self, listener: Suspicion) -> None:
+        self._depots.on_suspicions.append(listener)
+
+    async def compare(self, partitions: Sequence[Partition]) -> list[Misplaced]:
+        return await self._balance.compare(partitions)
+
+    async def copy(self, blobs: Sequence[BlobRef]) -> None:
+        await self._balance.copy(blobs)
+
+    async def tidy(self, blobs: Sequence[BlobRef], touch_max: GcEpoch | None) -> None:
+        await self._balance.tidy(blobs, touch_max)
+
+    async def inspect(self, path: str, replaced: str = "") -> NewDisk:
+        async with self._depots.changing:
+            return await self._vetted(path, self._named(replaced) if replaced else None, insists=True)
+
+    async def add(self, path: str, capacity_bytes: int | None = None, *, insists: bool = False) -> None:
+        if capacity_bytes is not None and capacity_bytes <= 0:
+            raise Rejected(Reason.INVALID_COMMAND, f"a capacity is above 0 bytes, found {capacity_bytes}")
+        async with self._depots.changing:
+            new = await self._vetted(path, None, insists=insists)
+            with trio.CancelScope(shield=True):
+                await self._take_in(BlobsFolder(Path(new.path), capacity_bytes), None, {})
+
+    async def replace(self, old: str, new: str, *, insists: bool = False) -> None:
+        depots = self._depots
+        async with depots.changing:
+            before = self._named(old)
+            path = Path((await self._vetted(new, before, insists=insists)).path)
+            folder = depots.folders[before] if path == before else BlobsFolder(path, None)
+            with trio.CancelScope(shield=True):
+                if (serving := self._serving_at(before)) is not None:
+                    await self._take_in(folder, None, {serving.id: True})
+                    return
+                await self._close_failed(before)
+                await self._take_in(folder, None if path == before else before, {})
+
+    async def _vetted(self, path: str, replaced: Path | None, *, insists: bool) -> NewDisk:
+        try:
+            new = await trio.to_thread.run_sync(vet, self._depots, _absolute(path), replaced, abandon_on_cancel=True)
+        except OSError as error:
+            raise Unavailable(f"{path} cannot be used: {error}") from error
+        if replaced is not None and (leaving := self._serving_at(replaced)) is not None:
+            self._check_rest(leaving, new)
+        if new.doubts and not insists:
+            raise Rejected(Reason.PRECONDITION_FAILED, "; ".join(new.doubts))
+        return new
+
+    async def _take_in(self, folder: BlobsFolder, removed: Path | None, leaving: Mapping[bytes, bool]) -> None:
+        depots = self._depots
+        try:
+            opened = await trio.to_thread.run_sync(depots.open_directory, folder.path, None)
+        except OSError as error:
+            raise Unavailable(f"{folder.path} cannot be used: {error}") from error
+        new_id = opened[0].identity.directory_id
+        try:
+            marks = {new_id: False, **leaving}
+            await self._save(partial(depots.roster.change, new=(folder, new_id), removed=removed, leaving=marks))
+        except Unavailable:
+            await trio.to_thread.run_sync(opened[0].close)
+            raise
+        log.info("blobs.added", folder=str(folder.path), disk=opened[1], blobs=opened[0].index.blobs_count)
+        depots.enter(folder, opened)
+        if removed is not None:
+            depots.drop(removed)
+
+    def check_removal(self, path: str) -> None:
+        folder = self._named(path)
+        staying = [depot for depot in self._depots.lineup().serving if not depot.is_leaving]
+        if all(depot.directory.folder == folder for depot in staying):
+            raise Rejected(Reason.STILL_NEEDED, f"no other directory than {folder} would be in service: add one first")
+        if (depot := self._serving_at(folder)) is not None and not depot.is_leaving:
+            self._check_rest(depot, None)
+
+    def _check_rest(self, leaving: Depot, new: NewDisk | None) -> None:
+        """Raise Rejected unless the directories that stay can hold all copies."""
+        lineup, folder = self._depots.lineup(), leaving.directory.folder
+        staying = [depot for depot in lineup.serving if depot is not leaving and not depot.is_leaving]
+        sizes: Counter[str] = Counter({} if new is None else {new.disk: new.room_bytes})
+        for depot in staying:
+            sizes[depot.disk] += depot.directory.index.held_bytes + depot.directory.reclaimable_bytes
+        for depot in {(depot.disk, depot.device): depot for depot in staying}.values():
+            sizes[depot.disk] += max(0, depot.directory.space().disk_room_bytes)
+        count = lineup.copies_count
+        if len(sizes) < count:
+            found = f"each blob is kept on {count} disks, and {len(sizes)} would be left without {folder}"
+            raise Rejected(Reason.STILL_NEEDED, f"{found}: add a disk first, or lower `mys3d survive`")
+        needed = sum(depot.directory.index.held_bytes for depot in lineup.serving) // count
+        if (usable := usable_bytes(list(sizes.values()), count)) < needed:
+            found = f"without {folder} there is room for {usable} bytes of blobs, and this node holds {needed}"
+            raise Rejected(Reason.STILL_NEEDED, f"{found}: add a disk first, or delete data")
+
+    async def remove(self, path: str) -> None:
+        depots = self._depots
+        async with depots.changing:
+            self.check_removal(path)
+            folder = self._named(path)
+            with trio.CancelScope(shield=True):
+                if (depot := self._serving_at(folder)) is not None:
+                    await self._mark(depot.id, is_leaving=True)
+                    return
+                await self._save(partial(depots.roster.change, removed=folder))
+                await self._close_failed(folder)
+                depots.drop(folder)
+                log.info("blobs.removed", folder=str(folder))
+
+    async def cancel_removal(self, path: str) -> None:
+        async with self._depots.changing:
+            folder = self._named(path)
+            known = self._depots.roster.id_at(folder)
+            if known is None or not self._depots.roster.is_leaving(known):
+                raise Rejected(Reason.INVALID_COMMAND, f"{folder} is not being removed")
+            with trio.CancelScope(shield=True):
+                await self._mark(known, is_leaving=False)
+
+    async def _mark(self, directory_id: bytes, *, is_leaving: bool) -> None:
+        await self._save(partial(self._depots.roster.change, leaving={directory_id: is_leaving}))
+        self._depots.rearrange()
+
+    async def finish_removal(self, path: str) -> bool:
+        depots = self._depots
+        async with depots.changing:
+            depot = self._serving_at(Path(path))
+            if depot is None or not depot.is_leaving or depot.directory.index.blobs_count or depot.writing():
+                return False
+            lineup, folder = depots.lineup(), depot.directory.folder
+            if disks_count([each for each in lineup.serving if each is not depot]) < lineup.copies_count:
+                raise Unavailable(f"{folder} stays, because too few other disks are in service")
+            with trio.CancelScope(shield=True):
+                await depots.take_out(depot, "it is empty, and its removal was not finished")
+                await self._save(partial(depots.roster.change, removed=folder))
+                await trio.to_thread.run_sync(_delete_files, folder)
+                depots.drop(folder)
+        log.info("blobs.removed", folder=str(folder))
+        return True
+
+    def fail(self, path: str, why: str) -> None:
+        for depot in self._depots.each:
+            if depot.offline is None and depot.directory.folder == self._find(Path(path)):
+                depot.directory.take_offline(why)
+
+    async def release_failed(self) -> None:
+        depots = self._depots
+        failed = [depot for depot in depots.each if depot.offline is not None and not depots.may_revive(depot)]
+        async with depots.changing:
+            for depot in failed:
+                if depot in depots.each:
+                    await self._close_failed(depot.directory.folder)
+
+    async def _close_failed(self, folder: Path) -> None:
+        for depot in self._depots.each:
+            if depot.directory.folder == folder:
+                await self._depots.take_out(depot, depot.directory.failure)
+
+    async def _save(self, change: Callable[[], None]) -> None:
+        try:
+            await trio.to_thread.run_sync(change)
+        except OSError as error:
+            raise Unavailable(f"the list of this node's directories cannot be written: {error}") from error
+
+    def _serving_at(self, folder: Path) -> Depot | None:
+        return next((depot for depot in self._depots.lineup().serving if depot.directory.folder == folder), None)
+
+    def _named(self, path: str) -> Path:
+        folder = self._find(Path(path)) or self._find(_absolute(path))
+        if folder is None:
+            known = ", ".join(map(str, self._depots.folders))
+            raise Rejected(Reason.INVALID_COMMAND, f"{path} is no directory of this node, which has {known}")
+        return folder
+
+    def _find(self, path: Path) -> Path | None:
+        """Asks no disk, since the one that is meant may hang."""
+        folders = list(self._depots.folders)
+        if path in folders:
+            return path
+        inside = [folder for folder in folders if folder.parent == path]
+        return inside[0] if len(inside) == 1 else None
+
+
+def _absolute(path: str) -> Path:
+    if "\0" in path or not Path(path).is_absolute():
+        raise Rejected(Reason.INVALID_COMMAND, f"expected an absolute path on the node's machine, found {path!r}")
+    return Path(os.path.normpath(path))
+
+
+def _delete_files(folder: Path) -> None:
+    """The identity goes last: what a crash leaves is recognised if the path is added again."""
+    try:
+        opening.delete_all(folder)
+        (folder / identity.FILE).unlink()
+    except OSError as error:
+        log.warning("blobs.not_deleted", folder=str(folder), why=str(error))

@@ -1,0 +1,177 @@
+"""Which directories a node has, and which id was used at which path.        Floor: blobs (driver). Called by: node.
+
+Law: an empty mount point is never filled by mistake: the roster says which identity should be there. Only a directory
+that vanished from inside the data directory may count as wiped. What an operator added or removed counts for more than
+the configuration. A roster without such changes keeps format 1, which older releases read.
+"""
+
+import os
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from mys3d import devices, limits
+from mys3d.blobs import identity
+from mys3d.config import BlobsFolder
+from mys3d.durable import Files
+from mys3d.errors import Unavailable
+
+NAME: Final = "directories.json"
+FORMAT: Final = 2
+BLOBS: Final = "blobs"  # the usual name of a directory for blobs, within the one that an operator names
+
+
+class _Stored(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+    format: int
+    directories: dict[str, str]  # path -> directory id
+    added: dict[str, int | None] = {}  # path -> capacity
+    removed: dict[str, str] = {}  # path -> the id that it had; empty: none
+    leaving: tuple[str, ...] = ()  # ids
+
+
+class Absent(Unavailable):
+    """This path should hold a directory of this node, and does not now."""
+
+
+def folders_of(configured: Sequence[BlobsFolder], files: Files) -> tuple[BlobsFolder, ...]:
+    """The directories of a node, without opening them. Raises Unavailable when the roster cannot be read."""
+    return Roster(files).folders(configured)
+
+
+def is_same_place(one: Path, other: Path) -> bool:
+    """True if both name one directory for blobs: /d2 also stands for /d2/blobs. Follows links."""
+    first, second = Path(os.path.realpath(one)), Path(os.path.realpath(other))
+    return first in (second, second / BLOBS) or second == first / BLOBS
+
+
+class Roster:
+    """The file of that name. Methods that change it wait for the disk, and raise OSError."""
+
+    def __init__(self, files: Files | None) -> None:
+        """`files`: None: earlier starts are not remembered. Raises Unavailable when the file cannot be read."""
+        self._files: Final = files
+        self._stored = _Stored(1, {}) if files is None else _load(files)
+
+    def folders(self, configured: Sequence[BlobsFolder]) -> tuple[BlobsFolder, ...]:
+        """Those that are configured and were not removed, then those that were added."""
+        added = {Path(path): capacity for path, capacity in self._stored.added.items()}
+        found: list[BlobsFolder] = []
+        for folder in configured:
+            twin = next((path for path in added if is_same_place(path, folder.path)), None)
+            if twin is not None:
+                capacity = added.pop(twin)
+                found.append(BlobsFolder(twin, folder.capacity_bytes or capacity))
+            elif self.removed_at(folder.path) is None:
+                found.append(folder)
+        return (*found, *(BlobsFolder(path, capacity) for path, capacity in added.items()))
+
+    def removed_at(self, path: Path) -> Path | None:
+        """The removed directory that `path` names."""
+        return next((Path(each) for each in self._stored.removed if is_same_place(Path(each), path)), None)
+
+    def id_at(self, folder: Path) -> bytes | None:
+        known = self._stored.directories.get(str(folder))
+        return None if known is None else bytes.fromhex(known)
+
+    def path_of(self, directory_id: bytes) -> Path | None:
+        return next((Path(path) for path, each in self._stored.directories.items() if each == directory_id.hex()), None)
+
+    def was_removed(self, directory_id: bytes) -> bool:
+        return directory_id.hex() in self._stored.removed.values()
+
+    def is_leaving(self, directory_id: bytes) -> bool:
+        return directory_id.hex() in self._stored.leaving
+
+    def expected(self, folder: Path, folders: Sequence[Path], data: Path | None) -> bytes | None:
+        """The id of the directory to open at `folder`, one of `folders`. None: any, or it may be created.
+
+        `data`: the directory in which a vanished one counts as wiped. Raises Absent, OSError.
+        """
+        known, found = self.id_at(folder), identity.directory_of(folder)
+        home = None if found is None else self.path_of(found)
+        if home is not None and known != found:  # mount points were swapped
+            if home in folders and identity.directory_of(home) == found:
+                raise Absent(f"it holds the same directory as {home}")
+            return found
+        if identity.is_there(folder):
+            return known
+        if known is None:
+            if (point := devices.missing_mount(folder)) is not None:
+                raise Absent(f"nothing is mounted at {point}, where its disk belongs")
+            return None
+        if data is not None and folder.is_relative_to(data) and not folder.exists():
+            return None
+        raise Absent(f"it has no {identity.FILE}, but blobs were kept there: its disk is not mounted, or is empty")
+
+    def remember(self, present: Mapping[Path, bytes], absent: Sequence[Path]) -> None:
+        """Save the directories in use and those that are absent now; drop paths that are not configured any more.
+
+        An absent path whose directory is in use elsewhere now stands for the one that was there before.
+        """
+        before, added = self._stored.directories, dict(self._stored.added)
+        known = {str(path): directory_id.hex() for path, directory_id in present.items()}
+        in_use = list(known.values())
+        displaced = [before[path] for path in known if path in before and before[path] not in in_use]
+        for path in (str(path) for path in absent if str(path) in before):
+            if before[path] not in in_use:
+                known[path] = before[path]
+            elif displaced:
+                known[path] = displaced.pop(0)
+            elif path in added:
+                del added[path]
+            else:
+                known[path] = before[path]
+        self._write(replace(self._stored, directories=known, added=added))
+
+    def forget(self, folder: Path) -> None:
+        """Drop the id of `folder` before it is created again, in case that start does not finish."""
+        known = {path: each for path, each in self._stored.directories.items() if path != str(folder)}
+        self._write(replace(self._stored, directories=known))
+
+    def change(
+        self,
+        *,
+        new: tuple[BlobsFolder, bytes] | None = None,
+        removed: Path | None = None,
+        leaving: Mapping[bytes, bool] | None = None,
+    ) -> None:
+        """Save in one step a new directory with its id, one that is gone, and which ids are leaving or not."""
+        stored = self._stored
+        known, added, gone = dict(stored.directories), dict(stored.added), dict(stored.removed)
+        if removed is not None:
+            added.pop(str(removed), None)
+            gone[str(removed)] = known.pop(str(removed), "")
+        if new is not None:
+            path = str(new[0].path)
+            if path not in known:  # else it is replaced where it is
+                added[path] = new[0].capacity_bytes
+            known[path] = new[1].hex()
+            gone.pop(path, None)
+        marks = dict.fromkeys(stored.leaving, True) | {each.hex(): mark for each, mark in (leaving or {}).items()}
+        gone = dict(list(gone.items())[-limits.directories_removed_max :])
+        self._write(_Stored(FORMAT, known, added, gone, tuple(each for each, mark in marks.items() if mark)))
+
+    def _write(self, stored: _Stored) -> None:
+        leaving = tuple(each for each in stored.leaving if each in stored.directories.values())
+        stored = replace(stored, leaving=leaving, format=FORMAT if stored.added or stored.removed or leaving else 1)
+        if stored != self._stored and self._files is not None:
+            self._files.write(NAME, msgspec.json.format(msgspec.json.encode(stored)) + b"\n")
+        self._stored = stored
+
+
+def _load(files: Files) -> _Stored:
+    try:
+        stored = msgspec.json.decode(files.read(NAME), type=_Stored)
+        directories = {folder: bytes.fromhex(known).hex() for folder, known in stored.directories.items()}
+    except FileNotFoundError:
+        return _Stored(1, {})
+    except OSError as error:
+        raise Unavailable(f"{NAME} of this node cannot be read: {error}") from error
+    except (msgspec.DecodeError, ValueError) as error:
+        raise Unavailable(f"{NAME} of this node is damaged: {error}; remove it when all disks are mounted") from error
+    if not 1 <= stored.format <= FORMAT:
+        raise Unavailable(f"{NAME} of this node has format {stored.format}, this program reads up to {FORMAT}")
+    return replace(stored, directories=directories)

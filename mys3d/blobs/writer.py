@@ -1,0 +1,228 @@
+"""Write blobs to several disks at once.        Floor: blobs (driver). Called by: blobs.store, blobs.balance.
+
+Law: a write ends well only when, at that moment, each blob is on as many disks in service as are wanted then. A disk
+that refuses, fails or stalls is replaced by the next. A blob that a request leaves with fewer copies is reported.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Final
+
+import trio
+
+from mys3d import limits
+from mys3d.blobs.depot import Depot
+from mys3d.blobs.depots import Depots
+from mys3d.blobs.directory import NewBlob
+from mys3d.blobs.index import Place
+from mys3d.blobs.record import record_bytes
+from mys3d.blobs.rendezvous import choose, disks_count
+from mys3d.errors import Damaged, Unavailable
+from mys3d.model.digest import Digest, partition_of
+from mys3d.model.names import GcEpoch
+
+
+@dataclass(slots=True)
+class Job:
+    """One blob on its way to its disks."""
+
+    blob: NewBlob
+    done: list[Depot]  # that have a copy which counts
+    disks_min: int = 1
+    targets: Sequence[Depot] | None = None  # None: as a put chooses them
+    running: list[Depot] = field(default_factory=list)
+    refused: list[Depot] = field(default_factory=list)
+
+
+class Writer:
+    """The writes of one store, and the blobs that someone is working on."""
+
+    def __init__(self, depots: Depots) -> None:
+        self.busy: Final[Counter[Digest]] = Counter()  # no one else forgets or drops a copy of these
+        self._depots: Final = depots
+        self._observers: Final[list[set[Digest]]] = []
+
+    def wanted(self, disks_min: int = 1) -> int:
+        """On how many disks a blob has to be now."""
+        lineup = self._depots.lineup()
+        return max(lineup.copies_count, min(disks_min, lineup.disks_count))
+
+    def patience_seconds(self) -> float:
+        """How long a read waits for one disk before it tries another."""
+        return limits.disk_stalled_seconds if self._depots.lineup().copies_count > 1 else math.inf
+
+    @contextmanager
+    def reserving(self, digests: Sequence[Digest]) -> Iterator[None]:
+        self.busy.update(digests)
+        try:
+            yield
+        finally:
+            for digest in digests:
+                self.busy[digest] -= 1
+                if not self.busy[digest]:
+                    del self.busy[digest]
+
+    @contextmanager
+    def requesting(self, digests: Sequence[Digest]) -> Iterator[None]:
+        """Reserve blobs for a request. Comparisons leave them out meanwhile, so this answers for their copies."""
+        suspicions_count, has_failed = self._depots.suspicions_count, True
+        self.note_change(digests)
+        try:
+            with self.reserving(digests):
+                yield
+            has_failed = False
+        finally:
+            if self.wanted() > 1 and (has_failed or suspicions_count != self._depots.suspicions_count):
+                for digest in filter(self._may_lack_copies, digests):
+                    self._depots.suspect(partition_of(digest), limits.disk_copies_max)
+
+    def _may_lack_copies(self, digest: Digest) -> bool:
+        count = disks_count(list(self.places(digest)))
+        return count < self.wanted() and (count > 0 or self.is_writing(digest))
+
+    @contextmanager
+    def observing(self) -> Iterator[set[Digest]]:
+        """Collect the blobs that requests may change during the block."""
+        changed = set(self.busy)
+        self._observers.append(changed)
+        try:
+            yield changed
+        finally:
+            self._observers[:] = [each for each in self._observers if each is not changed]
+
+    def note_change(self, digests: Sequence[Digest]) -> None:
+        for changed in self._observers:
+            changed.update(digests)
+
+    def is_writing(self, digest: Digest) -> bool:
+        return any(depot.offline is None and depot.is_writing(digest) for depot in self._depots.each)
+
+    def places(self, digest: Digest) -> dict[Depot, Place]:
+        """The directories in service that hold a blob."""
+        return {depot: place for depot in self._depots.each if (place := depot.find(digest)) is not None}
+
+    async def verified(self, digest: Digest, holders: Sequence[Depot], disks_min: int) -> list[Depot]:
+        """As many of `holders` as are wanted, on different disks in service, whose copy is known to be right."""
+        found: dict[str, Depot] = {}
+        for depot in sorted(holders, key=Depot.is_stalled):
+            is_needed = len(found) < self.wanted(disks_min) and depot.disk not in found
+            if is_needed and await depot.is_sound(digest, self.patience_seconds()):
+                found[depot.disk] = depot
+        return _serving(list(found.values()))
+
+    async def read(self, digest: Digest, holders: Sequence[Depot]) -> NewBlob | None:
+        """A held blob, to be written elsewhere with the newest touch of its rows. None: no good copy is left.
+
+        Raises Unavailable if a copy is left that cannot be read now.
+        """
+        refusal: Unavailable | None = None
+        for depot in sorted(holders, key=Depot.is_stalled):
+            try:
+                data = await depot.read(digest, 0, limits.blob_bytes_max)
+            except Damaged:  # it is quarantined and reported
+                continue
+            except Unavailable as error:
+                refusal = error
+                continue
+            if data is not None:
+                touch = max((place.touch for place in self.places(digest).values()), default=0)
+                return NewBlob(digest, (data,), len(data), touch)
+        if refusal is not None:
+            raise refusal
+        return None
+
+    def check_room(self, jobs: Sequence[Job]) -> None:
+        """Raise Unavailable before anything is written, if too few disks have room for all copies."""
+        count = max(self.wanted(job.disks_min) for job in jobs)
+        if count == 1:
+            return
+        size = sum(record_bytes(job.blob.length) for job in jobs)
+        roomy = [depot for depot in self._depots.lineup().takers(count) if depot.has_room(size, count)]
+        for job in jobs:
+            found = disks_count([*job.done, *roomy])
+            if found < self.wanted(job.disks_min):  # asking for its space may have taken a directory offline
+                raise Unavailable(f"{count} copies are wanted on different disks, and free space is left for {found}")
+
+    async def write(self, jobs: Sequence[Job]) -> None:
+        """Make the lacking copies. Raises Unavailable: some may have been made."""
+        if len(self._depots.each) == 1 and (alone := self._depots.each[0]).offline is None:
+            blobs = [job.blob for job in self.unfinished(jobs)]
+            self._touch_joined(alone, blobs)
+            await alone.write(*blobs)
+            for job in jobs:
+                job.done = [alone]
+        while self.unfinished(jobs):  # a disk may fail while the tasks of a round end
+            await self._write_round(jobs)
+        for job in jobs:
+            if len(job.done) + len(job.running) > self._depots.copies_count or any(d.is_leaving for d in job.done):
+                self._depots.suspect(partition_of(job.blob.digest), 0)
+
+    async def _write_round(self, jobs: Sequence[Job]) -> None:
+        failures: list[str] = []
+        ended = trio.lowlevel.ParkingLot()
+        for job in jobs:
+            job.running.clear()
+        async with trio.open_nursery() as nursery:
+            while pending := self.unfinished(jobs):
+                for depot, share in self._shares(pending).items():
+                    nursery.start_soon(self._write_to, depot, share, failures, ended)
+                if not any(depot.offline is None for job in pending for depot in job.running):
+                    break
+                with trio.move_on_after(limits.disk_stalled_look_seconds):
+                    await ended.park()
+            nursery.cancel_scope.cancel()
+        if pending:
+            failures += [depot.offline for depot in self._depots.each if depot.offline is not None]
+            raise Unavailable("; ".join(dict.fromkeys(failures)) or "this node has no data directory in service")
+
+    def unfinished(self, jobs: Sequence[Job]) -> list[Job]:
+        return [job for job in jobs if disks_count(_serving(job.done)) < self.wanted(job.disks_min)]
+
+    def _shares(self, jobs: Sequence[Job]) -> dict[Depot, list[Job]]:
+        """The writes to begin now. One that has stalled is not counted on, but goes on."""
+        lineup = self._depots.lineup()
+        stalled = [depot for depot in lineup.serving if depot.is_stalled()]
+        shares: dict[Depot, list[Job]] = {}
+        for job in jobs:
+            count = self.wanted(job.disks_min)
+            covered = {depot.disk for depot in _serving([*job.done, *(d for d in job.running if d not in stalled)])}
+            if len(covered) >= count:
+                continue
+            allowed = lineup.takers(count) if job.targets is None else job.targets
+            tried = (*job.running, *job.refused)
+            order = [d for d in lineup.order(job.blob.digest) if d in allowed and d not in tried]
+            order = [depot for depot in order if depot.disk not in covered]
+            for depot in choose(order, count - len(covered), lambda each: each not in stalled, stalled.__contains__):
+                job.running.append(depot)
+                shares.setdefault(depot, []).append(job)
+        return shares
+
+    async def _write_to(
+        self, depot: Depot, jobs: Sequence[Job], failures: list[str], ended: trio.lowlevel.ParkingLot
+    ) -> None:
+        blobs = [job.blob for job in jobs]
+        self._touch_joined(depot, blobs)
+        try:
+            await depot.write(*blobs)
+        except Unavailable as error:
+            failures.append(str(error))
+            for job in jobs:
+                job.refused.append(depot)
+        else:
+            for job in jobs:
+                job.done.append(depot)
+        for job in jobs:
+            job.running.remove(depot)
+        ended.unpark()
+
+    def _touch_joined(self, depot: Depot, blobs: Sequence[NewBlob]) -> None:
+        for blob in blobs:
+            if depot.is_writing(blob.digest):  # the row being written has the touch of another put
+                self._depots.touches.touch(blob.digest, GcEpoch(blob.touch))
+
+
+def _serving(depots: Sequence[Depot]) -> list[Depot]:
+    return [depot for depot in depots if depot.offline is None]

@@ -1,0 +1,92 @@
+"""Directories that are gone, wrong or hang, at the start and later."""
+
+import shutil
+import threading
+
+import pytest
+import trio
+
+from mys3d import limits
+from mys3d.blobs.space import reserve_bytes
+from mys3d.duties.filling import room_bytes
+from mys3d.errors import Damaged
+from mys3d.limits import MIB
+from tests.blobs.machine import Machine, name_of, until
+
+
+async def test_no_known_directory_stops_a_start_or_is_filled(machine: Machine) -> None:
+    async with machine.started("abcdef"):
+        pass
+    shutil.rmtree(machine.path("a"))
+    shutil.rmtree(machine.folder("b"))
+    machine.folder("b").mkdir()
+    (machine.folder("c") / "directory.json").write_text("{")
+    foreign = machine.folder("d") / "directory.json"
+    foreign.write_text(foreign.read_text().replace(b"cluster".hex(), b"another".hex()))
+    shutil.rmtree(machine.folder("e"))
+    shutil.copytree(machine.folder("f"), machine.folder("e"))
+    async with machine.started("abcdef"):
+        await machine.put(1)
+        words = {"a": "not mounted", "b": "empty", "c": "damaged", "d": "belongs to cluster", "e": "same directory"}
+        assert {name: word for name, word in words.items() if word in machine.states()[name]} == words
+        assert machine.holders(1) == ["f"]
+    assert (machine.folder("a").exists(), list(machine.folder("b").iterdir())) == (False, [])
+
+
+async def test_an_idle_node_notices_a_deleted_directory(machine: Machine) -> None:
+    async with machine.started("ab") as blobs, trio.open_nursery() as nursery:
+        heard, changes = machine.suspicions(), list[None]()
+        blobs.disks.subscribe(lambda: changes.append(None))
+        nursery.start_soon(blobs.maintain)
+        shutil.rmtree(machine.path("a"))
+        await until(lambda: changes)
+        assert (heard, [bool(why) for why in machine.states().values()]) == ([(None, 1)], [True, False])
+        nursery.cancel_scope.cancel()
+
+
+async def test_a_loss_is_reported_before_the_usage_shows_it(machine: Machine) -> None:
+    async with machine.started("ab") as blobs:
+        heard = machine.suspicions()
+        blobs.disks.fail(machine.path("a"), "its mirror failed")
+        assert (machine.states()["a"], heard) == ("its mirror failed", [(None, 1)])
+        await blobs.disks.release_failed()
+        released = blobs.usage().directories[1]
+        assert (len(blobs.depots), released.disk, released.offline) == (1, "a", "its mirror failed")
+
+
+@pytest.mark.parametrize("hanging", ["a", "ab"])
+async def test_a_disk_that_hangs_alone_goes_out_of_service(
+    machine: Machine, hanging: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "disk_hung_seconds", 0.01)
+    async with machine.started("ab") as blobs, trio.open_nursery() as nursery:
+        machine.hanging = {name: threading.Event() for name in hanging}
+        async with trio.open_nursery() as putting:
+            putting.start_soon(machine.put, 1)
+            await until(lambda: len(machine.waiting) == len(hanging) and (hanging == "ab" or machine.holders(1)))
+            machine.now += limits.disk_stalled_seconds
+            nursery.start_soon(blobs.maintain)
+            if hanging == "ab":
+                assert not any(map(blobs._depots._hangs_alone, blobs.depots))
+                machine.hanging["b"].set()
+        assert (machine.holders(1), "did not answer" in machine.states()["a"]) == (["b"], True)
+        nursery.cancel_scope.cancel()
+
+
+async def test_a_damaged_disk_stays_while_it_is_needed_for_the_copies(machine: Machine) -> None:
+    async with machine.started("ab"):
+        await machine.fill(limits.damages_per_minute_max)
+        for number in range(limits.damages_per_minute_max):
+            machine.rot("a", number)
+            with pytest.raises(Damaged):
+                await machine.depot("a").read(name_of(number), 0, 9)
+        assert machine.states() == {"a": "", "b": ""}
+
+
+async def test_room_counts_the_copies_the_reserve_for_mirrors_and_the_capacity(machine: Machine) -> None:
+    async with machine.started("abc") as blobs:
+        assert room_bytes(blobs.usage()) == 3 * (300 * MIB - reserve_bytes(512 * MIB, False)) // 2
+        blobs.disks.want(2, 2)
+        assert room_bytes(blobs.usage()) == 3 * (300 * MIB - reserve_bytes(512 * MIB, True)) // 2
+    async with machine.started("abc", capacity_bytes=20 * MIB) as blobs:
+        assert room_bytes(blobs.usage()) == 10 * MIB

@@ -1,0 +1,93 @@
+"""A disk is added, replaced and removed while the store serves, and the next start knows it."""
+
+import shutil
+
+import pytest
+
+from mys3d.errors import Reason, Rejected, Unavailable
+from tests.blobs.machine import Machine
+
+COUNT = 16
+
+
+async def test_an_added_disk_stays_and_counts_once_when_it_is_configured(machine: Machine) -> None:
+    async with machine.started("a") as blobs:
+        await blobs.disks.add(machine.path("b"), 1234)
+        await machine.put(1)
+    for names in ("a", "ab"):
+        async with machine.started(names):
+            assert (machine.holders(1), machine.depot("b").capacity_bytes) == (["a", "b"], 1234)
+
+
+async def test_a_removal_outlasts_a_restart_and_ends_when_the_directory_is_empty(machine: Machine) -> None:
+    folder = str(machine.folder("a"))
+    async with machine.started("abc") as blobs:
+        await machine.fill(COUNT)
+        await blobs.disks.remove(machine.path("a"))
+        await blobs.disks.cancel_removal(folder)
+        assert await machine.misplaced(COUNT) == []
+        await blobs.disks.remove(folder)
+    (machine.folder("a") / "mirror").mkdir()
+    async with machine.started("abc") as blobs:
+        leaving = blobs.usage().directories[0]
+        assert (leaving.is_leaving, leaving.is_writable, leaving.room_bytes) == (True, False, 0)
+        assert not await blobs.disks.finish_removal(folder)
+        await machine.tidy(COUNT)
+        heard = machine.suspicions()
+        assert await blobs.disks.finish_removal(folder)
+        assert {count for _, count in heard} == {0}
+    assert [path.name for path in machine.folder("a").iterdir()] == ["mirror"]
+    async with machine.started("abc") as blobs:
+        assert list(machine.states()) == ["b", "c"]
+        assert all(machine.holders(number) == ["b", "c"] for number in range(COUNT))
+        await blobs.disks.add(machine.path("a"))
+        assert machine.states() == {"a": "", "b": "", "c": ""}
+
+
+async def test_a_failed_disk_is_replaced_by_itself_by_an_empty_one_or_elsewhere(machine: Machine) -> None:
+    path = machine.path("a")
+    async with machine.started("ab") as blobs:
+        await machine.put(1)
+        blobs.disks.fail(path, "a cable came loose")
+        await blobs.disks.replace(path, path)
+        assert machine.holders(1) == ["a", "b"]
+        shutil.rmtree(path)
+        blobs.disks.fail(path, "it died")
+        await blobs.disks.replace(path, path)
+        assert (machine.states(), machine.holders(1)) == ({"a": "", "b": ""}, ["b"])
+        blobs.disks.fail(path, "it died again")
+        await blobs.disks.replace(path, machine.path("c"))
+        await blobs.disks.replace(machine.path("b"), machine.path("d"))
+    async with machine.started("ab") as blobs:
+        assert machine.states() == {"b": "", "c": "", "d": ""}
+        assert [each.is_leaving for each in blobs.usage().directories] == [True, False, False]
+
+
+async def test_a_removal_that_would_cost_copies_is_refused_but_a_failed_disk_is_forgotten(machine: Machine) -> None:
+    async with machine.started("abc") as blobs:
+        await machine.fill(COUNT)
+        machine.full = {"b", "c"}
+        with pytest.raises(Rejected, match="there is room for") as refused:
+            await blobs.disks.remove(machine.path("a"))
+        assert refused.value.reason is Reason.STILL_NEEDED
+        blobs.disks.fail(machine.path("c"), "for the test")
+        await blobs.disks.remove(machine.path("c"))
+        with pytest.raises(Rejected, match="kept on 2 disks, and 1 would be left"):
+            await blobs.disks.remove(machine.path("a"))
+        blobs.disks.fail(machine.path("b"), "for the test")
+        for name, words in (("a", "no other directory"), ("c", "no directory of this node")):
+            with pytest.raises(Rejected, match=words):
+                await blobs.disks.remove(machine.path(name))
+        with pytest.raises(Rejected, match="not being removed"):
+            await blobs.disks.cancel_removal(machine.path("a"))
+
+
+async def test_a_change_that_cannot_be_saved_does_not_happen_and_can_be_repeated(machine: Machine) -> None:
+    async with machine.started("a") as blobs:
+        shutil.rmtree(machine.root / "data")
+        with pytest.raises(Unavailable, match="cannot be written"):
+            await blobs.disks.add(machine.path("b"))
+        assert list(machine.states()) == ["a"]
+        (machine.root / "data").mkdir()
+        await blobs.disks.add(machine.path("b"))
+        assert list(machine.states()) == ["a", "b"]

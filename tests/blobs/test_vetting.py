@@ -1,0 +1,62 @@
+"""What may become a directory of a node."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from mys3d.blobs.identity import claim
+from mys3d.errors import Reason, Rejected
+from tests.blobs.machine import CLUSTER, Machine
+
+
+async def test_what_belongs_to_others_is_refused_even_if_the_operator_insists(machine: Machine) -> None:
+    async with machine.started("ab") as blobs:
+        for name in "cdefg":
+            machine.folder(name).mkdir(parents=True)
+        claim(machine.folder("c"), b"x" * 16).release()
+        (machine.folder("d").parent / "photos").mkdir()
+        (machine.folder("e") / "directory.json").write_text("{")
+        shutil.copy(machine.folder("a") / "directory.json", machine.folder("f"))
+        machine.full = {"g"}
+        (machine.root / "link").symlink_to(machine.path("a"))
+        refusals = {
+            machine.path("c"): "belongs to cluster",
+            machine.path("d"): r"not empty \(photos\)",
+            machine.path("e"): "damaged",
+            machine.path("f"): "knows as",
+            machine.path("g"): "too little free space",
+            machine.path("a"): "of this node already",
+            str(machine.root / "link"): "of this node already",
+            str(machine.folder("a") / "inner"): "within each other",
+            str(machine.root / "data" / "directories.json"): "not a directory",
+            "mnt/h": "absolute",
+        }
+        for path, words in refusals.items():
+            with pytest.raises(Rejected, match=words):
+                await blobs.disks.add(path, insists=True)
+        with pytest.raises(Rejected, match="is in service"):
+            await blobs.disks.replace(machine.path("a"), machine.path("a"))
+        assert list(machine.states()) == ["a", "b"]
+
+
+async def test_a_likely_mistake_is_refused_unless_the_operator_insists(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("mys3d.devices.mount_of", lambda _: Path("/"))
+    async with machine.started("ab") as blobs:
+        machine.folder("c").mkdir(parents=True)
+        claim(machine.folder("c"), CLUSTER).release()
+        (machine.folder("c") / "00000001.volume").touch()
+        blobs.disks.fail(machine.path("b"), "for the test")
+        unmounted = machine.root / "unmounted"
+        doubts = {machine.path("a2"): "same disk", str(unmounted): "disk mounted", machine.path("c"): "another node"}
+        for path, words in doubts.items():
+            assert words in (await blobs.disks.inspect(path, machine.path("b"))).doubts[0]
+            with pytest.raises(Rejected, match=words) as refused:
+                await blobs.disks.replace(machine.path("b"), path)
+            assert refused.value.reason is Reason.PRECONDITION_FAILED
+        assert not unmounted.exists()
+        (Path(machine.path("a2")) / "lost+found").mkdir(parents=True)
+        await blobs.disks.replace(machine.path("b"), machine.path("a2"), insists=True)
+        assert (list(machine.states()), blobs.usage().copies_count) == (["a", "a2"], 1)
