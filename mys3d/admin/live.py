@@ -149,7 +149,7 @@ async def _fullness(ports: Ports, steps: History) -> Fullness:
         free,
         known_seconds,
         None if speed is None else round(86400 * speed),
-        int(ports.clock.now() / 1000 + free / speed) if speed else None,
+        int(ports.clock.now() / 1000 + free * disk.copies_count / speed) if speed else None,
         "",
     )
 

@@ -68,13 +68,18 @@ def fitting_bytes(rooms: Collection[int], copies_count: int) -> int:
 
 
 def rooms_of(usage: DiskUsage) -> dict[str, int]:
-    """The bytes that each disk of a node can still take. Disks that are out of service or leave are not listed."""
+    """The bytes that each disk of a node can still take, with its share of what a configured capacity leaves.
+
+    Disks that are out of service or leave are not listed.
+    """
     if not usage.directories:
         return {"": usage.free_bytes}
     rooms: dict[str, int] = defaultdict(int)
     for each in file_systems(replace(usage, directories=staying)) if (staying := staying_of(usage)) else ():
         rooms[disk_name(each)] += each.room_bytes
-    return dict(rooms)
+    total_bytes = sum(rooms.values())
+    allowed_bytes = min([total_bytes, *(max(0, each.spare_bytes) for each in staying if each.spare_bytes is not None)])
+    return {name: room * allowed_bytes // max(1, total_bytes) for name, room in rooms.items()}
 
 
 def capacities_of(usage: DiskUsage) -> dict[str, int]:

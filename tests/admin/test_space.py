@@ -73,3 +73,8 @@ def test_copies_that_are_still_to_be_made_take_their_room_first():
 def test_a_disk_that_is_out_of_service_gives_no_room():
     assert usable_bytes(reports(1, settings=survive(1), n1=machine(3, 2, out=[3]))) == ROOM
     assert usable_bytes(reports(1, settings=survive(1), n1=machine(2, 2, out=[2]))) == ROOM
+
+
+def test_a_configured_capacity_limits_all_disks_together():
+    capped = disk(*(directory(device=n, disk=f"d{n}", spare_bytes=600, room_bytes=600) for n in range(3)))
+    assert usable_bytes(reports(1, settings=survive(1), n1={"disk": capped})) == 300
