@@ -22,6 +22,7 @@ from mys3d.admin import calls
 from mys3d.admin.capacity import Configured, announce_capacity, capacity_of, layout_for
 from mys3d.admin.disks import DiskState, disk_states
 from mys3d.admin.plans import Plan, Progress, in_words, plan_of, progress_of, setup_of, stored_of
+from mys3d.admin.redundancy import staying_disks
 from mys3d.admin.reports import Reports, collect_reports, tolerance_of
 from mys3d.admin.space import capacities_of
 from mys3d.admin.survive import advice_on_disks
@@ -34,6 +35,7 @@ from mys3d.ports import DirectoryUsage, Ports
 from mys3d.ports.disks import NewDisk
 from mys3d.registry import queries
 
+UseData = Callable[[bool], Awaitable[None]]  # begin or stop keeping the metadata in the data directory
 _FORCE: Final = "check where the disk is mounted; --force uses it all the same"
 
 
@@ -104,14 +106,20 @@ async def replace_disk(
     missing: MissingCopies,
     scrub: Scrub,
     configured: Configured,
+    use_data_directory: UseData,
     request: calls.ReplaceDisk,
     caller: Author | None = None,
 ) -> Plan:
     """Raises as `add_disks`."""
     _refuse_caller(caller, request.path, request.new_path or request.path)
     reports = await collect_reports(ports, missing, scrub)
-    old = await _known(reports, request.path)
-    change = await _replacement(ports, old, request.new_path or old.path, request.force)
+    old = await _known(reports, configured, request.path)
+    if old is None:
+        is_same = not request.new_path or await _leads_to(request.new_path, [PurePath(configured.data)])
+        change = _return_of_data(reports, configured.data, use_data_directory, is_same=is_same)
+    else:
+        change = await _replacement(ports, old, request.new_path or old.path, request.force)
+        change = _with_failed_data(reports, configured.data, use_data_directory, change)
     return await _carry_out(ports, reports, configured, change, request.dry_run)
 
 
@@ -120,21 +128,18 @@ async def remove_disk(
     missing: MissingCopies,
     scrub: Scrub,
     configured: Configured,
+    use_data_directory: UseData,
     request: calls.RemoveDisk,
     caller: Author | None = None,
 ) -> Plan:
     """Raises as `add_disks`."""
     _refuse_caller(caller, request.path)
     reports = await collect_reports(ports, missing, scrub)
-    old = await _known(reports, request.path)
-    with _in_words():
-        ports.disks.check_removal(old.path)
-    if old.offline:
-        action, notes = f"{old.path} has failed, and is forgotten", list(_only_copies(reports, old))
+    old = await _known(reports, configured, request.path)
+    if old is None:
+        change = _removal_of_data(reports, configured.data, use_data_directory)
     else:
-        action = f"everything is moved off {old.path}; then it may be unmounted"
-        notes = [f"until it is empty, `mys3d disk add {shlex.quote(old.path)}` takes this back"]
-    change = _Change(action, partial(ports.disks.remove, old.path), removed=old, notes=notes)
+        change = _with_failed_data(reports, configured.data, use_data_directory, _removal(ports, reports, old))
     return await _carry_out(ports, reports, configured, change, request.dry_run)
 
 
@@ -174,7 +179,7 @@ def _refuse_twins(changes: Sequence[_Change], insists: bool) -> None:
 
 
 async def _replacement(ports: Ports, old: DirectoryUsage, new_path: str, insists: bool) -> _Change:
-    is_same = new_path == old.path or await _is_name_of(new_path, old.path)
+    is_same = await _leads_to(new_path, _names_of(old.path))
     if is_same and not old.offline:
         advice = f"mount the new disk elsewhere, and name that too: mys3d disk replace {shlex.quote(old.path)} NEW"
         raise Rejected(Reason.DISKS_UNFIT, f"{old.path} is in service: {advice}")
@@ -189,6 +194,57 @@ async def _replacement(ports: Ports, old: DirectoryUsage, new_path: str, insists
         action = f"{new.path} is added, and everything is moved off {old.path}; then that may be unmounted"
     begin = partial(ports.disks.replace, old.path, path, insists=insists)
     return _Change(action, begin, [_usage_of(new)], old, _doubts(new, insists))
+
+
+def _removal(ports: Ports, reports: Reports, old: DirectoryUsage) -> _Change:
+    with _in_words():
+        ports.disks.check_removal(old.path)
+    if old.offline:
+        action, notes = f"{old.path} has failed, and is forgotten", list(_only_copies(reports, old))
+    else:
+        action = f"everything is moved off {old.path}; then it may be unmounted"
+        notes = [f"until it is empty, `mys3d disk add {shlex.quote(old.path)}` takes this back"]
+    return _Change(action, partial(ports.disks.remove, old.path), removed=old, notes=notes)
+
+
+def _return_of_data(reports: Reports, data: str, use_data: UseData, *, is_same: bool) -> _Change:
+    """Of a data directory without blobs."""
+    if not is_same:
+        advice = f"mount the new disk there, or give it up with `mys3d disk remove {shlex.quote(data)}`"
+        raise Rejected(Reason.DISKS_UNFIT, f"the data directory {data} cannot get another path: {advice}")
+    if data in _current_mirrors(reports):
+        advice = f"to change its disk, first move the metadata away with `mys3d disk remove {shlex.quote(data)}`"
+        raise Rejected(Reason.DISKS_UNFIT, f"{data} is in service: {advice}")
+    return _Change(f"the metadata is mirrored to {data} again", partial(use_data, True))
+
+
+def _removal_of_data(reports: Reports, data: str, use_data: UseData) -> _Change:
+    """Of a data directory without blobs. Plans count only disks with blobs, so the mirrors are counted here."""
+    answer = reports.answers[reports.node]
+    needed_count = min(reports.mirrors_count, len(_current_mirrors(reports)))
+    if data in _current_mirrors(reports) and len(staying_disks(answer)) < needed_count:
+        found = f"the metadata is kept on {needed_count} disks, and {len(staying_disks(answer))} would be left"
+        raise Rejected(Reason.DISKS_UNFIT, f"{found}: add one first with `mys3d disk add PATH`")
+    return _Change(f"the metadata moves from {data} to the other disks", partial(use_data, False))
+
+
+def _with_failed_data(reports: Reports, data: str, use_data: UseData, change: _Change) -> _Change:
+    """A data directory is given up together with the last directory in it, if their disk has failed."""
+    staying = [each for each in reports.answers[reports.node].disk.directories if each is not change.removed]
+    is_inside = [PurePath(each.path).is_relative_to(data) for each in (*staying, *change.added)]
+    was_inside = change.removed is not None and PurePath(change.removed.path).is_relative_to(data)
+    if not was_inside or any(is_inside) or not _current_mirrors(reports) or data in _current_mirrors(reports):
+        return change
+
+    async def begin() -> None:
+        await change.begin()
+        await use_data(False)
+
+    return replace(change, begin=begin)
+
+
+def _current_mirrors(reports: Reports) -> set[str]:
+    return {each.path for each in reports.answers[reports.node].mirrors.each if each.is_current}
 
 
 def _doubts(new: NewDisk, insists: bool) -> list[str]:
@@ -239,10 +295,10 @@ def _plan(reports: Reports, configured: Configured, change: _Change, partition: 
     return plan_of(change.action, before, after, stored_of(partition), copied_bytes, notes)
 
 
-async def _known(reports: Reports, path: str) -> DirectoryUsage:
-    """The directory for blobs that a path names. Raises Rejected."""
+async def _known(reports: Reports, configured: Configured, path: str) -> DirectoryUsage | None:
+    """The directory for blobs that a path names. None: the data directory, with no blobs in it. Raises Rejected."""
     directory = await _directory_at(reports, path)
-    if directory is None:
+    if directory is None and not await _leads_to(path, [PurePath(configured.data)]):
         found = f"{path} is no disk of {reports.named([reports.node])}"
         raise Rejected(Reason.DISKS_UNFIT, f"{found}: type this on the machine that has it; see `mys3d disk list`")
     return directory
@@ -255,7 +311,7 @@ async def _directory_at(reports: Reports, path: str) -> DirectoryUsage | None:
         if PurePath(path) in _names_of(directory.path):
             return directory
     for directory in directories:
-        if await _is_name_of(path, directory.path):
+        if await _leads_to(path, _names_of(directory.path)):
             return directory
     return None
 
@@ -265,16 +321,14 @@ def _names_of(folder: str) -> tuple[PurePath, ...]:
     return (path, path.parent) if path.name == "blobs" else (path,)
 
 
-async def _is_name_of(path: str, place: str, *, is_folder: bool = True) -> bool:
-    names = _names_of(place) if is_folder else (PurePath(place),)
-
-    def leads_there() -> bool:
+async def _leads_to(path: str, names: Sequence[PurePath]) -> bool:
+    def follow_links() -> bool:
         return os.path.realpath(path) in map(os.path.realpath, names)
 
     if PurePath(path) in names:
         return True
     with trio.move_on_after(limits.disk_link_seconds):
-        return await trio.to_thread.run_sync(leads_there, abandon_on_cancel=True)
+        return await trio.to_thread.run_sync(follow_links, abandon_on_cancel=True)
     return False
 
 

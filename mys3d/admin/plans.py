@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
+from mys3d.admin.redundancy import staying_disks
 from mys3d.admin.reports import Reports
 from mys3d.admin.space import capacities_of, capacity_bytes, fitting_bytes, rooms_of
 from mys3d.admin.tolerance import Tolerance, planned_tolerance
@@ -19,7 +20,7 @@ from mys3d.duties.layouts import nodes_of
 from mys3d.model.names import NodeId
 from mys3d.model.units import counted, size
 from mys3d.placement import copies_per_node, replicas_count
-from mys3d.ports import NodeStatus
+from mys3d.ports import Mirror, NodeStatus
 
 _FIGURES: Final = {
     "disks_without_loss": "disks that may fail without loss of data",
@@ -59,7 +60,7 @@ class Setup:
         return planned_tolerance(
             counts,
             self.settings.survive,
-            has_witness=self.has_witness,
+            has_witness=self.has_witness and len(counts) == 2,  # beside one or three it does not vote
             writes_alone=self.settings.single_machine_writes is SingleMachineWrites.ON,
             needs_all=self.settings.write_quorum is WriteQuorum.ALL,
         )
@@ -190,30 +191,58 @@ def progress_of(reports: Reports, nodes: Iterable[NodeId]) -> Progress:
         if answer is None:
             obstacles.append(f"{name} does not answer: mys3d status")
             continue
+        if any(member.id == node and member.is_witness for member in reports.members):
+            continue  # it keeps neither copies nor a second mirror
         left_bytes += answer.copies.bytes_lacking + answer.copies.bytes_moving
         waits_for += [f"{name} {work}" for work in _work(reports, answer)]
-        obstacles += [f"{name}: {obstacle}" for obstacle in _obstacles(answer)]
+        obstacles += [f"{name}: {obstacle}" for obstacle in _obstacles(reports, answer)]
     return Progress(left_bytes, tuple(waits_for), tuple(obstacles))
 
 
 def _work(reports: Reports, answer: NodeStatus) -> Iterator[str]:
-    copies, disks_count = answer.copies, len(rooms_of(answer.disk))
+    copies = answer.copies
     left_bytes = copies.bytes_lacking + copies.bytes_moving
+    is_leaving = any(each.is_leaving for each in answer.disk.directories)
     if copies.is_checking or copies.wanted_count != reports.disk_copies_count:
         yield "compares its disks"
-    elif left_bytes and not copies.obstacle:
+    elif left_bytes and not copies.is_stuck:
         yield f"copies {size(left_bytes)}"
-    elif any(each.is_leaving for each in answer.disk.directories) and not copies.obstacle:
+    elif is_leaving and not copies.is_stuck and not _lacks_disks(reports, answer):
         yield "empties a disk"
-    current_count = sum(each.is_current for each in answer.mirrors.each) or 1
-    if current_count < min(reports.mirrors_count, disks_count):
+    if _lacks_mirrors(reports, answer) and not _failing_mirrors(answer):
         yield "mirrors its metadata"
-    if answer.reconciling or answer.blobs_missing > len(answer.unfound):
+    if answer.blobs_missing > len(answer.unfound) and not reports.down and answer.disk.is_writable:
         yield f"fetches {counted(answer.blobs_missing, 'blob')} from other nodes"
+    elif answer.reconciling and not reports.standstill:
+        yield "checks its copies"
 
 
-def _obstacles(answer: NodeStatus) -> Iterator[str]:
-    if answer.copies.obstacle:
+def _obstacles(reports: Reports, answer: NodeStatus) -> Iterator[str]:
+    if answer.copies.is_stuck:
         yield answer.copies.obstacle
+    if _lacks_disks(reports, answer):
+        found = f"{reports.disk_copies_count} disks are needed, and {len(rooms_of(answer.disk))} in service"
+        yield f"{found}: mys3d disk list"
+    if _lacks_mirrors(reports, answer):
+        yield from (f"the mirror {each.path} cannot be written: {each.trouble}" for each in _failing_mirrors(answer))
     if answer.unfound:
         yield "some blobs have no good copy: mys3d lost"
+    elif answer.blobs_missing and (reports.down or not answer.disk.is_writable):
+        yield f"it lacks {counted(answer.blobs_missing, 'blob')}, and is full or a node is down: mys3d status"
+
+
+def _lacks_disks(reports: Reports, answer: NodeStatus) -> bool:
+    return len(rooms_of(answer.disk)) < reports.disk_copies_count
+
+
+def _lacks_mirrors(reports: Reports, answer: NodeStatus) -> bool:
+    """Also while one is being filled. Older software has one."""
+    each, staying = answer.mirrors.each, staying_disks(answer)
+    current_count = sum(mirror.is_current for mirror in each) or 1
+    is_filling = any(not mirror.is_current and not mirror.trouble for mirror in each)
+    return is_filling or current_count < min(reports.mirrors_count, len(staying))
+
+
+def _failing_mirrors(answer: NodeStatus) -> list[Mirror]:
+    """Those on disks in service: the others are made again elsewhere."""
+    return [each for each in answer.mirrors.each if each.trouble and not staying_disks(answer).isdisjoint(each.disks)]

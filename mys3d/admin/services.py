@@ -13,6 +13,7 @@ from typing import Any, Final
 from mys3d.admin.calls import CALLS, Call, Request
 from mys3d.admin.capacity import Configured
 from mys3d.admin.console import Links
+from mys3d.admin.disk_changes import UseData
 from mys3d.duties.history import History
 from mys3d.duties.recent import Recent
 from mys3d.duties.reclaim import Reclaimer
@@ -21,6 +22,7 @@ from mys3d.duties.scrub import Scrub
 from mys3d.duties.usage import Usage
 from mys3d.engine.keychain import Keychain
 from mys3d.engine.vault import Vault
+from mys3d.errors import Unavailable
 from mys3d.model.access import Authority
 from mys3d.model.authors import Author
 from mys3d.ports import Ports, WireListener
@@ -28,6 +30,10 @@ from mys3d.registry.codec import RowDamaged
 
 REQUEST: Final = "request"
 CALLER: Final = "caller"
+
+
+async def _keep_data_directory(_is_used: bool) -> None:
+    raise Unavailable("this node keeps no mirrors of its metadata")
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +56,7 @@ class Services:
     recent: Recent
     reclaimer: Reclaimer
     configured: Configured = field(default_factory=Configured)
+    use_data_directory: UseData = _keep_data_directory
 
     @property
     def vault(self) -> Vault:

@@ -167,12 +167,14 @@ def _follow(ask: Callable[[], Answer]) -> Answer:
     """The answer once nothing goes on by itself any more. Progress goes to standard error."""
     state, shown = ask(), ""
     most_bytes, most_at, shown_at = 0, 0.0, time.monotonic()
-    while state["progress"]["waits_for"]:
+    chances_count = limits.disks_obstacle_polls
+    while state["progress"]["waits_for"] or (state["progress"]["obstacles"] and chances_count):
         progress, now = state["progress"], time.monotonic()
+        chances_count = limits.disks_obstacle_polls if progress["waits_for"] else chances_count - 1
         if progress["left_bytes"] > most_bytes:
             most_bytes, most_at = progress["left_bytes"], now
         line = progress_line(progress, most_bytes, now - most_at)
-        if line != shown and now - shown_at >= limits.disks_shown_seconds:
+        if line not in ("", shown) and now - shown_at >= limits.disks_shown_seconds:
             echo(*([] if shown else ["this continues if you press Ctrl-C"]), line, err=True)
             shown, shown_at = line, now
         time.sleep(limits.disks_poll_seconds)

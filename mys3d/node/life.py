@@ -418,6 +418,7 @@ class Node:
             self.recent,
             self.reclaimer,
             configured=Configured(str(self.config.named_data), self.config.capacity_bytes, weights),
+            use_data_directory=self.placing.use_data_directory,
         )
 
     def _new_authority(self) -> Authority:

@@ -26,14 +26,15 @@ SAID_BY = {
 def test_whatever_a_new_machine_lowers_has_a_sentence(has_witness):
     seen = set()
     for failures, machines_count, old, new in product(range(3), range(1, 5), (1, 2, 3, 4), (1, 2, 4)):
-        more = {"has_witness": has_witness, "writes_alone": True}
-        before = planned_tolerance([old] * machines_count, failures, **more)
-        after = planned_tolerance([*[old] * machines_count, new], failures, **more)
+        before, after = (
+            planned_tolerance(counts, failures, has_witness=has_witness and len(counts) == 2, writes_alone=True)
+            for counts in ([old] * machines_count, [*[old] * machines_count, new])
+        )
         notes = set(before_joining(machines_count, failures, has_witness=has_witness))
         for figure in (name for name in before.__struct_fields__ if getattr(after, name) < getattr(before, name)):
             assert notes & SAID_BY.get(figure, set()), (figure, failures, machines_count, old, new)
             seen.add(figure)
-    assert "disks_without_loss" in seen and (has_witness or seen == SAID_BY.keys())
+    assert seen == SAID_BY.keys()
 
 
 def test_a_second_machine_hears_of_the_witness_and_a_third_of_the_quorum():

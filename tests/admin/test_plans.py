@@ -74,6 +74,11 @@ def test_work_is_done_when_the_node_has_the_setting_its_copies_and_its_mirrors()
 
 
 def test_no_one_waits_for_what_needs_a_person():
-    stuck = DiskCopies(2, 1, blobs_lacking=1, bytes_lacking=9, obstacle="too few disks have room")
+    stuck = DiskCopies(2, 1, blobs_lacking=1, bytes_lacking=9, obstacle="too few disks have room", is_stuck=True)
     assert progress(copies=stuck) == Progress(9, (), ("n1: too few disks have room",))
+    failing = Mirrors(2, (Mirror("/d1", ("d1",), True), Mirror("/d2/blobs/mirror", ("d2",), False, "ENOSPC")))
+    assert progress(mirrors=failing) == Progress(0, (), ("n1: the mirror /d2/blobs/mirror cannot be written: ENOSPC",))
+    few = progress_of(reports(1, settings=survive(2), n1=machine(2, 3, 2, bytes_lacking=5)), ["n1"])
+    assert few == Progress(5, ("n1 copies 5 B",), ("n1: 3 disks are needed, and 2 in service: mys3d disk list",))
+    assert progress_of(reports(3, down=[3], n1={"blobs_missing": 1}), ["n1"]).waits_for == ()
     assert progress_of(reports(3, down=[3]), ["n3"]) == Progress(0, (), ("n3 does not answer: mys3d status",))

@@ -71,6 +71,8 @@ def test_it_waits_until_the_copies_are_made(mys3d: Any, node: Node) -> None:
 
 def test_an_obstacle_ends_the_wait_and_no_wait_does_not_begin_it(mys3d: Any, node: Node) -> None:
     node.steps = [Progress(9, (), ("n1: no room",))]
+    assert mys3d("survive", 2, "--yes").exit_code == 0, "it has passed by itself"
+    node.steps = [Progress(9, (), ("n1: no room",))] * (1 + limits.disks_obstacle_polls)
     assert mys3d("survive", 2, "--yes", "--no-wait").stdout.startswith("begun") and node.steps
     result = mys3d("survive", 2, "--yes", "--json")
     answer = json.loads(result.stdout)
