@@ -242,8 +242,8 @@ class AuditLog(_Choice):
 
     def _series(self) -> tuple[Series, Series]:
         """Raises OSError."""
-        if self._where() != self._folder:
-            self._folder, self._opened = self._where(), None
+        if (folder := self._where()) != self._folder:
+            self._folder, self._opened = folder, None
         if self._opened is None:
             self._opened = (
                 Series(self._folder, REFUSALS, Bounds(limits.audit_refusals_bytes_max)),

@@ -90,9 +90,10 @@ class Keeper:
         return [] if self.listed is None else [Path(path) for path in self.listed.disks.values()]
 
     def audit_folder(self) -> Path:
-        """The audit log is not mirrored. It stays on its disk for as long as that is in service. Never waits."""
-        if self._audit not in (*self.current, *self.disks):
-            self._audit = self.current[0]
+        """The audit log is not mirrored. It stays on its disk for as long as that is in service."""
+        if self.listed is not None:
+            places = [place for place in (self._audit, *self.current) if place in self.disks]
+            self._audit = next((place for place in places if finding.read(place / finding.LIST_NAME)), self._audit)
         return self._audit / AUDIT_NAME
 
     # --- The list

@@ -146,13 +146,13 @@ class Placing:
         if keeper.listed is None and len(chosen(sites, (), self._home, 2)) < 2:
             return
         await self._drop_lost()
-        sites = await self._without_resting(sites)
-        describe = partial(keeper.describe, survive=survive, copies_count=copies_per_node(replicas, survive))
-        await trio.to_thread.run_sync(partial(describe, [site.path for site in sites], uses_home=self._uses_home))
+        await self._end_pauses([site.path for site in sites])
+        disks = await self._listable([site.path for site in sites])
+        copies_count = copies_per_node(replicas, survive)
+        await trio.to_thread.run_sync(partial(keeper.describe, disks, survive, copies_count, uses_home=self._uses_home))
         self._is_home_replaced = False
-        wanted = chosen(
-            [site for site in sites if site.path in keeper.disks], self._current(), self._home, self._wanted_count
-        )
+        usable = [site for site in sites if site.path in keeper.disks and site.path not in keeper.troubles]
+        wanted = chosen(usable, self._current(), self._home, self._wanted_count)
         for path in wanted:
             if path not in self._current():
                 await self._fill(path)
@@ -199,12 +199,12 @@ class Placing:
         except OSError:
             return ()
 
-    async def _without_resting(self, sites: Sequence[Site]) -> list[Site]:
+    async def _end_pauses(self, sites: Sequence[Path]) -> None:
         """A directory whose mirror has failed is tried again after a pause; at once if its disk was replaced."""
-        now, paths = trio.current_time(), [site.path for site in sites]
-        for path in list(self._keeper.troubles):
+        now = trio.current_time()
+        for path in self._keeper.troubles:
             due, pause = self._retries.get(path, (NEVER, limits.mirror_placing_seconds / 2))
-            if path not in paths:
+            if path not in sites:
                 self._retries.pop(path, None)
             elif due == NEVER:
                 pause = min(2 * pause, limits.mirror_again_seconds_max)
@@ -214,13 +214,16 @@ class Placing:
                 continue
             else:
                 self._retries[path] = (NEVER, pause)
-            if path in paths or path != self._home or not self._is_home_empty:
+            if path in sites or path != self._home or not self._is_home_empty:
                 await trio.to_thread.run_sync(self._keeper.forgive, path)
-        usable = [site for site in sites if site.path not in self._keeper.troubles]
-        new = [site.path for site in usable if site.path not in self._keeper.disks]
-        errors = await _in_time([partial(self._make, path) for path in new])
-        failed = [path for path, error in zip(new, errors, strict=True) if error is not None]
-        return [site for site in usable if site.path not in failed]
+
+    async def _listable(self, sites: Sequence[Path]) -> list[Path]:
+        """A disk stays in the list for as long as it takes it, even without a mirror: else it would count as failed."""
+        listed = self._keeper.disks
+        new = [path for path in sites if path not in listed and path not in self._keeper.troubles]
+        errors = await _in_time([partial(self._make, path) for path in new]) if new else []
+        made = [path for path, error in zip(new, errors, strict=True) if error is None]
+        return [path for path in sites if path in listed or path in made]
 
     def _make(self, path: Path) -> None:
         if path != self._home and not is_there(path.parent):
@@ -237,12 +240,13 @@ class Placing:
                 await self._mirrors.drop(place, "it has left the list")
 
     async def _fill(self, path: Path) -> None:
-        self._filling = path
+        self._filling, sources = path, self._mirrors.places
         self._wiped.discard(path)
         try:
             await self._mirrors.add(self._keeper.place_of(path))
         except Unavailable as error:
-            await trio.to_thread.run_sync(self._keeper.note_loss, path, str(error))
+            if self._mirrors.places == sources:  # else it failed because its source did
+                await trio.to_thread.run_sync(self._keeper.note_loss, path, str(error))
             raise
         finally:
             self._filling = None

@@ -26,7 +26,6 @@ def test_the_data_directory_comes_first_then_what_is_filled_then_fast_and_empty_
     assert chosen(sites, [filled], home, 2) == [home, filled]
 
 
-@pytest.mark.slow
 async def test_a_node_goes_on_without_its_first_disk_and_mirrors_to_another(make_box) -> None:
     box = make_box(3)
     async with box.running() as node:
