@@ -7,7 +7,7 @@ than several directories suggest reads that here, with the command that helps.
 from collections.abc import Sequence
 
 from mys3d.admin.growth import joining_notes
-from mys3d.admin.space import fitting_bytes, rooms_of
+from mys3d.admin.space import capacities_of, fitting_bytes, rooms_of
 from mys3d.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.duties.layouts import nodes_of
 from mys3d.engine.homes import is_witness
@@ -63,7 +63,9 @@ def lines_of_one_machine(usage: DiskUsage, survive: int, *, is_copying: bool = F
     kept = "one copy of each object"
     if copies > 1:
         kept = f"objects and metadata are written to {copies} of them, to survive the loss of any {copies - 1}"
-    lines = [f"{_disks(usage)}: {kept}; {size(fitting_bytes(rooms.values(), copies))} usable", *_degraded(usage)]
+    usable, free = (size(fitting_bytes(each.values(), copies)) for each in (capacities_of(usage), rooms))
+    space = f"{usable} usable" if usable == free else f"{usable} usable, {free} of it free"
+    lines = [f"{_disks(usage)}: {kept}; {space}", *_degraded(usage)]
     if is_copying:
         lines.append("older objects still lack copies: `mys3d survive` shows the progress")
     if copies < wanted and not _degraded(usage):

@@ -7,6 +7,7 @@ this command. After waiting, exit code 0 means that every copy and mirror is mad
 import json
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options, warning_lines
 from mys3d.cli.configuration import data_directory
-from mys3d.cli.failure import Exit
+from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, rich_console
 from mys3d.cli.suggestions import with_data
 from mys3d.config.minio_server import expanded
@@ -145,14 +146,17 @@ def _change(
     no_wait: bool,
 ) -> None:
     """`question`: the call whose answer has the progress."""
-    ask = partial(call_node, data_directory(data))
+
+    def ask(wanted: calls.Request) -> Any:
+        return call_node(data_directory(data), wanted)  # the mirror with the node's keys may move meanwhile
+
     plan = ask(request)
     if not as_json:
         echo(*map(with_data, plan_lines(plan)), err=True)
     if not dry_run:
         confirm_plan(yes)
         plan = ask(msgspec.structs.replace(request, dry_run=False))
-    state = None if dry_run or no_wait else _follow(partial(ask, question))
+    state = None if dry_run or no_wait else _follow(partial(_patiently, partial(ask, question)))
     if as_json:
         echo(json.dumps(plan if state is None else plan | {"progress": state["progress"]}))
     elif state is not None:
@@ -161,6 +165,19 @@ def _change(
         echo(with_data("begun: `mys3d survive` shows the progress"))
     if state is not None and state["progress"]["obstacles"]:
         click.get_current_context().exit(Exit.DEGRADED)
+
+
+def _patiently(ask: Callable[[], Answer]) -> Answer:
+    """Ask again for a while: the mirror that this command has found may just be given up."""
+    for _ in range(limits.disks_obstacle_polls):
+        with suppress(Failure):  # the last attempt reports it
+            return ask()
+        time.sleep(limits.disks_poll_seconds)
+    try:
+        return ask()
+    except Failure as failure:
+        failure.details = "the change has begun, and continues whenever the node runs"
+        raise
 
 
 def _follow(ask: Callable[[], Answer]) -> Answer:
@@ -195,7 +212,7 @@ def progress_line(progress: Answer, most_bytes: int, seconds: float) -> str:
 def plan_lines(plan: Answer) -> Iterator[str]:
     before, after = size(plan["usable_before_bytes"]), size(plan["usable_after_bytes"])
     yield f"plan: {plan['action']}"
-    yield f"  usable space   {before} now, {after} afterwards; about {size(plan['stored_bytes'])} are stored"
+    yield f"  usable space   {before} now, about {after} afterwards; {size(plan['stored_bytes'])} are stored"
     yield f"  to be copied   {_copying(plan)}"
     yield f"  then survives  {plan['survives']}"
     yield from warning_lines(plan)

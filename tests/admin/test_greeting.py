@@ -16,6 +16,7 @@ def test_a_protected_machine_says_its_disks_what_it_survives_and_its_space():
         "4 disks: objects and metadata are written to 3 of them, to survive the loss of any 2; 120 GB usable",
     )
     assert lines(1, 0) == ("1 disk: one copy of each object; 90.0 GB usable",)
+    assert lines_of_one_machine(disk(directory(held_bytes=10**10)), 0)[0].endswith("100 GB usable, 90.0 GB of it free")
 
 
 def test_less_protection_than_it_seems_is_said_with_the_command():

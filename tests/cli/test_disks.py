@@ -14,6 +14,7 @@ from mys3d.admin.plans import Progress, Stored
 from mys3d.admin.survive import plan_survive, protection_of
 from mys3d.cli import admin_client
 from mys3d.cli.disks import progress_line
+from mys3d.cli.failure import Exit, Failure
 from tests.reports import machine, reports, survive
 
 PROTECTED = reports(1, settings=survive(2), n1=machine(4, 3))
@@ -24,7 +25,7 @@ class Node:
 
     def __init__(self) -> None:
         self.asked: list[tuple[str, Any]] = []
-        self.steps: list[Progress] = []
+        self.steps: list[Progress | Failure] = []
         self.plan = plan_survive(reports(1, n1=machine(4)), Stored(10**5, 10**11), 2)
 
     def __call__(self, _data: Path, _method: str, path: str, fields: dict[str, Any]) -> Any:
@@ -32,6 +33,8 @@ class Node:
         if path not in ("/protection", "/disk-list"):
             return msgspec.to_builtins(self.plan) | {"is_begun": not fields.get("dry_run", True)}
         progress = self.steps.pop(0) if self.steps else Progress()
+        if isinstance(progress, Failure):
+            raise progress
         if path == "/protection":
             return msgspec.to_builtins(msgspec.structs.replace(protection_of(PROTECTED), progress=progress))
         state = reports(3, down=[3], n1=machine(2, out=[2]))
@@ -50,7 +53,7 @@ def node(monkeypatch: pytest.MonkeyPatch) -> Node:
 def test_the_plan_comes_first_and_nothing_begins_without_a_yes(mys3d: Any, node: Node) -> None:
     result = mys3d("survive", 2)
     assert result.exit_code == 7 and "--yes" in result.stderr
-    for part in ("360 GB now, 120 GB afterwards", "about 200 GB, from 9 min on idle SSDs to 3 h", "any 2 disks"):
+    for part in ("360 GB now, about 120 GB afterwards", "about 200 GB, from 9 min on idle SSDs to 3 h", "any 2 disks"):
         assert part in result.stderr
     assert mys3d("survive", 2, "--dry-run").exit_code == 0
     assert node.asked == [("/survive", {"failures": 2})] * 2
@@ -77,6 +80,15 @@ def test_an_obstacle_ends_the_wait_and_no_wait_does_not_begin_it(mys3d: Any, nod
     result = mys3d("survive", 2, "--yes", "--json")
     answer = json.loads(result.stdout)
     assert (result.exit_code, answer["is_begun"], answer["progress"]["obstacles"]) == (8, True, ["n1: no room"])
+
+
+def test_a_node_that_is_not_found_for_a_moment_is_asked_again(mys3d: Any, node: Node) -> None:
+    gone = Failure("no node runs in /d1", code=Exit.UNREACHABLE)
+    node.steps = [gone, gone]
+    assert mys3d("disk", "remove", "/d1", "--yes").exit_code == 0
+    node.steps = [gone] * 20
+    result = mys3d("disk", "remove", "/d1", "--yes")
+    assert result.exit_code == 4 and "the change has begun" in result.stderr
 
 
 def test_the_time_that_is_left_follows_from_the_rate_so_far() -> None:
