@@ -14,8 +14,11 @@ from typing import Final
 import structlog
 
 from mys3d import limits, modes
-from mys3d.config import NodeConfig
+from mys3d.blobs.roster import folders_of
+from mys3d.config import BlobsFolder, NodeConfig
 from mys3d.consensus.generation_files import ROCKSDB_FILES
+from mys3d.durable import Folder
+from mys3d.errors import Unavailable
 from mys3d.modes import Exposed, Ours
 
 _ROCKSDB: Final = ROCKSDB_FILES.pattern
@@ -60,7 +63,15 @@ def exposed(config: NodeConfig) -> list[Exposed]:
 
 def places(config: NodeConfig) -> list[Path]:
     """The directories of a node."""
-    return list(dict.fromkeys([config.data, config.registry_path, *(folder.path for folder in config.blobs)]))
+    return list(dict.fromkeys([config.data, config.registry_path, *(folder.path for folder in blob_folders(config))]))
+
+
+def blob_folders(config: NodeConfig) -> tuple[BlobsFolder, ...]:
+    """Its directories for blobs, with those that an operator has added and without the removed ones."""
+    try:
+        return folders_of(config.blobs, Folder(config.data))
+    except Unavailable:  # a start says what is wrong with the roster
+        return config.blobs
 
 
 def within(config: NodeConfig, place: Path) -> Iterator[Path]:

@@ -16,6 +16,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.blobs import examine as blobs
+from mys3d.blobs.identity import is_there
 from mys3d.config import NodeConfig
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generation_files import GenerationFiles
@@ -56,15 +57,28 @@ def examine(config: NodeConfig, named_max: int = limits.lost_named_max) -> Itera
         entries = yield from _journal(config, identity.cluster_id)
         if store is not None and entries and store.applied_at_open[0]:
             yield from _store_against_journal(entries, *store.applied_at_open)
-        bad: list[set[Digest]] = []
-        for folder in config.blobs:
-            bad.append(set())
-            yield from blobs.examine(folder.path, identity.cluster_id, bad[-1])
+        bad: dict[Path, set[Digest]] = {}
+        for folder in belongings.blob_folders(config):
+            yield from _directory(folder.path, identity.cluster_id, bad)
         if store is not None:
             yield from _objects(config, identity.node, partial(_present, store, entries), bad, named_max)
     finally:
         if store is not None:
             store.close()
+
+
+def _directory(folder: Path, cluster_id: bytes, bad: dict[Path, set[Digest]]) -> Iterator[str]:
+    """Add a directory that can be read to `bad`, with its damaged blobs."""
+    found: set[Digest] = set()
+    try:
+        if not is_there(folder):
+            yield f"{folder} holds no blobs of this node: its disk is not mounted, or is empty"
+            return
+        yield from blobs.examine(folder, cluster_id, found)
+    except OSError as error:
+        yield f"{folder} cannot be read: {error}"
+        return
+    bad[folder] = found
 
 
 def _present(store: RocksStore, entries: list[Entry]) -> Reader:
@@ -79,12 +93,12 @@ def _present(store: RocksStore, entries: list[Entry]) -> Reader:
 
 
 def _objects(
-    config: NodeConfig, node: NodeId, rows: Callable[[], Reader], bad: list[set[Digest]], named_max: int
+    config: NodeConfig, node: NodeId, rows: Callable[[], Reader], bad: dict[Path, set[Digest]], named_max: int
 ) -> Iterator[str]:
     """The objects of which this node should hold bytes, and has no good copy."""
     try:
         reader = rows()
-        held = heapq.merge(*(blobs.held(folder.path, each) for folder, each in zip(config.blobs, bad, strict=True)))
+        held = heapq.merge(*(blobs.held(folder, each) for folder, each in bad.items()))
         missing = set(islice(_not_held(reader, node, held), limits.check_names_max))
         missing -= {body.digest for body in carried.bodies(reader)}
         found = list(namings(reader, missing))

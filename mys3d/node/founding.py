@@ -14,6 +14,7 @@ import structlog
 from mys3d.blobs import roster
 from mys3d.blobs.identity import cluster_of
 from mys3d.config import NodeConfig, write_remembered
+from mys3d.devices import nearest_existing
 from mys3d.engine.admission import Description
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses
@@ -61,7 +62,8 @@ def refuse_unfinished(config: NodeConfig) -> None:
 
 def owners_of_blobs(config: NodeConfig) -> dict[Path, bytes]:
     """The directories for blobs that belong to a cluster already, and its id."""
-    return {folder.path: owner for folder in config.blobs if (owner := cluster_of(folder.path)) is not None}
+    folders = belongings.blob_folders(config)
+    return {folder.path: owner for folder in folders if (owner := cluster_of(folder.path)) is not None}
 
 
 def keep_settings(config: NodeConfig, **known: object) -> None:
@@ -156,16 +158,19 @@ def description_of(config: NodeConfig, identity: Identity) -> Description:
 
 
 def capacity_of(config: NodeConfig) -> int:
-    """The configured capacity, else what the directories for blobs are given, else the sizes of their file systems."""
+    """The configured capacity, else what the directories for blobs are given, else the sizes of their file systems.
+
+    It is the node's weight in layouts of four or more machines, where each keeps one copy. Dead disks do not count.
+    """
     if config.capacity_bytes is not None:
         return config.capacity_bytes
-    given = [folder.capacity_bytes for folder in config.blobs if folder.capacity_bytes is not None]
-    open_ = [_existing(folder.path) for folder in config.blobs if folder.capacity_bytes is None]
-    systems = {path.stat().st_dev: path for path in open_}
-    return sum(given) + sum(shutil.disk_usage(path).total for path in systems.values())
-
-
-def _existing(path: Path) -> Path:
-    while not path.exists():
-        path = path.parent
-    return path
+    folders = belongings.blob_folders(config)
+    folders = tuple(folder for folder in folders if cluster_of(folder.path) is not None) or folders
+    sizes: dict[int, int] = {}  # by file system
+    for path in (folder.path for folder in folders if folder.capacity_bytes is None):
+        try:
+            existing = nearest_existing(path)
+            sizes[existing.stat().st_dev] = shutil.disk_usage(existing).total
+        except OSError as error:
+            log.warning("a directory does not count towards the capacity", path=str(path), why=str(error))
+    return sum(sizes.values()) + sum(folder.capacity_bytes or 0 for folder in folders)

@@ -9,10 +9,12 @@ import pytest
 import trio
 
 from mys3d import limits
+from mys3d.blobs.roster import Roster
 from mys3d.blobs.volume import SUFFIX
-from mys3d.config import NodeConfig
+from mys3d.config import BlobsFolder, NodeConfig
 from mys3d.consensus.membership import REGULAR
 from mys3d.consensus.store import RocksStore
+from mys3d.durable import Folder
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.digest import digest_of
@@ -182,3 +184,10 @@ def test_what_others_can_read_is_named(config_of: Build, expat: Callable[..., No
     assert len(sentences) == limits.exposed_max
     volume = open_place / "00000000.volume"
     assert sentences[0] == f"other accounts of this machine can read {volume}: chmod 600 {volume}"
+
+
+async def test_a_disk_that_was_added_and_is_missing_is_named(stopped: NodeConfig, tmp_path: Path) -> None:
+    Roster(Folder(stopped.data)).change(new=(BlobsFolder(tmp_path / "d5"), b"5"))
+    assert list(examine(stopped)) == [
+        f"{tmp_path}/d5 holds no blobs of this node: its disk is not mounted, or is empty"
+    ]

@@ -7,7 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from mys3d.blobs.identity import claim
+from mys3d.blobs.roster import Roster
 from mys3d.config import Address, BlobsFolder, NodeConfig, has_open_admin, read_credentials, read_remembered
+from mys3d.durable import Folder
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses, Member, MemberState
 from mys3d.model.names import LogIndex, NodeId
@@ -116,6 +119,16 @@ def test_the_capacity_is_what_all_directories_for_blobs_give_together(config_of:
     here = shutil.disk_usage(tmp_path).total
     folders = (BlobsFolder(tmp_path / "a", None), BlobsFolder(tmp_path / "b", None), BlobsFolder(tmp_path / "c", 10**9))
     assert founding.capacity_of(config_of(blobs=folders)) == here + 10**9  # a and b share a file system
+
+
+def test_the_capacity_counts_added_disks_and_no_missing_ones(config_of: Build, tmp_path: Path) -> None:
+    first, lost, added = (BlobsFolder(tmp_path / name, size) for name, size in (("a", 1), ("b", 10), ("c", 100)))
+    config = config_of(blobs=(first, lost))
+    for path in (config.data, first.path, added.path):
+        path.mkdir(exist_ok=True)
+        claim(path, b"c" * 16).release()
+    Roster(Folder(config.data)).change(new=(added, b"c"))
+    assert founding.capacity_of(config) == 101
 
 
 def test_a_lone_node_without_its_rows_refuses_and_one_with_others_asks_them(
