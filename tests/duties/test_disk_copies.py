@@ -1,9 +1,11 @@
 """A node keeps its blobs on as many of its disks as the setting asks for, and says truly how far it is."""
 
+import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
+from random import Random
 
 import pytest
 import trio
@@ -12,11 +14,12 @@ from trio.testing import MockClock
 from mys3d import limits
 from mys3d.duties.disk_copies import DiskCopying
 from mys3d.duties.duty import run_duties
+from mys3d.errors import Rejected, Unavailable
 from mys3d.model.names import GcEpoch
 from mys3d.ports import DiskCopies, Mirror, Mirrors, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import BumpGcEpoch, ChangeSettings
-from tests.blobs.machine import Machine, until
+from tests.blobs.machine import EPOCH, Machine, data_of, name_of, until
 from tests.grid import Grid
 
 MakeGrid = Callable[[int], Awaitable[Grid]]
@@ -147,3 +150,79 @@ async def test_one_disk_costs_no_work(make_grid: MakeGrid, autojump_clock: MockC
         assert ports.duties["disk-copies"].looked_at == 0
         assert ports.copies == DiskCopies(2, 1, obstacle="2 disks are needed, and 1 in service")
         nursery.cancel_scope.cancel()
+
+
+class Storm:
+    """Puts, cancellations, damage and changes of disks, all while the duty runs."""
+
+    def __init__(self, grid: Grid, machine: Machine, ports: Ports, dice: Random) -> None:
+        self.grid, self.machine, self.ports, self.dice = grid, machine, ports, dice
+        self.acknowledged: set[int] = set()
+        self.spare = list("efghijklmnopqrstuvwxyz")
+
+    def serving(self) -> list[str]:
+        return [name for name, why in self.machine.states().items() if not why]
+
+    def check(self) -> None:
+        self.ports.blobs.usage()
+        least_count = self.ports.copies.least_count
+        assert [number for number in self.acknowledged if len(self.machine.holders(number)) < least_count] == []
+
+    async def write(self) -> None:
+        while True:
+            number = self.dice.randrange(60)
+            with trio.move_on_after(self.dice.choice([0.001, 5, 5])), suppress(Unavailable):
+                await self.machine.put(number)
+                assert len(self.machine.holders(number)) >= min(2, self.ports.blobs.usage().copies_count)
+                self.acknowledged.add(number)
+            if self.dice.random() < 0.2 and self.ports.blobs.forget(name_of(number), EPOCH):
+                self.acknowledged.discard(number)
+            self.check()
+            await trio.sleep(self.dice.random() / 100)
+
+    async def disturb(self) -> None:
+        """Takes a copy only when the report says that there is another one."""
+        machine, disks, name = self.machine, self.ports.disks, self.dice.choice(self.serving())
+        kind, may_lose = self.dice.randrange(7), self.ports.copies.least_count > 1 and len(self.serving()) > 2
+        machine.full = {name} if kind == 0 else set()
+        with suppress(Rejected):
+            if kind == 1 and may_lose:
+                disks.fail(machine.path(name), "for the test")
+                if self.dice.random() < 0.5:
+                    shutil.rmtree(machine.folder(name), ignore_errors=True)
+                await disks.replace(machine.path(name), machine.path(name))
+            elif kind == 2 and may_lose and self.acknowledged:
+                number = self.dice.choice(sorted(self.acknowledged))
+                machine.rot(machine.holders(number)[0], number)
+                await machine.blobs.examine(name_of(number))
+            elif kind == 3 and len(self.serving()) < 5:
+                await disks.add(machine.path(self.spare.pop()))
+            elif kind == 4:
+                await disks.remove(machine.path(name))
+            elif kind == 5:
+                await survive(self.grid, self.dice.choice([1, 2]))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(2))
+async def test_the_reported_count_is_never_too_high_and_nothing_is_lost(
+    make_grid: MakeGrid, machine: Machine, seed: int
+) -> None:
+    grid = await make_grid(1)
+    await survive(grid, 1)
+    async with machine.started("abcd"), running(grid, machine) as ports:
+        storm = Storm(grid, machine, ports, Random(seed))
+        async with trio.open_nursery() as nursery:
+            for _ in range(3):
+                nursery.start_soon(storm.write)
+            for _ in range(40):
+                await trio.sleep(storm.dice.random() / 5)
+                await storm.disturb()
+                storm.check()
+            nursery.cancel_scope.cancel()
+        machine.full = set()
+        count = ports.blobs.usage().copies_count
+        await until(lambda: ports.copies.least_count == count and not ports.copies.is_checking)
+        storm.check()
+        assert storm.acknowledged
+        assert all([await machine.read(number) == data_of(number) for number in storm.acknowledged])
