@@ -112,6 +112,10 @@ async def _lived(config: NodeConfig, stop: trio.Event, on_ready: Ready | None) -
             await trio.to_thread.run_sync(metadata.open)
             async with _blobs_of(metadata) as blobs:
                 await _wired(metadata, blobs, stop).run(on_ready)
+        except* RowDamaged as misread:
+            if not metadata.distrust(_first(misread)):
+                raise
+            raise StoreStuck(_first(misread)) from misread
         finally:
             await trio.to_thread.run_sync(metadata.close)
     except* StoreStuck as stuck:

@@ -128,6 +128,8 @@ class Keeper:
             paths = [place.journal.parent for place in places]
             added = [path for path in paths if path not in self.current and path not in self.troubles]
             kept = [path for path in paths if path in self.current]
+            if not kept:  # the others have missed a small file, and will not be read at the next start
+                raise OSError(errno.EIO, "the last mirror of the list has failed, so this node stops")
             self._keep(kept)
             if added:
                 self._keep([*self.current, *self._on_each(added, partial(files.write_all, contents=self._contents()))])

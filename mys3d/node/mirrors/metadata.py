@@ -63,6 +63,10 @@ class Metadata:
             self.mirrors.close()
             self.keeper.close()
 
+    def distrust(self, why: str) -> bool:
+        """A damaged row has ended the node. True: its mirror is given up, and the next start reads another one."""
+        return self._is_open and (self.mirrors.store.has_given_up_rows or self.mirrors.store.distrust(why))
+
     def keep_one(self) -> NodeConfig:
         """Give up all mirrors but the one that is read, and return the configuration with that one. Raises OSError."""
         if self._is_open:

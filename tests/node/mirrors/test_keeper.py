@@ -72,3 +72,13 @@ def test_an_image_that_was_taken_during_a_run_is_stale_after_it(make_box) -> Non
     keeper.close()
     shutil.copy(box.root / "image", box.places[0] / finding.LIST_NAME)
     assert box.current() == [box.places[1]]
+
+
+def test_no_write_continues_on_a_mirror_that_has_left_the_list(make_box) -> None:
+    box = make_box(2)
+    keeper = box.with_lists(1)
+    first, second = keeper.places
+    keeper.keep_only(box.places[0])
+    with pytest.raises(OSError, match="last mirror"):
+        keeper.record((second,), {first: "its journal has failed"})
+    assert box.current() == [box.places[0]]

@@ -9,6 +9,7 @@ from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.metadata import only_mirror
 from mys3d.node.mirrors.starting import Unproven, choose
 from mys3d.node.world import MachineClock, MachineEntropy
+from mys3d.registry import keys
 from tests.node.box import until
 
 
@@ -62,3 +63,17 @@ async def test_a_forced_start_serves_what_the_stale_disk_has(make_box) -> None:
         choose(box.config)
     async with box.running(accepted_loss=refusal.value.number):
         assert [await box.get("old"), await box.get("new")] == [b"1", 404]
+
+
+@pytest.mark.slow
+async def test_a_damaged_row_that_a_duty_reads_costs_its_mirror_and_not_the_sound_one(make_box) -> None:
+    box = make_box(2)
+    async with box.running() as node:
+        await box.put("kept", b"1")
+        node.store.chosen().store.write([(keys.SETTINGS, b"\xc1")])
+        node.placing.duty.wake()
+        await until(lambda: box.nodes[-1] is not node and box.nodes[-1].begun.is_set())
+        await until(lambda: box.current() == box.places and box.nodes[-1].placing.duty.work.looked_at)
+    assert list(box.root.rglob("damaged-*")) == []
+    async with box.running():
+        assert await box.get("kept") == b"1"
