@@ -128,7 +128,7 @@ class MirrorList:
             self.written = tuple(each for each in self.written if each is not mirror)
             self.unclosed.append(mirror)
         if is_listed:
-            log.error("a mirror of journal and registry is lost", journal=str(mirror.place.journal), why=why)
+            log.debug("a mirror is not used any more", journal=str(mirror.place.journal), why=why)
         return True
 
     def judge(

@@ -92,7 +92,7 @@ class MirrorSet:
                 raise Unavailable(f"no mirror was made in {place.registry}: {mirror.loss or error}") from error
             finally:
                 await self._end_filling(mirror)
-        log.info("a mirror of journal and registry is added", journal=str(place.journal))
+        log.debug("a mirror is filled", journal=str(place.journal))
 
     async def drop(self, place: Place, why: str) -> None:
         """Stop using a mirror and record that; its files stay. Raises Unavailable: no other one could be read."""
