@@ -251,6 +251,7 @@ disk_path_chars_max: Final = 4096  # PATH_MAX of Linux
 disk_link_seconds: Final = 1.0  # to follow the links in the path of a disk that may hang
 # --- Mirrors of the metadata ------------------------------------------------------------------------------------
 mirror_files_seconds: Final = 5.0  # for a small file, after another disk has written it; a disk spins up within it
+mirror_doubted_seconds: Final = 0.5  # ... on a disk whose mirror has just failed: requests wait meanwhile
 mirror_placing_seconds: Final = 2.0  # how late a disk is noticed that failed while the node was idle
 mirror_again_seconds_max: Final = 600.0  # the pause before a mirror is filled again doubles with each failure
 mirror_first_seconds: Final = 5.0  # a node waits this long for its mirrors before it says that it is ready

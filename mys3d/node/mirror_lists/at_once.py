@@ -15,17 +15,18 @@ from mys3d.consensus.mirror_threads import Results, in_background
 T = TypeVar("T")
 
 
-def at_once(works: Sequence[Callable[[], T]], *, needs_one: bool = True) -> list[T | OSError]:
+def at_once(works: Sequence[Callable[[], T]], seconds: float | None = None) -> list[T | OSError]:
     """Run each in a thread, and return its result or the OSError that it raised. Other errors are raised.
 
-    `needs_one`: the deadline begins when one has succeeded. Otherwise it begins at once.
+    `seconds`: the deadline. None: it is a usual one, and begins only when one of them has succeeded.
     """
+    needs_one, seconds = seconds is None, seconds or limits.mirror_files_seconds
     results = Results[int, T](len(works))
     for position in range(len(works)):
         in_background(partial(results.run, position, lambda position: works[position]()))
-    results.wait(lambda: True, lambda: bool(results.values) or not needs_one, limits.mirror_files_seconds)
+    results.wait(lambda: True, lambda: bool(results.values) or not needs_one, seconds)
     values, errors = dict(results.values), dict(results.errors)
-    late = OSError(errno.ETIMEDOUT, f"the disk did not answer within {limits.mirror_files_seconds:g} s")
+    late = OSError(errno.ETIMEDOUT, f"the disk did not answer within {seconds:g} s")
     return [values[at] if at in values else _of_disk(errors.get(at, late)) for at in range(len(works))]
 
 

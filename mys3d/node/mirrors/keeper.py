@@ -188,7 +188,9 @@ class Keeper:
                 files.require_list(place)
             write_aside(place / finding.LIST_NAME, finding.packed(Record(FORMAT, ids[place], committed, proposed)))
 
-        written = self._on_each(list(ids), write)
+        doubted = [place for place in ids if place in self.troubles]
+        written = self._on_each([place for place in ids if place not in doubted], write)
+        written += self._on_each(doubted, write, limits.mirror_doubted_seconds)
         self._new -= set(disks)
         return {disk for place, disk in ids.items() if place not in written}
 
@@ -251,9 +253,11 @@ class Keeper:
             raise errors[0]
         self._keep(self._survivors(self.current, results))
 
-    def _on_each(self, places: Sequence[Path], work: Callable[[Path], None]) -> list[Path]:
+    def _on_each(
+        self, places: Sequence[Path], work: Callable[[Path], None], seconds: float | None = None
+    ) -> list[Path]:
         """Returns the places in which it has succeeded."""
-        return self._survivors(places, at_once([partial(work, place) for place in places]))
+        return self._survivors(places, at_once([partial(work, place) for place in places], seconds))
 
     def _survivors(self, places: Sequence[Path], results: Sequence[OSError | None]) -> list[Path]:
         failed = {place: result for place, result in zip(places, results, strict=True) if result is not None}

@@ -275,4 +275,4 @@ class Placing:
 
 
 async def _in_time(works: Sequence[Callable[[], T]]) -> list[T | OSError]:
-    return await trio.to_thread.run_sync(partial(at_once, works, needs_one=False))
+    return await trio.to_thread.run_sync(at_once, works, limits.mirror_files_seconds)

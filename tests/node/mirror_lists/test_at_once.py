@@ -13,12 +13,12 @@ def fail() -> None:
     raise OSError(errno.EIO, "broken")
 
 
-@pytest.mark.parametrize("needs_one", [True, False])
-def test_each_gets_its_result_its_error_or_a_timeout(monkeypatch, needs_one) -> None:
+@pytest.mark.parametrize("seconds", [None, 0.2])
+def test_each_gets_its_result_its_error_or_a_timeout(monkeypatch, seconds) -> None:
     monkeypatch.setattr(limits, "mirror_files_seconds", 0.2)
     monkeypatch.setattr(limits, "mirror_wait_seconds", 0.01)
     hang = threading.Event()
-    found = at_once([hang.wait, fail, lambda: 7], needs_one=needs_one)
+    found = at_once([hang.wait, fail, lambda: 7], seconds)
     hang.set()
     assert (found[0].errno, found[1].errno, found[2]) == (errno.ETIMEDOUT, errno.EIO, 7)
 

@@ -1,11 +1,15 @@
 """The list and the small files of a running node."""
 
+import math
 import shutil
+import threading
 
 import pytest
 
+from mys3d import limits
 from mys3d.node import founding
 from mys3d.node.mirror_lists import finding
+from mys3d.node.mirrors import files
 from mys3d.node.world import MachineClock, MachineEntropy
 
 
@@ -82,3 +86,15 @@ def test_no_write_continues_on_a_mirror_that_has_left_the_list(make_box) -> None
     with pytest.raises(OSError, match="last mirror"):
         keeper.record((second,), {first: "its journal has failed"})
     assert box.current() == [box.places[0]]
+
+
+def test_a_disk_whose_mirror_hangs_is_not_waited_for_again(make_box, monkeypatch) -> None:
+    box = make_box(2)
+    keeper, hang, require_list = box.with_lists(1), threading.Event(), files.require_list
+    monkeypatch.setattr(limits, "mirror_files_seconds", math.inf)
+    monkeypatch.setattr(limits, "mirror_doubted_seconds", 0.01)
+    monkeypatch.setattr(
+        files, "require_list", lambda place: hang.wait() if place == box.places[0] else require_list(place)
+    )
+    keeper.record((keeper.place_of(box.places[1]),), {keeper.place_of(box.places[0]): "it hangs"})
+    assert keeper.disks == [box.places[1]]
