@@ -84,7 +84,7 @@ def rooms_of(usage: DiskUsage) -> dict[str, int]:
 
 def capacities_of(usage: DiskUsage) -> dict[str, int]:
     """As `rooms_of`, with the room that blobs take already, deleted ones included."""
-    capacities = rooms_of(usage)
+    capacities = Counter(rooms_of(usage))
     for each in staying_of(usage):
         capacities[disk_name(each)] += each.held_bytes + each.reclaimable_bytes
     return capacities
