@@ -5,6 +5,7 @@ than several directories suggest reads that here, with the command that helps.
 """
 
 from collections.abc import Sequence
+from pathlib import PurePath
 
 from mys3d.admin.growth import joining_notes
 from mys3d.admin.space import capacities_of, fitting_bytes, rooms_of
@@ -14,11 +15,15 @@ from mys3d.engine.homes import is_witness
 from mys3d.model.members import Member
 from mys3d.model.units import counted, size
 from mys3d.placement import copies_per_node, default_survive
-from mys3d.ports import DiskUsage, Ports
+from mys3d.ports import DiskUsage, Mirrors, Ports
 from mys3d.registry import queries, single_machine
 
 
 def greeting(ports: Ports) -> tuple[str, ...]:
+    return *_of_blobs(ports), *lines_of_mirrors(ports.mirrors(), ports.blobs.usage())
+
+
+def _of_blobs(ports: Ports) -> tuple[str, ...]:
     view = ports.registry.view()
     layout = queries.layout(view)
     assert layout is not None, "a node that is ready knows its layout"
@@ -80,6 +85,13 @@ def lines_of_one_machine(usage: DiskUsage, survive: int, *, is_copying: bool = F
     return tuple(lines)
 
 
+def lines_of_mirrors(mirrors: Mirrors, usage: DiskUsage) -> tuple[str, ...]:
+    """Of those that are lost, unless their disk has a line as a directory for blobs."""
+    told = [PurePath(each.path) for each in usage.directories if each.offline]
+    places = {str(place) for path in told for place in (path.parent, path / "mirror")}
+    return tuple(_out(each.path, each.trouble) for each in mirrors.each if each.trouble and each.path not in places)
+
+
 def _serving_count(usage: DiskUsage) -> int:
     return sum(not each.offline and not each.is_leaving for each in usage.directories)
 
@@ -90,8 +102,8 @@ def _disks(usage: DiskUsage) -> str:
 
 
 def _degraded(usage: DiskUsage) -> tuple[str, ...]:
-    return tuple(
-        f"DEGRADED: {each.path} is out of service ({each.offline}). `mys3d disk list` shows the next step"
-        for each in usage.directories
-        if each.offline
-    )
+    return tuple(_out(each.path, each.offline) for each in usage.directories if each.offline)
+
+
+def _out(path: str, why: str) -> str:
+    return f"DEGRADED: {path} is out of service ({why}). `mys3d disk list` shows the next step"

@@ -11,7 +11,7 @@ from typing import Final
 from mys3d import limits
 from mys3d.admin.plans import Stored, in_words, lowered, setup_of
 from mys3d.admin.reports import Reports
-from mys3d.admin.survive import advice_on_disks
+from mys3d.admin.survive import advice_on_disks, how_to_add
 from mys3d.errors import Reason, Rejected
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
@@ -80,12 +80,15 @@ def shrinking(reports: Reports, member: Member, stored: Stored) -> Shrinking:
         if count > 0 and (lacking_bytes := after.lacking_bytes(node, stored.bytes_count)):
             name, survive = reports.names[node], reports.settings.survive
             found = f"with survive {survive}, {name} would keep {after.copies_on(node)} copies, which do not fit"
-            advice = f"delete {size(lacking_bytes)}, add a disk there with `mys3d disk add PATH`"
+            advice = f"delete {size(lacking_bytes)}, {how_to_add(reports, node, 1)}"
             raise Rejected(Reason.STILL_NEEDED, f"{found}: {advice}, or choose `mys3d survive {survive - 1}`")
 
     def notes() -> Iterator[str]:
         yield f"afterwards the cluster survives {in_words(after.tolerance)}"
-        yield f"the usable space is then {size(after.usable_bytes)} instead of {size(before.usable_bytes)}"
+        if size(after.usable_bytes) != size(before.usable_bytes):
+            yield f"the usable space is then {size(after.usable_bytes)} instead of {size(before.usable_bytes)}"
+        for node in (node for node in machines if after.copies_on(node) > 1):
+            yield f"{reports.names[node]} then keeps every object on {after.copies_on(node)} disks"
         yield from advice_on_disks(reports, after)
 
     copied_bytes = stored.bytes_count * sum(max(0, count) for count in further.values())

@@ -122,10 +122,12 @@ def _obstacle(reports: Reports, after: Setup, stored: Stored) -> str:
     for node, disks in after.machines.items():
         name = reports.names[node]
         if len(disks) < after.copies_count:
-            return f"{_too_few(reports, after, node)}: {_add(name, after.copies_count - len(disks))}{lower}"
+            return (
+                f"{_too_few(reports, after, node)}: {how_to_add(reports, node, after.copies_count - len(disks))}{lower}"
+            )
         if after.copies_count > 1 and (lacking_bytes := after.lacking_bytes(node, stored.bytes_count)):
             found = f"{size(stored.bytes_count)} of objects do not fit on {name} with {after.copies_count} copies"
-            return f"{found}: delete {size(lacking_bytes)}, or {_add(name, 1)}{lower}"
+            return f"{found}: delete {size(lacking_bytes)}, or {how_to_add(reports, node, 1)}{lower}"
     return ""
 
 
@@ -137,8 +139,10 @@ def _too_few(reports: Reports, setup: Setup, node: NodeId) -> str:
     return f"{found}, and {reports.names[node]} has {count} in service" + " (its directories share disks)" * is_shared
 
 
-def _add(name: str, count: int) -> str:
-    return f"add {counted(count, 'disk')} on {name} with `mys3d disk add PATH`"
+def how_to_add(reports: Reports, node: NodeId, count: int) -> str:
+    """The caller's directory is not that of another machine."""
+    command = "`mys3d disk add PATH`" if node == reports.node else "`mys3d disk add PATH --data DIR`"
+    return f"add {counted(count, 'disk')} on {reports.names[node]} with {command}"
 
 
 def _notes(reports: Reports, setup: Setup) -> Iterator[str]:
@@ -160,11 +164,11 @@ def advice_on_disks(reports: Reports, setup: Setup) -> Iterator[str]:
         if node not in reports.answers or setup.replicas_count == limits.replicas_max:
             continue
         if len(disks) < setup.copies_count:
-            yield f"{_too_few(reports, setup, node)}: {_add(name, setup.copies_count - len(disks))}"
+            yield f"{_too_few(reports, setup, node)}: {how_to_add(reports, node, setup.copies_count - len(disks))}"
         elif len(disks) == 1 and is_alone:
             yield "to survive the loss of a disk, add another one with `mys3d disk add PATH`, or a second machine"
         elif len(disks) == 1 and survive:
-            yield f"{name} has one disk, and is down if that fails: {_add(name, 1)}"
+            yield f"{name} has one disk, and is down if that fails: {how_to_add(reports, node, 1)}"
         elif len(disks) > 1 and not survive and is_alone:
             yield f"the disks do not protect each other. To change that: `mys3d survive {default_survive(len(disks))}`"
         elif len(disks) > 1 and not survive:

@@ -3,14 +3,23 @@
 from itertools import product
 
 import pytest
+import trio
 
-from mys3d.admin import growth
-from mys3d.admin.growth import Shrinking, before_joining, shrinking
-from mys3d.admin.plans import Stored, lowered
+from mys3d.admin import calls, growth
+from mys3d.admin.calls import Act
+from mys3d.admin.growth import Shrinking, before_joining, joining_notes, shrinking
+from mys3d.admin.members import depart
+from mys3d.admin.plans import Stored, in_words, lowered
+from mys3d.admin.survive import set_survive
 from mys3d.admin.tolerance import planned_tolerance
 from mys3d.errors import Rejected
+from mys3d.placement import copies_per_node, mirrors_per_node, replicas_of
+from mys3d.registry import queries
 from mys3d.web.console.words import FRENCH, retold
+from tests.duties.town import make_town
 from tests.reports import directory, machine, reports, survive
+
+__all__ = ["make_town"]
 
 ROOM = directory().room_bytes
 SOME = Stored(1000, 10**9)
@@ -51,7 +60,10 @@ def leaving(state, stored=SOME):
 def test_the_last_machine_makes_the_further_copies_on_its_own_disks():
     rest = leaving(reports(2, settings=survive(1), n1=machine(2), n2=machine(2)))
     assert (rest.copied_bytes, rest.lowers) == (10**9, ("machines that may fail without loss of data: 0 instead of 1",))
-    assert rest.notes[1] == "the usable space is then 90.0 GB instead of 180 GB"
+    assert rest.notes[1:] == (
+        "the usable space is then 90.0 GB instead of 180 GB",
+        "n1 then keeps every object on 2 disks",
+    )
 
 
 def test_further_copies_that_do_not_fit_are_refused():
@@ -76,3 +88,50 @@ def test_the_console_has_every_sentence_in_french():
     notes = {note for more in product((1, 2), range(3)) for note in before_joining(*more)}
     figures = lowered(planned_tolerance([1, 1, 1], 0), planned_tolerance([1], 0))
     assert [each for each in (*notes, growth.WRITES_NEED_BOTH, *figures) if retold(FRENCH, each) == each] == []
+
+
+class Disks:
+    """Gives the nodes of a town disks, which hold what the setting asks for as soon as the layout has settled."""
+
+    def __init__(self, town):
+        self.town, self.counts = town, {}
+
+    async def tolerance(self):
+        await trio.sleep(60.0)
+        view = self.town.door().view()
+        layout, failures = queries.layout(view), queries.settings(view).survive
+        assert not layout.target
+        for number, count in self.counts.items():
+            node, replicas = self.town.grid[number], replicas_of(layout)
+            copies, mirrors = copies_per_node(replicas, failures), mirrors_per_node(replicas, failures)
+            fields = machine(count, copies, min(count, mirrors))
+            node.blobs.usage = lambda fields=fields: fields["disk"]
+            node.ports.copies.wanted_count, node.ports.copies.least_count = copies, min(count, copies)
+            object.__setattr__(node.ports, "mirrors", lambda fields=fields: fields["mirrors"])
+        return (await self.town.status()).tolerance
+
+
+@pytest.mark.slow
+async def test_one_disk_grows_to_three_machines_and_back_and_each_loss_is_announced(make_town, autojump_clock):
+    async with make_town(1) as town:
+        disks, first = Disks(town), town.grid[0]
+        parts = first.ports, first.missing, first.scrub
+        disks.counts[0] = 4
+        await disks.tolerance()
+        plan = await set_survive(*parts, calls.Survive(2, dry_run=False))
+        now = await disks.tolerance()
+        assert now == plan.tolerance
+        for number, count in ((1, 2), (2, 0), (3, 2)):  # the one without disks is a witness
+            notes = set(joining_notes(town.door().view())) if count else set()
+            await town.join(is_witness=not count)
+            disks.counts |= {number: count} if count else {}
+            before, now = now, await disks.tolerance()
+            for figure in (name for name in now.__struct_fields__ if getattr(now, name) < getattr(before, name)):
+                assert notes & SAID_BY[figure], (number, figure)
+        assert (now.nodes, now.disks_without_loss) == (1, 2)
+        for number in (3, 2, 1):
+            departure = await depart(*parts, None, None, calls.Depart(Act.LEAVE, f"n{number + 1}", dry_run=False))
+            before, now = now, await disks.tolerance()
+            assert departure.lowers == lowered(before, now) != (), number
+            assert departure.notes[0] == f"afterwards the cluster survives {in_words(now)}"
+        assert now == plan.tolerance and town.grid.holders(town.blobs[0]) >= {0}

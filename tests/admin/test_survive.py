@@ -56,6 +56,7 @@ def test_lowering_says_so_and_is_never_refused():
 def test_two_machines_need_two_disks_each_for_a_machine_and_a_disk():
     state = reports(2, n1=machine(4), n2=machine(1))
     assert "needs 2 disks on each of two machines, and n2 has 1 in service" in refusal(state, 2)
+    assert "on n2 with `mys3d disk add PATH --data DIR`" in refusal(state, 2)
     one = plan_survive(state, SOME, 1)
     assert one.copied_bytes == 0 and "n2 has one disk, and is down if that fails" in one.notes[0]
     two = plan_survive(reports(2, n1=machine(4), n2=machine(2)), SOME, 2)
