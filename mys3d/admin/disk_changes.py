@@ -11,13 +11,13 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
-from pathlib import PurePath
+from pathlib import Path, PurePath
 from typing import Final
 
 import msgspec
 import trio
 
-from mys3d import limits
+from mys3d import devices, limits
 from mys3d.admin import calls
 from mys3d.admin.capacity import Configured, announce_capacity, capacity_of, layout_for
 from mys3d.admin.disks import DiskState, disk_states
@@ -29,7 +29,7 @@ from mys3d.admin.survive import advice_on_disks
 from mys3d.duties.layouts import gains_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
-from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.ports import DirectoryUsage, Ports
 from mys3d.ports.disks import NewDisk
@@ -117,6 +117,7 @@ async def replace_disk(
     if old is None:
         is_same = not request.new_path or await _leads_to(request.new_path, [PurePath(configured.data)])
         change = _return_of_data(reports, configured.data, use_data_directory, is_same=is_same)
+        await _refuse_system_disk(configured.data, request.force)
     else:
         change = await _replacement(ports, old, request.new_path or old.path, request.force)
         change = _with_failed_data(reports, configured.data, use_data_directory, change)
@@ -216,6 +217,19 @@ def _return_of_data(reports: Reports, data: str, use_data: UseData, *, is_same: 
         advice = f"to change its disk, first move the metadata away with `mys3d disk remove {shlex.quote(data)}`"
         raise Rejected(Reason.DISKS_UNFIT, f"{data} is in service: {advice}")
     return _Change(f"the metadata is mirrored to {data} again", partial(use_data, True))
+
+
+async def _refuse_system_disk(data: str, insists: bool) -> None:
+    """An empty mount point would get the keys of the cluster, and hide them once its disk is mounted."""
+
+    def is_on_it() -> bool:
+        return devices.disk_of(Path(data)) == devices.disk_of(Path("/"))
+
+    try:
+        if not insists and await trio.to_thread.run_sync(is_on_it, abandon_on_cancel=True):
+            raise Rejected(Reason.DISKS_UNFIT, f"{data} is on the system disk: {_FORCE}")
+    except OSError as error:
+        raise Unavailable(f"{data} cannot be used: {error}") from error
 
 
 def _removal_of_data(reports: Reports, data: str, use_data: UseData) -> _Change:

@@ -277,7 +277,7 @@ def _serve(
                 f"mys3d: its root key is in {config.data / CREDENTIALS_NAME}; see `mys3d env {data_words(config.data)}`"
             )
         if not is_temporary:
-            echo(*(f"mys3d: {with_data(line, str(config.data))}" for line in node.greeting))
+            echo(*(f"mys3d: {with_data(line, str(config.named_data))}" for line in node.greeting))
         for line in words:
             echo(line, err=True)
 

@@ -8,6 +8,7 @@ import msgspec
 import pytest
 import trio
 
+from mys3d import devices
 from mys3d.admin import calls
 from mys3d.admin.capacity import Configured
 from mys3d.admin.disk_changes import add_disks, list_disks
@@ -157,14 +158,17 @@ async def test_a_removal_is_taken_back_by_adding_the_disk(operating):
         assert not any(each.is_leaving for each in disks.blobs.usage().directories) and operator.capacity() == 3
 
 
-async def test_a_data_directory_without_blobs_is_removed_and_replaced(operating):
+async def test_a_data_directory_without_blobs_is_removed_and_replaced(operating, monkeypatch):
     async with operating("ab", 1) as (operator, disks):
         operator.mirrors += [Mirror("/data", ("z",), True), Mirror(f"{disks.folder('a')}/mirror", ("a",), True)]
         assert "/data is in service" in await operator.refusal(calls.ReplaceDisk("/data"))
         assert "cannot get another path" in await operator.refusal(calls.ReplaceDisk("/data", "/other"))
         await operator(calls.RemoveDisk("/data", dry_run=False))
         operator.mirrors[0] = Mirror("/data", ("z",), False, "EIO")
-        await operator(calls.ReplaceDisk("/data"))
+        monkeypatch.setattr(devices, "disk_of", lambda _: "system")
+        assert "on the system disk" in await operator.refusal(calls.ReplaceDisk("/data"))
+        await operator(calls.ReplaceDisk("/data", force=True))
+        monkeypatch.setattr(devices, "disk_of", str)
         await operator(calls.ReplaceDisk("/data/", dry_run=False))
         assert operator.uses == [False, True]
         operator.mirrors[0] = Mirror("/data", ("z",), True)
