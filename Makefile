@@ -200,7 +200,7 @@ lost-node: setup ## Replace and remove dead nodes
 
 .PHONY: suggestions
 suggestions: setup ## Follow each suggested command in the state that prints it
-	@$(BIN)/python -m pytest -m "campaign or slow" tests/admin/test_remedies.py tests/system/test_suggestions.py
+	@$(BIN)/python -m pytest -m "campaign or slow" tests/admin/test_remedies.py tests/system/test_*suggestions.py
 
 # Uploads of 140 MB while the node that takes them, or another one, is killed; uploads while two of three nodes are down.
 broken-uploads: setup ## Kill nodes during large uploads

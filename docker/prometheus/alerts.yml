@@ -68,8 +68,26 @@ groups:
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} is out of service."
           description: >-
-            Its disk failed or is not mounted; its copies are made again elsewhere. `mys3d status` gives the reason. Repair,
-            mount or replace the disk, then restart the node.
+            Its disk failed or is not mounted. `mys3d disk list` gives the reason and the next step: mount it and restart
+            the node, or replace or remove it.
+
+      - alert: Mys3dDiskCopiesMissing
+        expr: mys3d_disk_copies_least < mys3d_disk_copies_wanted
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has kept some objects on too few of its disks for an hour."
+          description: >-
+            It survives fewer failures than the setting `survive` promises. `mys3d survive` shows the progress, or what
+            is in the way: too few disks, or too little room.
+
+      - alert: Mys3dUnprotected
+        expr: max by (job) (mys3d_problems{kind="unprotected"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The loss of one disk of {{ $labels.job }} would lose data."
+          description: "Its one machine keeps one copy of everything. `mys3d status` says how to protect it."
 
       - alert: Mys3dDiskDamages
         expr: increase(mys3d_disk_damaged_blobs_total[1d]) > 0
@@ -266,6 +284,7 @@ groups:
           max by (job, kind) (mys3d_problems{
             severity="warning",
             kind!~"disk-filling|replication-fails|events-fail|key-server-fails|certificate-expires|access-key-expires",
+            kind!~"unprotected",
           }) > 0
         for: 15m
         labels: {severity: warning}

@@ -140,7 +140,7 @@ def _advice(ports: Ports, survey: Survey) -> str:
         member = min(survey.silent, key=lambda each: each.name)
         return f"{member.name} does not answer: {if_lost(Presence.now(ports), member)}"
     if survey.away:
-        return "mount the disk and restart its node; if it is lost for good, restart the node without it in --blobs"
+        return "mount the disk and restart its node; if it is lost for good, replace or remove it: mys3d disk list"
     return ""
 
 

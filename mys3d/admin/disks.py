@@ -1,8 +1,10 @@
-"""The state of each disk of a node, and its next step.        Floor: admin (pure). Called by: problems, status.
+"""The state of each disk of a node, and its next step.        Floor: admin (pure).
 
+Called by: problems, status, disk_changes.
 Law: the next step of a disk is the remedy of its problem, so all surfaces give the same one.
 """
 
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import PurePath
@@ -11,7 +13,7 @@ from typing import Final, Literal
 import msgspec
 
 from mys3d import limits
-from mys3d.admin.redundancy import disk_name
+from mys3d.admin.redundancy import disk_name, staying_disks
 from mys3d.admin.reports import Reports
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template, by_urgency
@@ -19,6 +21,7 @@ from mys3d.model.units import size
 from mys3d.ports import DirectoryUsage, Mirror, NodeStatus
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
+_DISK_COMMAND: Final = re.compile(r"(`\w+ disk [^`]*)`")
 _ADD_NODE: Final = "add a node: run `mys3d token`, and `mys3d join -` on the new machine."
 _FULL_RISK: Final = "It takes no new blobs. Reads and deletes continue."
 DISK_FULL: Final = Template(
@@ -44,13 +47,35 @@ DISK_FULL_OF_FEW: Final = replace(
 AT_CAPACITY_OF_FEW: Final = replace(
     AT_CAPACITY, name="at-capacity-of-few", remedy="Raise node.capacity, or delete objects and run `mys3d reclaim`."
 )
+_REPLACE: Final = (
+    "If the disk is only unmounted, mount it and restart {node}. If it has failed, mount a new one in its place and "
+    "run `mys3d disk replace {path}` on {node}."
+)
+_OR_REMOVE: Final = " To continue without it, run `mys3d disk remove {path}` there."
 OFFLINE: Final = Template(
     "disk-offline",
     Kind.DISK_OFFLINE,
     _DEGRADED,
     "{subject} is out of service: {why}.",
-    "Its copies are fetched again from other nodes, if there are any and another directory has room.",
-    "Mount, repair or replace the disk, and restart {node}.",
+    "What it held is copied again to other disks, as far as they have room.",
+    _REPLACE + _OR_REMOVE,
+)
+OFFLINE_ONLY_COPY: Final = replace(
+    OFFLINE, name="disk-offline-only-copy", risk="Objects that have no copy on another disk cannot be read."
+)
+OFFLINE_NEEDED: Final = replace(
+    OFFLINE, name="disk-offline-needed", risk="Too few disks remain to make its copies again.", remedy=_REPLACE
+)
+OFFLINE_BEFORE_UPGRADE: Final = replace(
+    OFFLINE, name="disk-offline-before-upgrade", remedy="Mount, repair or replace the disk, and restart {node}."
+)
+MIRROR_FAILED: Final = Template(
+    "mirror-failed",
+    Kind.DISK_OFFLINE,
+    _DEGRADED,
+    "The metadata on {subject} is out of service: {why}.",
+    "",
+    "Check the disk and its free space, and restart {node}.",
 )
 DAMAGES: Final = Template(
     "disk-damages",
@@ -69,6 +94,20 @@ UNREADABLE_VOLUMES: Final = Template(
     "The files are kept for a rescue, and the log of {node} names them. Check the disk.",
 )
 
+
+def elsewhere(template: Template) -> Template:
+    """The same problem of another node than the one that is asked: its commands need the directory of that node."""
+    return replace(
+        template, name=f"{template.name}-elsewhere", remedy=_DISK_COMMAND.sub(r"\1 --data {data}`", template.remedy)
+    )
+
+
+def data_of(answer: NodeStatus) -> str:
+    """A directory by which commands find this node."""
+    return next((each.path for each in answer.mirrors.each if each.is_current), "DIR")
+
+
+ELSEWHERE: Final = {each: elsewhere(each) for each in (OFFLINE, OFFLINE_NEEDED, OFFLINE_ONLY_COPY)}
 
 State = Literal["ok", "full", "leaving", "offline"]
 Metadata = Literal["none", "current", "copying", "failed"]
@@ -143,15 +182,19 @@ def _metadata(mirror: Mirror) -> Metadata:
 
 
 def disk_problems(reports: Reports, node: NodeId) -> Iterator[Problem]:
-    """A directory that takes no blobs is only a warning while the node has another one that does."""
+    """A full directory is only a warning while its node takes blobs."""
     name, answer, is_of_few = reports.named([node]), reports.answers[node], reports.copies_count < limits.replicas_max
     disk = answer.disk
-    unusable = [_unusable(name, directory, is_of_few) for directory in disk.directories if not directory.is_writable]
+    out = [each for each in _states(answer) if each.reason and each.state != "leaving"]
+    yield from (_out_of_service(reports, answer, each) for each in out)
+    staying = (each for each in disk.directories if not each.offline and not each.is_leaving)
+    full = [_full(name, each, is_of_few) for each in staying if not each.is_writable]
     if node not in reports.full:
-        yield from (problem.as_warning() for problem in unusable)
+        yield from (problem.as_warning() for problem in full)
+    elif full or out:
+        yield from full
     else:
-        full = DISK_FULL_OF_FEW if is_of_few else DISK_FULL
-        yield from unusable or [full.problem(name, node=name, free=size(disk.free_bytes))]
+        yield (DISK_FULL_OF_FEW if is_of_few else DISK_FULL).problem(name, node=name, free=size(disk.free_bytes))
     for directory in disk.directories:
         subject = f"{name}:{directory.path}"
         if directory.unreadable_volumes_count:
@@ -160,10 +203,27 @@ def disk_problems(reports: Reports, node: NodeId) -> Iterator[Problem]:
             yield DAMAGES.problem(subject, node=name, count=directory.damages_count)
 
 
-def _unusable(name: str, directory: DirectoryUsage, is_of_few: bool) -> Problem:
-    subject = f"{name}:{directory.path}"
-    if directory.offline:
-        return OFFLINE.problem(subject, node=name, why=directory.offline)
+def _out_of_service(reports: Reports, answer: NodeStatus, disk: DiskState) -> Problem:
+    """Its removal is suggested only where the remaining disks are enough for all copies."""
+    if not answer.mirrors.each:
+        template = OFFLINE_BEFORE_UPGRADE
+    elif disk.state != "offline":
+        template = MIRROR_FAILED
+    elif disk.holds_blobs and len(staying_disks(answer)) < reports.disk_copies_count:
+        template = OFFLINE_NEEDED
+    elif disk.holds_blobs and reports.copies_count == 1 and (answer.unfound or not reports.settings.survive):
+        template = OFFLINE_ONLY_COPY
+    else:
+        template = OFFLINE
+    if answer.node != reports.node:
+        template = ELSEWHERE.get(template, template)
+    name, why = reports.named([answer.node]), disk.reason.removesuffix(".")
+    return template.problem(f"{name}:{disk.path}", node=name, path=disk.path, why=why, data=data_of(answer))
+
+
+def _full(name: str, directory: DirectoryUsage, is_of_few: bool) -> Problem:
     is_capped = directory.spare_bytes is not None and directory.spare_bytes < directory.free_bytes
     capped, full = (AT_CAPACITY_OF_FEW, DISK_FULL_OF_FEW) if is_of_few else (AT_CAPACITY, DISK_FULL)
-    return (capped if is_capped else full).problem(subject, node=name, free=size(directory.free_bytes))
+    return (capped if is_capped else full).problem(
+        f"{name}:{directory.path}", node=name, free=size(directory.free_bytes)
+    )

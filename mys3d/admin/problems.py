@@ -14,13 +14,14 @@ from typing import Final
 from mys3d import limits
 from mys3d.admin.absent import absent_members
 from mys3d.admin.disks import disk_problems
+from mys3d.admin.protection import protection_problems
 from mys3d.admin.reports import Reports, follows
 from mys3d.admin.tolerance import obstacles
 from mys3d.admin.troubles import Trouble
 from mys3d.duties.rebuilds import Rebuild
 from mys3d.model.members import MemberState
 from mys3d.model.names import NodeId
-from mys3d.model.problems import Kind, Problem, Severity, Template, by_urgency
+from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import NodeStatus
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
@@ -217,7 +218,10 @@ _TROUBLES: Final[dict[str, Trouble]] = {
     Kind.UNDER_REPLICATED: Trouble.MISSING,
     Kind.COPIES_UNCHECKED: Trouble.CHECKING,
     Kind.DISK_FULL: Trouble.FULL,
-    Kind.DISK_OFFLINE: Trouble.FULL,
+    Kind.DISK_OFFLINE: Trouble.DISK_OUT,
+    Kind.TOO_FEW_DISKS: Trouble.FEW_DISKS,
+    Kind.DISK_COPIES_MISSING: Trouble.MISSING,
+    Kind.MIRRORS_MISSING: Trouble.MISSING,
     Kind.REGISTRY_DIFFERS: Trouble.DIFFERENT,
 }
 
@@ -235,6 +239,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
     ]
     for node, answer in reports.answers.items():
         problems += disk_problems(reports, node)
+        problems += protection_problems(reports, node)
         if reports.standstill is None:  # else they all fail, for a reason that is listed
             problems += _of_duties(reports.named([node]), answer, now)
         problems += answer.warnings
@@ -246,9 +251,10 @@ def troubles_of(reports: Reports, problems: list[Problem]) -> tuple[Trouble, ...
     """Why the cluster is not healthy, without names. Empty: it is."""
     if reports.standstill is not None:
         return (reports.standstill,)
-    serious = {_TROUBLES[each.kind] for each in by_urgency(problems) if each.severity is not _WARNING}
+    kinds = {each.kind for each in problems if each.severity is not _WARNING}
     if not reports.lacking:
-        serious.discard(Trouble.MISSING)  # the copies are on a node that is down, and that is said
+        kinds.discard(Kind.UNDER_REPLICATED)  # the copies are on a node that is down, and that is said
+    serious = {_TROUBLES[kind] for kind in kinds} | ({Trouble.FULL} if reports.full else set())
     return tuple(trouble for trouble in Trouble if trouble in serious)
 
 

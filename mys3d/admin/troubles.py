@@ -32,6 +32,8 @@ class Trouble(enum.StrEnum):
     MISSING = "copies are missing, and are made again"
     CHECKING = "copies are being checked"
     FULL = "a node takes no copies"
+    DISK_OUT = "a disk is out of service"
+    FEW_DISKS = "a node has too few disks for the failures that it should survive"
     DIFFERENT = "the registry of a node is not that of the others"
 
     # This node may not be stopped now.

@@ -150,6 +150,7 @@ status_deadline_seconds: Final = 2.0  # a peer that has not sent its status by t
 status_grace_seconds: Final = 1.0  # ... or by then, once half of them have sent theirs
 status_lag_seconds: Final = 2.0  # a node that takes longer to apply what was committed lags; a slow disk needs 1.2 s
 status_again_seconds: Final = 0.1  # between two questions to a node that may lag
+disk_check_quiet_seconds: Final = 600.0  # after a start, a comparison of the disks that finds nothing is no problem
 links_listed_max: Final = 20  # broken ones, in one status
 node_warnings_max: Final = 100  # in the status of one node
 problem_value_length_max: Final = 500  # characters of a name or an error in the text of a problem

@@ -59,10 +59,11 @@ def failing(seconds):
             ["all-homes-down", *["node-down-lost"] * 3],
             [Trouble.AWAY, Trouble.UNREADABLE],
         ),
-        (reports(3, n2=on(OFFLINE)), ["disk-offline"], [Trouble.FULL]),
+        (reports(3, n2=on(OFFLINE)), ["disk-offline-before-upgrade"], [Trouble.FULL, Trouble.DISK_OUT]),
+        (reports(3, n2=on(directory(), OFFLINE)), ["disk-offline-before-upgrade"], [Trouble.DISK_OUT]),
         (reports(3, n2=on(directory(is_writable=False, spare_bytes=0))), ["at-capacity"], [Trouble.FULL]),
         # Warnings leave a cluster healthy.
-        (reports(3, n2=on(directory(), OFFLINE)), ["disk-offline"], []),
+        (reports(3, n2=on(directory(), directory(path="/e", is_writable=False))), ["disk-full"], []),
         (reports(3, n2=on(directory(damages_count=1))), ["disk-damages"], []),
         (reports(3, n2=on(directory(unreadable_volumes_count=1))), ["unreadable-volumes"], []),
         (reports(3, n2=failing(limits.duty_trouble_seconds)), ["duty-fails"], []),

@@ -11,7 +11,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mys3d.admin import absent, disks, problems
+from mys3d.admin import absent, disks, problems, protection
 from mys3d.admin.calls import Act
 from mys3d.cli import damage
 from mys3d.cli.start import join as join_command
@@ -33,6 +33,7 @@ from tests.admin.test_damage import put
 from tests.duties import town as towns
 from tests.duties.town import MakeTown, Town
 from tests.grid import add_node, addresses, join, node_id
+from tests.system import test_disk_suggestions as on_disks
 from tests.system import test_suggestions
 from tests.typing_in import type_in
 
@@ -53,6 +54,20 @@ SCENARIOS: dict[str, Scenario] = {}
 ON_REAL_PROCESSES = {
     "no-majority": test_suggestions.test_without_a_majority_all_advice_is_recover_and_the_survivor_comes_back,
     "no-majority-elsewhere": test_suggestions.test_of_two_survivors_the_one_that_status_names_is_recovered,
+    **dict.fromkeys(
+        ("one-disk", "unprotected", "disk-offline", "disk-offline-needed"),
+        on_disks.test_one_machine_is_protected_and_its_disks_are_replaced_and_removed,
+    ),
+    **dict.fromkeys(
+        ("too-few-disks-elsewhere", "disk-offline-elsewhere", "disk-offline-needed-elsewhere"),
+        on_disks.test_the_commands_for_the_disks_of_another_machine_name_its_directory,
+    ),
+    **dict.fromkeys(
+        ("disk-offline-only-copy", "disk-offline-only-copy-elsewhere"),
+        on_disks.test_the_objects_of_an_unprotected_disk_are_given_up,
+    ),
+    "unprotected-full": on_disks.test_a_machine_that_is_too_full_for_copies_is_protected_with_another_disk,
+    "too-few-disks": on_disks.test_a_second_machine_with_too_few_disks_gets_one_or_the_setting_is_lowered,
 }
 
 
@@ -325,6 +340,7 @@ async def test_the_commands_succeed_and_the_problem_ends(
 
 
 def test_every_remedy_that_names_a_command_has_a_scenario() -> None:
-    declared = [*vars(problems).values(), *vars(disks).values(), *vars(absent).values(), *absent._BY_STAGE.values()]
+    declared = [each for module in (problems, absent, disks, protection) for each in vars(module).values()]
+    declared += [*absent._BY_STAGE.values(), *disks.ELSEWHERE.values()]
     with_commands = {each.name for each in declared if isinstance(each, Template) and "`" in each.remedy}
     assert with_commands == SCENARIOS.keys() | ON_REAL_PROCESSES.keys()

@@ -19,6 +19,7 @@ from mys3d.cli.suggestions import COMMAND, with_data
 
 SOURCE = Path(__file__).parents[2] / "mys3d"
 TAG = re.compile(r"</?\w[^>]*>")
+FIELD = re.compile(r"{\w*}")
 VALUE = "1"  # stands for what a message fills in
 # What the code fills in where that is an option, and not a value.
 OPTIONS = re.compile(r"data_words\(.*|_option\(.*|here|option|rest")
@@ -65,7 +66,7 @@ def texts_of(tree: ast.AST) -> Iterator[tuple[int, str]]:
         case ast.Expr(value=ast.Constant()):
             return
         case ast.Constant(value=str(text)):
-            yield tree.lineno, text.replace("{}", VALUE)
+            yield tree.lineno, FIELD.sub(VALUE, text)
         case ast.JoinedStr(values=parts):
             yield tree.lineno, "".join(map(text_of, parts))
         case _:
