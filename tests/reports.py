@@ -3,9 +3,11 @@
 from dataclasses import replace
 from functools import cache
 
+from msgspec import structs
+
 from mys3d.admin.reports import Reports
-from mys3d.cluster_settings import ClusterSettings
-from mys3d.model.members import Addresses, Layout, Member, MemberState
+from mys3d.cluster_settings import ClusterSettings, SingleMachineWrites
+from mys3d.model.members import Addresses, Layout, Member, MemberState, SingleCopies
 from mys3d.placement import next_layout
 from mys3d.ports import DirectoryUsage, DiskCopies, DiskUsage, Mirror, Mirrors, NodeStatus, RaftStatus
 from mys3d.registry.levels import LEVEL
@@ -89,3 +91,18 @@ def one(survived, fields):
 
 def two(survived, fields):
     return reports(2, settings=survive(survived), n1=fields, n2=fields)
+
+
+def witnessed(count=3, *, alone=False, single=0, settings=None, **others):
+    """The last of `count` members is a witness. `single`: blobs that n1 has acknowledged alone."""
+    writes = SingleMachineWrites.ON if alone else SingleMachineWrites.OFF
+    state = reports(
+        count, settings=structs.replace(settings or ClusterSettings(), single_machine_writes=writes), **others
+    )
+    *machines, last = state.members
+    return replace(
+        state,
+        members=(*machines, structs.replace(last, is_witness=True)),
+        layout=_cluster("z" * (count - 1))[1],
+        single_copies=(SingleCopies("n1", single, 1000 * single),) if single else (),
+    )

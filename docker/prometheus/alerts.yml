@@ -61,6 +61,16 @@ groups:
             Objects can be read, but another failure may make some unreadable. `mys3d status` says what prevents the copies:
             a node that is away, or full disks. Replace a node that is gone for good: `mys3d replace NODE`.
 
+      - alert: Mys3dWritesOnOneMachine
+        expr: max by (job) (mys3d_single_machine_blobs) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize }} blobs of {{ $labels.job }} are on one machine only."
+          description: >-
+            That machine acknowledged them while the other was down, and they are lost with it. Start the other one;
+            `mys3d status` says why it does not fetch them.
+
       - alert: Mys3dDiskOffline
         expr: mys3d_disk_offline == 1
         for: 1m
@@ -262,7 +272,8 @@ groups:
           summary: "An access key in use on {{ $labels.job }} expires within 14 days, or just has."
           description: "`mys3d status` names the key, and the commands that extend or delete it."
 
-      # All other kinds of problems, also those of later releases. The kinds that are left out have an alert above.
+      # All other kinds of problems, also those of later releases. The kinds that are left out have an alert above, but
+      # for no-witness: two machines without a witness are a choice.
       - alert: Mys3dUnavailable
         expr: max by (job, kind) (mys3d_problems{severity="critical"}) > 0
         for: 1m
@@ -284,7 +295,7 @@ groups:
           max by (job, kind) (mys3d_problems{
             severity="warning",
             kind!~"disk-filling|replication-fails|events-fail|key-server-fails|certificate-expires|access-key-expires",
-            kind!~"unprotected",
+            kind!~"unprotected|no-witness",
           }) > 0
         for: 15m
         labels: {severity: warning}

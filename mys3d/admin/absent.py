@@ -45,6 +45,19 @@ PAUSED: Final = _down(
     _NOT_REBUILT + "it is in maintenance.",
     "When the work is done, start it and run `mys3d maintenance off {word}`.",
 )
+WITNESS: Final = _down(
+    "witness",
+    "It is the witness: until it returns, reads and writes stop if one of the two machines fails.",
+    _START,
+    _JOIN,
+)
+SPARE_WITNESS: Final = _down("spare-witness", "It is a witness, and the cluster no longer needs one.", EMPTY.remedy)
+SOLE_HOLDER: Final = _down(
+    "sole-holder",
+    "Some writes are on no other machine.",
+    _START,
+    "If it is lost for good, accept the loss of those writes with `mys3d remove {word} --force --force`.",
+)
 _BY_STAGE: Final = {
     Stage.WAITING: _down("waiting", "The other nodes begin to rebuild its copies in {wait}.", _START, _REPLACE),
     Stage.DUE: _down("due", "The other nodes are about to rebuild its copies.", _START, _REPLACE),
@@ -97,4 +110,8 @@ def _template(reports: Reports, member: Member, rebuild: Rebuild | None) -> Temp
         return PAUSED
     if holds_nothing(reports.voters, reports.layout, member):
         return EMPTY
+    if member.is_witness:
+        return WITNESS if sum(each.is_storage() for each in reports.members) == 2 else SPARE_WITNESS
+    if any(each.node == member.id for each in reports.single_copies):
+        return SOLE_HOLDER
     return LOST if rebuild is None else _BY_STAGE.get(rebuild.stage, LOST)

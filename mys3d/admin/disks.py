@@ -66,8 +66,8 @@ OFFLINE_ONLY_COPY: Final = replace(
 OFFLINE_NEEDED: Final = replace(
     OFFLINE, name="disk-offline-needed", risk="Too few disks remain to make its copies again.", remedy=_REPLACE
 )
-OFFLINE_BEFORE_UPGRADE: Final = replace(
-    OFFLINE, name="disk-offline-before-upgrade", remedy="Mount, repair or replace the disk, and restart {node}."
+OFFLINE_UNTIL_RESTART: Final = replace(
+    OFFLINE, name="disk-offline-until-restart", remedy="Mount, repair or replace the disk, and restart {node}."
 )
 MIRROR_FAILED: Final = Template(
     "mirror-failed",
@@ -136,7 +136,10 @@ def disk_states(reports: Reports, node: NodeId) -> tuple[DiskState, ...]:
         return ()
     steps = {each.subject: each.remedy for each in reversed(by_urgency(list(disk_problems(reports, node))))}
     prefix = f"{reports.named([node])}:"
-    return tuple(msgspec.structs.replace(each, next_step=steps.get(prefix + each.path, "")) for each in _states(answer))
+    states = _states(answer)
+    if node in reports.witnesses:
+        states = [_of_witness(each) for each in states]
+    return tuple(msgspec.structs.replace(each, next_step=steps.get(prefix + each.path, "")) for each in states)
 
 
 def _states(answer: NodeStatus) -> list[DiskState]:
@@ -177,6 +180,11 @@ def _of_mirror(mirror: Mirror) -> DiskState:
     return DiskState(mirror.path, next(iter(mirror.disks), ""), state, _metadata(mirror), False, reason=mirror.trouble)
 
 
+def _of_witness(disk: DiskState) -> DiskState:
+    """It needs no room for blobs."""
+    return msgspec.structs.replace(disk, holds_blobs=False, state="ok" if disk.state == "full" else disk.state)
+
+
 def _metadata(mirror: Mirror) -> Metadata:
     return "current" if mirror.is_current else "failed" if mirror.trouble else "copying"
 
@@ -188,7 +196,7 @@ def disk_problems(reports: Reports, node: NodeId) -> Iterator[Problem]:
     out = [each for each in _states(answer) if each.reason and each.state != "leaving"]
     yield from (_out_of_service(reports, answer, each) for each in out)
     staying = (each for each in disk.directories if not each.offline and not each.is_leaving)
-    full = [_full(name, each, is_of_few) for each in staying if not each.is_writable]
+    full = [_full(name, each, is_of_few) for each in staying if not each.is_writable and node not in reports.witnesses]
     if node not in reports.full:
         yield from (problem.as_warning() for problem in full)
     elif full or out:
@@ -205,8 +213,8 @@ def disk_problems(reports: Reports, node: NodeId) -> Iterator[Problem]:
 
 def _out_of_service(reports: Reports, answer: NodeStatus, disk: DiskState) -> Problem:
     """Its removal is suggested only where the remaining disks are enough for all copies."""
-    if not answer.mirrors.each:
-        template = OFFLINE_BEFORE_UPGRADE
+    if not answer.mirrors.each or answer.node in reports.witnesses:
+        template = OFFLINE_UNTIL_RESTART
     elif disk.state != "offline":
         template = MIRROR_FAILED
     elif disk.holds_blobs and len(staying_disks(answer)) < reports.disk_copies_count:

@@ -176,7 +176,9 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
     meanwhile = reports.resources if is_held else reports.resources.without(frozenset({member.id}))
     if moves:  # new blobs go to the new homes at once
         needed = write_quorum(copies_after, reports.settings.write_quorum)
-        meanwhile = replace(meanwhile, writable=meanwhile.writable - {member.id}, write_quorum=needed)
+        meanwhile = replace(
+            meanwhile, writable=meanwhile.writable - {member.id}, write_quorum=needed, partners=frozenset()
+        )
     may_fail = losses_survived(meanwhile, {node: node for node in reports.answers})
     lacks = obstacles(meanwhile, frozenset())
     stops = act is Act.PAUSE and (Trouble.VOTE_NEEDED in lacks or Trouble.SPACE_NEEDED in lacks)
@@ -285,6 +287,10 @@ def stop_verdict(reports: Reports, name: str) -> StopVerdict:
     reasons = set(obstacles(reports.resources, frozenset({member.id})))
     if Trouble.ONLY_COPY in reasons and all(homes & reports.serving - {member.id} for homes in reports.resources.homes):
         reasons = reasons - {Trouble.ONLY_COPY} | {Trouble.OTHERS_LACK}  # the other homes run: it is a matter of time
+    if Trouble.SPACE_NEEDED in reasons and _only_the_second_copy_lacks(reports, member, reasons):
+        reasons = reasons - {Trouble.SPACE_NEEDED} | {Trouble.WRITES_PAUSE}
+    if reports.single_copies and member.id in reports.up:
+        reasons.add(Trouble.SINGLE_COPIES)
     if member.id in nodes_of(reports.layout.base) | nodes_of(reports.layout.target):
         if reports.layout.target:
             reasons.add(Trouble.FILLS_OTHERS)
@@ -293,3 +299,9 @@ def stop_verdict(reports: Reports, name: str) -> StopVerdict:
     if not reports.is_confirmed and member.id != reports.node:  # what this node knows may be outdated
         reasons.add(Trouble.VOTE_NEEDED if reports.standstill is Trouble.NO_MAJORITY else Trouble.NO_LEADER)
     return StopVerdict(member.id, member.name, not reasons, tuple(each for each in Trouble if each in reasons))
+
+
+def _only_the_second_copy_lacks(reports: Reports, member: Member, reasons: set[Trouble]) -> bool:
+    """True when the other one of two machines would serve reads with the witness, and has room."""
+    has_room = bool(reports.resources.writable - {member.id})
+    return bool(reports.witnesses) and reports.copies_count == 2 and has_room and reasons == {Trouble.SPACE_NEEDED}

@@ -11,13 +11,18 @@ from dataclasses import replace
 from itertools import islice
 from typing import Final
 
+from msgspec import structs
+
 from mys3d import limits
 from mys3d.admin.absent import absent_members
 from mys3d.admin.disks import disk_problems
 from mys3d.admin.protection import protection_problems
+from mys3d.admin.redundancy import staying_disks
 from mys3d.admin.reports import Reports, follows
 from mys3d.admin.tolerance import obstacles
 from mys3d.admin.troubles import Trouble
+from mys3d.admin.two_machines import witness_problems
+from mys3d.cluster_settings import SingleMachineWrites
 from mys3d.duties.rebuilds import Rebuild
 from mys3d.model.members import MemberState
 from mys3d.model.names import NodeId
@@ -68,6 +73,19 @@ NO_WRITE_QUORUM: Final = Template(
     "Nodes that are up and have room: {up}. A write needs {needed}.",
     "Uploads fail. Reads and deletes continue.",
     "Start the nodes or free the disks that the other problems name.",
+)
+WRITES_NEED_BOTH: Final = replace(
+    NO_WRITE_QUORUM,
+    name="writes-need-both",
+    text="Each write needs both machines, and {nodes} is down.",
+    remedy="Start {nodes}. To accept writes on one machine meanwhile, run `mys3d settings single_machine_writes=on`: "
+    "they are lost if that machine is lost before the other one returns.",
+)
+NO_ROOM_FOR_COPIES: Final = replace(
+    NO_WRITE_QUORUM,
+    name="no-room-for-copies",
+    text="Too few disks have room for the copies of an upload.",
+    remedy="Free the disks that the other problems name, or add a disk.",
 )
 LINK_DOWN: Final = Template(
     "link-down",
@@ -222,6 +240,7 @@ _TROUBLES: Final[dict[str, Trouble]] = {
     Kind.TOO_FEW_DISKS: Trouble.FEW_DISKS,
     Kind.DISK_COPIES_MISSING: Trouble.MISSING,
     Kind.MIRRORS_MISSING: Trouble.MISSING,
+    Kind.SINGLE_MACHINE_WRITES: Trouble.SINGLE_COPIES,
     Kind.REGISTRY_DIFFERS: Trouble.DIFFERENT,
 }
 
@@ -235,6 +254,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
         *_followers(reports),
         *_clocks(reports),
         *_copies(reports, away_count),
+        *witness_problems(reports),
         *_zones(reports),
     ]
     for node, answer in reports.answers.items():
@@ -272,7 +292,21 @@ def _standstill(reports: Reports) -> Iterator[Problem]:
         case Trouble.STALLED if reports.leader is not None:
             yield LEADER_STALLED.problem(reports.named([reports.leader]))
         case Trouble.FEW_TAKERS:
-            yield NO_WRITE_QUORUM.problem(up=len(resources.writable), needed=resources.write_quorum)
+            yield _no_write_quorum(reports)
+
+
+def _no_write_quorum(reports: Reports) -> Problem:
+    """The setting is suggested only where writes would then succeed."""
+    allowed = replace(reports, settings=structs.replace(reports.settings, single_machine_writes=SingleMachineWrites.ON))
+    if allowed.standstill is None:
+        return WRITES_NEED_BOTH.problem(nodes=reports.named(allowed.pair - reports.connected))
+    if (
+        reports.copies_count == 1
+        and reports.disk_copies_count > 1
+        and any(map(staying_disks, reports.answers.values()))
+    ):
+        return NO_ROOM_FOR_COPIES.problem()
+    return NO_WRITE_QUORUM.problem(up=len(reports.resources.writable), needed=reports.resources.writers_needed)
 
 
 def _links(reports: Reports) -> Iterator[Problem]:
@@ -346,7 +380,8 @@ def _zones(reports: Reports) -> Iterator[Problem]:
     if not reports.has_zones:
         return
     storage = frozenset(member.id for member in members if member.is_storage() or member.is_excluded)
-    at_best = replace(reports.resources, voting=frozenset(reports.voters), writable=storage, cuts=frozenset())
+    voting = frozenset(reports.voters)
+    at_best = replace(reports.resources, voting=voting, writable=storage, cuts=frozenset(), partners=reports.pair)
     for zone in zones:
         lost = frozenset[NodeId](member.id for member in members if member.zone == zone)
         reasons = obstacles(at_best, lost)

@@ -26,9 +26,9 @@ from mys3d.duties.service import own_status
 from mys3d.errors import Unavailable
 from mys3d.model.members import Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import LogIndex, NodeId, Partition
-from mys3d.placement import copies_per_node, mirrors_per_node, replicas_count, write_quorum
+from mys3d.placement import copies_per_node, mirrors_per_node, replicas_count, replicas_of, write_quorum
 from mys3d.ports import NodeStatus, Ports
-from mys3d.registry import queries
+from mys3d.registry import queries, single_machine
 
 # How far the clock of each node is ahead of that of the asking one, in milliseconds: at least, and at most.
 Offsets = dict[NodeId, tuple[int, int]]
@@ -71,6 +71,16 @@ class Reports:
     def expected(self) -> Nodes:
         """A member that was admitted and is still joining holds nothing, so it is not missed."""
         return frozenset(member.id for member in self.members if member.state is not MemberState.JOINING)
+
+    @cached_property
+    def witnesses(self) -> Nodes:
+        return frozenset(member.id for member in self.members if member.is_witness)
+
+    @cached_property
+    def pair(self) -> Nodes:
+        """The two machines, if each may acknowledge writes alone while the other is down. Else empty."""
+        homes = self.layout.homes(Partition(0))
+        return frozenset(() if single_machine.obstacle(self.members, homes, self.settings) else homes)
 
     @cached_property
     def connected(self) -> Nodes:
@@ -127,11 +137,12 @@ class Reports:
     @property
     def unchecked(self) -> Nodes:
         """They do not know yet whether they lack something."""
-        return frozenset(node for node, answer in self.answers.items() if answer.reconciling and not answer.is_moving)
+        checking = (node for node, answer in self.answers.items() if answer.reconciling and not answer.is_moving)
+        return frozenset(checking) - self.witnesses
 
     @property
     def full(self) -> Nodes:
-        return frozenset(node for node, inside in self.redundancy.items() if not inside.writes)
+        return frozenset(node for node, inside in self.redundancy.items() if not inside.writes) - self.witnesses
 
     @property
     def copies_count(self) -> int:
@@ -140,7 +151,7 @@ class Reports:
     @cached_property
     def machines_count(self) -> int:
         """Up to three. While the layout changes, the lower of the two counts decides what each node keeps."""
-        return min(len(table[0]) for table in (self.layout.base, self.layout.target) if table)
+        return replicas_of(self.layout)
 
     @property
     def disk_copies_count(self) -> int:
@@ -164,15 +175,17 @@ class Reports:
     def resources(self) -> Resources:
         """During a layout change the old homes count: they keep and fetch every blob until it ends."""
         storage = {member.id for member in self.members if member.is_storage()}
+        complete = (self.serving - self.unchecked - self.waiting).difference(self.lacking, self.differing)
         return Resources(
             voters_count=len(self.voters),
             voting=self.voters_up & self.serving,
             write_quorum=write_quorum(self.copies_count, self.settings.write_quorum),
             writable=frozenset(storage & self.answers.keys() - self.full),
             homes=frozenset(map(frozenset, self.layout.base)),
-            complete=(self.serving - self.unchecked - self.waiting).difference(self.lacking, self.differing),
+            complete=complete.intersection(*([each.node] for each in self.single_copies)),
             cuts=self.cuts,
             skewed=self.skewed,
+            partners=self.pair & self.connected,
         )
 
     @property

@@ -26,7 +26,7 @@ from mys3d.duties.rebuilds import Outlook, Rebuild, rebuilds
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.meters import Traffic, Work
-from mys3d.model.members import Intent, Layout, Member, MemberState
+from mys3d.model.members import Intent, Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Problem, by_urgency
 from mys3d.model.scrub import ScrubReport
@@ -95,6 +95,7 @@ class NodeState(msgspec.Struct, frozen=True):
     serving: bool = False  # it follows the leader and applies the log in time, so requests succeed there
     disks: tuple[DiskState, ...] = ()
     disk_copies: DiskCopies | None = None
+    is_witness: bool = False
 
 
 class ClusterStatus(msgspec.Struct, frozen=True):
@@ -117,6 +118,7 @@ class ClusterStatus(msgspec.Struct, frozen=True):
     problems: tuple[Problem, ...] = ()  # the most urgent first
     survive: int = 0  # the setting
     copies_per_node: int = 1  # on how many of its disks each home should keep a blob
+    single_copies: tuple[SingleCopies, ...] = ()  # what one of two machines acknowledged alone, and only it has
 
 
 async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> ClusterStatus:
@@ -150,6 +152,7 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
         problems=by_urgency(problems),
         survive=reports.settings.survive,
         copies_per_node=reports.disk_copies_count,
+        single_copies=reports.single_copies,
     )
 
 
@@ -218,6 +221,7 @@ def _node(reports: Reports, member: Member) -> NodeState:
         traffic=answer.traffic if answer is not None else Traffic(),
         up_seconds=answer.up_seconds if answer is not None else 0,
         serving=member.id in reports.serving and (reports.is_confirmed or member.id != reports.node),
+        is_witness=member.is_witness,
         disks=disk_states(reports, member.id),
         disk_copies=answer.copies if answer is not None else None,
     )
@@ -232,11 +236,14 @@ def sentence_of(reports: Reports, tolerance: Tolerance) -> str:
     answers = reports.answers
     hurt = [node for node, answer in answers.items() if any(each.offline for each in answer.disk.directories)]
     unfound_count = len({each.digest for answer in answers.values() for each in answer.unfound})
+    single_count = sum(each.blobs_count for each in reports.single_copies)
     clauses = {
         _can_lose(tolerance.zones, "zone") if tolerance.zones else "cannot lose a zone": reports.has_zones,
         f"{reports.named(reports.full)} can take no blobs": reports.full,
         f"{reports.named(hurt)} has a directory out of service": hurt,
         f"{unfound_count} blobs have no good copy: mys3d lost": unfound_count,
+        f"{single_count} blobs are on one machine only": single_count,
+        "one machine acknowledges writes alone": len(reports.resources.partners) == 1,
         "data moves to other nodes": reports.layout.target,
         "data moves between disks": any(answer.copies.bytes_moving for answer in answers.values()),
     }
@@ -249,8 +256,9 @@ def _can_lose(count: int, noun: str) -> str:
 
 def _promises(reports: Reports, tolerance: Tolerance) -> list[str]:
     """With fewer than three machines, disks matter, and so do failures that stop requests but lose nothing."""
-    if len(reports.expected.union(reports.answers)) == 1:
-        return [_disk_losses(reports, tolerance), *_kept(tolerance)]
+    machines = reports.expected.union(reports.answers) - reports.witnesses
+    if len(machines) == 1 and machines <= reports.answers.keys():
+        return [_disk_losses(reports, reports.answers[min(machines)], tolerance), *_kept(tolerance)]
     if reports.copies_count >= limits.replicas_max:
         return [_node_losses(reports, tolerance)]
     disks = [_can_lose(tolerance.disks, "disk")] if tolerance.disks > tolerance.nodes else []
@@ -269,9 +277,8 @@ def _kept(tolerance: Tolerance) -> list[str]:
     return []
 
 
-def _disk_losses(reports: Reports, tolerance: Tolerance) -> str:
-    """Of a single node."""
-    answer = reports.answers[reports.node]
+def _disk_losses(reports: Reports, answer: NodeStatus, tolerance: Tolerance) -> str:
+    """Of a single machine."""
     if tolerance.disks:
         return _can_lose(tolerance.disks, "disk")
     if tolerance.disks_without_loss:
@@ -292,6 +299,8 @@ def _node_losses(reports: Reports, tolerance: Tolerance) -> str:
     behind = (reports.expected & reports.answers.keys()) - reports.serving
     if tolerance.nodes:
         return _can_lose(tolerance.nodes, "node")
+    if tolerance.nodes_for_reads and reports.copies_count == 2:
+        return "reads continue if 1 node fails; writes need both machines"
     if reports.cuts:
         return "cannot lose a node: some nodes do not reach each other"
     if reports.skewed:
@@ -321,6 +330,8 @@ def _standstill(reports: Reports) -> str:
             return "writes fail at this node: its clock differs from that of the leader"
         case Trouble.STALLED:
             return "writes stand still: the leader cannot write its registry: is its disk full?"
+        case _ if reports.witnesses and reports.copies_count == 2 and reports.down and not reports.full:
+            return "writes stand still: they need both machines; reads continue"
         case _ if reports.copies_count == 1 and reports.disk_copies_count > 1:
             return "writes stand still: too few disks have room"
         case _:

@@ -34,11 +34,13 @@ class Trouble(enum.StrEnum):
     FULL = "a node takes no copies"
     DISK_OUT = "a disk is out of service"
     FEW_DISKS = "a node has too few disks for the failures that it should survive"
+    SINGLE_COPIES = "some writes are on one machine only"
     DIFFERENT = "the registry of a node is not that of the others"
 
     # This node may not be stopped now.
     VOTE_NEEDED = "the other voters that answer are no majority: nothing could be written or read"
     SPACE_NEEDED = "too few other nodes could take copies: nothing could be written"
+    WRITES_PAUSE = "reads would continue, but writes would pause: one machine may not acknowledge them alone"
     LINK_NEEDED = "two other nodes do not reach each other"
     CLOCK_NEEDED = "the clocks of two other nodes differ"
     FILLS_OTHERS = "the layout changes: new homes are being filled from it"

@@ -50,7 +50,8 @@ def _table(nodes: list[dict[str, Any]]) -> Table:
 
 
 def _row(node: dict[str, Any]) -> list[str]:
-    state = node["state"] if node["reachable"] else f"{node['state']}, not reachable"
+    state = f"{node['state']} witness" if node.get("is_witness") else node["state"]
+    state += "" if node["reachable"] else ", not reachable"
     state += ", not serving" if node["reachable"] and not node.get("serving", True) else ""
     state += ", rows differ" if node.get("rows_differ") else ""
     role = "leader ★" if node["role"] == "leader" else str(node["role"])
@@ -60,6 +61,8 @@ def _row(node: dict[str, Any]) -> list[str]:
     disk = node["disk"]
     free = f"{size(disk['free_bytes'])} of {size(disk['size_bytes'])}"
     numbers = [node["term"], node["applied_index"], node["lag"], free, disk["blobs_count"], node["blobs_missing"]]
+    if node.get("is_witness"):
+        numbers[3:] = [None] * 3
     return [
         node["name"],
         node["zone"],

@@ -40,7 +40,7 @@ def _contents(found: Census) -> dict[str, object]:
 async def info(desk: Desk, _: Info) -> object:
     found = await _status(desk)
     drives = _drives(found)
-    copies = max(1, found.copies.target)
+    copies = copies_of(found)
     off = sum(drive["state"] != "ok" for each in drives.values() for drive in each)
     count = sum(map(len, drives.values()))
     return {
@@ -66,7 +66,7 @@ async def info(desk: Desk, _: Info) -> object:
 async def storage_info(desk: Desk, _: Nothing) -> object:
     found = await _status(desk)
     drives = _drives(found)
-    copies = max(1, found.copies.target)
+    copies = copies_of(found)
     counts = {
         state: {
             node.s3: sum((drive["state"] == "ok") == (state == "OnlineDisks") for drive in drives[node.id])
@@ -103,7 +103,7 @@ def _server(desk: Desk, found: ClusterStatus, node: NodeState, drives: list[dict
 
 def _drives(found: ClusterStatus) -> dict[str, list[dict[str, object]]]:
     """The data directories of each node, by its id."""
-    copies, index = max(1, found.copies.target), 0
+    copies, index = copies_of(found), 0
     drives: dict[str, list[dict[str, object]]] = {}
     for node in found.nodes:
         drives[node.id] = []
@@ -114,8 +114,16 @@ def _drives(found: ClusterStatus) -> dict[str, list[dict[str, object]]]:
     return drives
 
 
+def copies_of(found: ClusterStatus) -> int:
+    """On how many drives an object lies."""
+    drives_count = sum(len(directories_of(node)) for node in found.nodes)
+    return max(1, min(found.copies.target * found.copies_per_node, drives_count))
+
+
 def directories_of(node: NodeState) -> tuple[DirectoryUsage, ...]:
-    """A node that does not answer has one that is offline."""
+    """A node that does not answer has one that is offline. A witness has none."""
+    if node.is_witness:
+        return ()
     disk = node.disk
     offline = "" if node.reachable else "the node does not answer"
     unknown = DirectoryUsage("", 0, disk.size_bytes, disk.free_bytes, disk.blobs_count, node.reachable, offline)

@@ -15,7 +15,7 @@ from mys3d import limits
 from mys3d.admin.services import Services as Parts
 from mys3d.admin.status import ClusterStatus, NodeState, cluster_status
 from mys3d.errors import Unavailable
-from mys3d.minio.info import directories_of
+from mys3d.minio.info import copies_of, directories_of
 from mys3d.minio.usage import ranges_of
 from mys3d.model.names import Instant
 from mys3d.model.usage import Held
@@ -196,9 +196,8 @@ def _server(node: NodeState) -> str:
 
 
 def _add_cluster(page: Page, found: ClusterStatus, ports: Ports) -> None:
-    copies = max(1, found.copies.target)
-    size = sum(node.disk.size_bytes for node in found.nodes)
-    free = sum(node.disk.free_bytes for node in found.nodes)
+    copies, disks = copies_of(found), [node.disk for node in found.nodes if not node.is_witness]
+    size, free = sum(disk.size_bytes for disk in disks), sum(disk.free_bytes for disk in disks)
     page.add("minio_cluster_capacity_raw_total_bytes", size)
     page.add("minio_cluster_capacity_raw_free_bytes", free)
     page.add("minio_cluster_capacity_usable_total_bytes", size // copies)
@@ -207,7 +206,7 @@ def _add_cluster(page: Page, found: ClusterStatus, ports: Ports) -> None:
     page.add("minio_cluster_drive_total", len(states))
     page.add("minio_cluster_drive_online_total", sum(states))
     page.add("minio_cluster_drive_offline_total", len(states) - sum(states))
-    quorum = write_quorum(copies, queries.settings(ports.registry.view()).write_quorum)
+    quorum = write_quorum(max(1, found.copies.target), queries.settings(ports.registry.view()).write_quorum)
     page.add("minio_cluster_health_status", found.writable)
     page.add("minio_cluster_write_quorum", quorum)
     place = {"pool": "0", "set": "0"}

@@ -59,8 +59,8 @@ def failing(seconds):
             ["all-homes-down", *["node-down-lost"] * 3],
             [Trouble.AWAY, Trouble.UNREADABLE],
         ),
-        (reports(3, n2=on(OFFLINE)), ["disk-offline-before-upgrade"], [Trouble.FULL, Trouble.DISK_OUT]),
-        (reports(3, n2=on(directory(), OFFLINE)), ["disk-offline-before-upgrade"], [Trouble.DISK_OUT]),
+        (reports(3, n2=on(OFFLINE)), ["disk-offline-until-restart"], [Trouble.FULL, Trouble.DISK_OUT]),
+        (reports(3, n2=on(directory(), OFFLINE)), ["disk-offline-until-restart"], [Trouble.DISK_OUT]),
         (reports(3, n2=on(directory(is_writable=False, spare_bytes=0))), ["at-capacity"], [Trouble.FULL]),
         # Warnings leave a cluster healthy.
         (reports(3, n2=on(directory(), directory(path="/e", is_writable=False))), ["disk-full"], []),
@@ -72,7 +72,7 @@ def failing(seconds):
         (reports("AAABBCC"), ["zone-votes"], []),
         (reports("AAABBCC", voters=[1, 2, 4, 5, 6]), [], []),
         (reports("ABCC", settings=ClusterSettings(write_quorum=WriteQuorum.ALL)), ["zone-quorum"], []),
-        (reports("AB"), [], []),
+        (reports("AB"), ["no-witness"], []),
     ],
 )
 def test_each_state_has_its_problems(state, templates, troubles):

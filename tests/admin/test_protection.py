@@ -47,6 +47,7 @@ def found(state):
         (one(1, machine(2, 2, is_checking=True) | LATER), [], []),
         (one(1, machine(3, 2, bytes_moving=5)), [], []),
         (one(1, machine(3, 2, bytes_moving=5, obstacle="no room")), ["disk-moves-blocked"], []),
+        (one(1, machine(2, 2, full=[2])), ["no-room-for-copies", "disk-full-of-few"], [Trouble.FEW_TAKERS]),
         (one(1, machine(2, 2) | FILLING), ["mirrors-coming"], [Trouble.MISSING]),
         (one(1, machine(2, 2, 1)), ["mirrors-blocked"], [Trouble.MISSING]),
     ],

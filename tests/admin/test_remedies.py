@@ -11,11 +11,11 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mys3d.admin import absent, disks, problems, protection
+from mys3d.admin import absent, disks, problems, protection, two_machines
 from mys3d.admin.calls import Act
 from mys3d.cli import damage
 from mys3d.cli.start import join as join_command
-from mys3d.cluster_settings import WriteQuorum
+from mys3d.cluster_settings import SingleMachineWrites, WriteQuorum
 from mys3d.duties.comparison import Comparison
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc import Collector, Epochs
@@ -43,11 +43,12 @@ Step = Callable[[Town], Awaitable[object]]
 
 @dataclass(frozen=True)
 class Scenario:
-    """`besides`: what the remedy says in words, or what its command leads to."""
+    """`besides`: what the remedy says in words, or what its command leads to. `before`: what it asks for first."""
 
     nodes_count: int
     arrange: Step
     besides: Step | None = None
+    before: Step | None = None
 
 
 SCENARIOS: dict[str, Scenario] = {}
@@ -71,9 +72,11 @@ ON_REAL_PROCESSES = {
 }
 
 
-def scenario(name: str, nodes_count: int, besides: Step | None = None) -> Callable[[Step], Step]:
+def scenario(
+    name: str, nodes_count: int, besides: Step | None = None, before: Step | None = None
+) -> Callable[[Step], Step]:
     def enter(arrange: Step) -> Step:
-        SCENARIOS[name] = Scenario(nodes_count, arrange, besides)
+        SCENARIOS[name] = Scenario(nodes_count, arrange, besides, before)
         return arrange
 
     return enter
@@ -285,6 +288,58 @@ async def rows_differ(town: Town) -> None:
     await Comparison(town.grid[0].ports).compare_all()
 
 
+@scenario("no-witness", 2)
+async def two_machines_work(town: Town) -> None:
+    await trio.sleep(1.0)
+
+
+async def add_witness(town: Town) -> None:
+    await town.join(is_witness=True)
+    await trio.sleep(30.0)
+
+
+@scenario("node-down-witness", 2)
+async def the_witness_dies(town: Town) -> None:
+    await add_witness(town)
+    await last_one_dies(town)
+
+
+@scenario("writes-need-both", 2)
+async def one_of_two_dies(town: Town) -> None:
+    await add_witness(town)
+    town.lose(1)
+    await trio.sleep(10.0)
+
+
+@scenario("node-down-sole-holder", 2)
+async def dies_after_it_wrote_alone(town: Town) -> None:
+    await add_witness(town)
+    await town.door().propose(ChangeSettings(single_machine_writes=SingleMachineWrites.ON))
+    town.lose(0)
+    await town.put_anywhere("alone")
+    town.lose(1)
+    town.return_(0)
+    await trio.sleep(10.0)
+
+
+async def stop_the_witness(town: Town) -> None:
+    town.lose(2)
+    await trio.sleep(10.0)
+
+
+@scenario("witness-unneeded", 2, before=stop_the_witness)
+async def a_third_machine_joins(town: Town) -> None:
+    await add_witness(town)
+    await town.join()
+    await trio.sleep(90.0)
+
+
+@scenario("node-down-spare-witness", 2)
+async def the_witness_is_stopped_beside_three(town: Town) -> None:
+    await a_third_machine_joins(town)
+    await stop_the_witness(town)
+
+
 async def follow(town: Town, problem: Problem, parts: dict[str, Any]) -> None:
     """A `join` gets the output of the command before it, as through a pipe."""
     output = ""
@@ -308,7 +363,9 @@ async def join_by(town: Town, command: str, secret: bytes) -> None:
     joining = JoinMember(
         digest_of(secret), node_id(number), f"n{number + 1}", b"i" * 16, addresses(number), zone, 10**12, LEVEL
     )
-    await admit(town.grid[0].ports, joining, JoinOptions(replaces, bool(replaces), bool(replaces)))
+    await admit(
+        town.grid[0].ports, joining, JoinOptions(replaces, bool(replaces), bool(replaces), is_witness=given["witness"])
+    )
     for gone in town.gone:
         town.lose(gone)
     await town.start(number)
@@ -329,6 +386,8 @@ async def test_the_commands_succeed_and_the_problem_ends(
         shown = (await town.status()).problems
         problem = next((each for each in shown if each.template == name), None)
         assert problem is not None, shown
+        if chosen.before is not None:
+            await chosen.before(town)
         await follow(town, problem, parts | {"join_token": bytes.hex, "reclaimer": getattr(town, "reclaimer", None)})
         if chosen.besides is not None:
             await chosen.besides(town)
@@ -340,7 +399,9 @@ async def test_the_commands_succeed_and_the_problem_ends(
 
 
 def test_every_remedy_that_names_a_command_has_a_scenario() -> None:
-    declared = [each for module in (problems, absent, disks, protection) for each in vars(module).values()]
+    declared = [
+        each for module in (problems, absent, disks, protection, two_machines) for each in vars(module).values()
+    ]
     declared += [*absent._BY_STAGE.values(), *disks.ELSEWHERE.values()]
     with_commands = {each.name for each in declared if isinstance(each, Template) and "`" in each.remedy}
     assert with_commands == SCENARIOS.keys() | ON_REAL_PROCESSES.keys()

@@ -21,7 +21,7 @@ from mys3d.model.members import MemberState
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.commands import CompareRows
 from mys3d.web.console.words import retold
-from tests.reports import FULL, directory, disk, machine, one, reports, two
+from tests.reports import FULL, directory, disk, machine, one, reports, two, witnessed
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 
@@ -49,7 +49,7 @@ async def test_the_document_has_the_fields_that_were_promised(make_grid: MakeGri
     assert set(node) == {
         "id", "name", "zone", "state", "role", "reachable", "term", "applied_index", "lag", "disk", "blobs_missing",
         "s3", "admin", "peers", "version", "scrub", "rows_differ", "duties", "traffic", "up_seconds", "serving",
-        "disks", "disk_copies",
+        "disks", "disk_copies", "is_witness",
     }  # fmt: skip
     assert (node["role"], node["name"], node["s3"], node["lag"]) == ("leader", "n1", "n0:9000", 0)
     assert set(node["disk"]) == {"size_bytes", "free_bytes", "blobs_count", "directories"}
@@ -212,6 +212,15 @@ HURT = {"disk": disk(directory(), directory(offline="EIO", is_writable=False))}
         (reports(2), f"{BOTH}; no data is lost if 1 node fails"),
         (two(1, machine(2, 1, 2)), f"{BOTH}; can lose 1 disk; no data is lost if 1 node fails"),
         (two(2, machine(4, 2)), f"{BOTH}; can lose 1 disk; no data is lost if 1 node and 1 disk fail"),
+        (witnessed(), "reads continue if 1 node fails; writes need both machines"),
+        (witnessed(alone=True), "can lose 1 node"),
+        (witnessed(down=[2]), "writes stand still: they need both machines; reads continue"),
+        (witnessed(down=[3]), "cannot lose another node: 1 of 3 are down; no data is lost if 1 node fails"),
+        (
+            witnessed(alone=True, down=[2], single=4),
+            "cannot lose another node: 1 of 3 are down; 4 blobs are on one machine only; "
+            "one machine acknowledges writes alone",
+        ),
         (one(0, machine(4)), "no redundancy: one node holds the only copy"),
         (one(1, machine(1)), "no redundancy: one node holds the only copy"),
         (one(1, machine(2, 2)), "can lose 1 disk"),

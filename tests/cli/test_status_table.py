@@ -136,3 +136,8 @@ def test_directories_on_one_disk_have_one_number_and_a_path_is_plain_text() -> N
     rows = shown(nodes=[node("n1", disks=listed)]).splitlines()[5:7]
     assert [row.split()[1] for row in rows] == ["1", "1"]
     assert "[red]" in rows[0] and "\x1b" not in rows[0]
+
+
+def test_a_witness_is_shown_as_such_and_without_space() -> None:
+    row = shown(nodes=[node("w", is_witness=True)]).splitlines()[2]
+    assert " ".join(row.split()) == "w home active witness follower 3 77 2 - - - 0 10.0.0.1:9000"

@@ -31,6 +31,7 @@ WELL: dict[str, list[str]] = {
     'mys3d_disk_writable{directory="/a"}': ["1", "0", "1"],
     'mys3d_disk_leaving{directory="/a"}': ["0", "1", "0"],
     'mys3d_disk_damaged_blobs_total{directory="/a"}': ["7", "0", "0"],
+    "mys3d_single_machine_blobs": ["0", "0", "0"],
     "mys3d_disk_copies_least": ["3", "2", "1"],
     "mys3d_disk_copies_wanted": ["2", "2", "1"],
     'mys3d_disk_free_bytes{directory="/a"}': ["500", "300", "200"],
@@ -81,6 +82,7 @@ ILL: dict[str, tuple[dict[str, list[str]], int]] = {
     "Mys3dCopiesMissing": ({"mys3d_missing_blobs": ["5", "3", "0"]}, 1),
     "Mys3dDiskOffline": ({'mys3d_disk_offline{directory="/a"}': ["1", "0", "1"]}, 2),
     "Mys3dDiskCopiesMissing": ({"mys3d_disk_copies_least": ["1", "2", "1"]}, 1),
+    "Mys3dWritesOnOneMachine": ({"mys3d_single_machine_blobs": ["4", "0", "4"]}, 1),
     "Mys3dDiskDamages": ({'mys3d_disk_damaged_blobs_total{directory="/a"}': ["0+1", "0", "0"]}, 1),
     "Mys3dDiskFull": ({'mys3d_disk_free_bytes{directory="/a"}': ["500", "99", "100"]}, 1),
     "Mys3dDiskTakesNothing": ({'mys3d_disk_writable{directory="/a"}': ["1", "1", "0"]}, 1),
@@ -147,7 +149,7 @@ def test_alerts_fire_when_something_is_wrong_and_only_then(tmp_path: Path) -> No
 def test_each_kind_of_problem_fires_one_alert(tmp_path: Path) -> None:
     fired = " + ".join(f"(count({EXPRESSIONS[alert]}) or vector(0))" for alert in OF_PROBLEMS)
     wanted = [{"expr": fired, "eval_time": "1m", "exp_samples": [{"labels": "{}", "value": 1}]}]
-    given = ([{"series": metric, "values": "1 1"}] for metric in PROBLEMS.values())
+    given = ([{"series": metric, "values": "1 1"}] for metric in PROBLEMS.values() if "no-witness" not in metric)
     evaluate([{"interval": "1m", "input_series": each, "promql_expr_test": wanted} for each in given], tmp_path)
 
 

@@ -1,5 +1,12 @@
 """`mc admin info`."""
 
+from typing import Any
+
+import msgspec
+
+from mys3d.admin.status import cluster_status
+from mys3d.minio.info import copies_of, directories_of
+from tests.grid import join
 from tests.minio.conftest import Caller
 
 
@@ -22,3 +29,11 @@ async def test_the_contents_of_all_buckets_are_shown(root: Caller) -> None:
         assert await root.s3("PUT", path) == 200
     found = await root("GET", "info")
     assert (found["buckets"]["count"], found["objects"]["count"], found["usage"]["size"]) == (2, 1, 0)
+
+
+async def test_a_witness_has_no_drives(make_grid: Any) -> None:
+    grid = await make_grid(2)
+    await join(grid, 2, is_witness=True)
+    found = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
+    assert [len(directories_of(node)) for node in found.nodes] == [1, 1, 0]
+    assert (copies_of(found), copies_of(msgspec.structs.replace(found, copies_per_node=2))) == (2, 2)

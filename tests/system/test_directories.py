@@ -19,6 +19,7 @@ from typing import Any
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
+from mys3d.admin.troubles import Trouble
 from mys3d.limits import KIB, MIB
 
 EXT4_SHUTDOWN = 0x8004587D
@@ -87,9 +88,9 @@ class Nodes:
         answer: dict[str, Any] = json.loads(done.stdout) if done.returncode in (0, 8) else {}
         return answer
 
-    def is_whole(self, copies: int) -> bool:
+    def is_whole(self, copies: int, *troubles: str) -> bool:
         status = self.status()
-        is_still = bool(status) and status["health"] == "healthy" and not status["layout"]["in_transition"]
+        is_still = bool(status) and status["troubles"] == list(troubles) and not status["layout"]["in_transition"]
         return is_still and status["copies"] == {"target": copies, "missing_blobs": 0}
 
     def directories_of(self, name: str) -> list[dict[str, Any]]:
@@ -131,7 +132,7 @@ def test_a_disk_that_fails_under_a_node_costs_no_request_and_its_blobs_come_back
         assert all(directory["blobs_count"] for directory in nodes.directories_of("c"))
         shut_down(doomed_disk)
         bodies |= put_some(nodes.client(2), 40, 20)
-        tools.eventually(lambda: nodes.is_whole(3), 90, "the other directory has every copy", 2.0)
+        tools.eventually(lambda: nodes.is_whole(3, Trouble.DISK_OUT), 90, "the other directory has every copy", 2.0)
         counts = lambda: [directory["blobs_count"] for directory in nodes.directories_of("c")]  # noqa: E731
         tools.eventually(lambda: len(bodies) in counts(), 60, "small bodies are in volumes", 1.0)
         doomed, sound = sorted(nodes.directories_of("c"), key=lambda directory: str(directory["path"]))

@@ -53,10 +53,11 @@ async def _map(visit: Visit) -> dict[str, Any]:
 async def invite(visit: Visit) -> Response:
     """A token for one more machine, as text and as a picture."""
     replaces = visit.given.get("replace", "")
-    answer = await visit.visitor.ask(NewToken(replaces))
-    token = answer["token"]
-    command = shlex.join(["mys3d", "join", "-", *(["--replace", replaces] if replaces else []), "--data", "/srv/s3"])
-    return visit.show("token.html", token=token, picture=picture_of(token), command=command, notes=answer["notes"])
+    answer, is_witness = await visit.visitor.ask(NewToken(replaces)), bool(visit.given.get("witness"))
+    token, notes = answer["token"], () if is_witness else answer["notes"]  # they are about a storage machine
+    options = [*(["--replace", replaces] if replaces else []), *(["--witness"] if is_witness else [])]
+    command = shlex.join(["mys3d", "join", "-", *options, "--data", "/srv/s3"])
+    return visit.show("token.html", token=token, picture=picture_of(token), command=command, notes=notes)
 
 
 @page("/plan")

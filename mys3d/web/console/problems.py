@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from urllib.parse import urlencode
 
 from mys3d.admin.status import ClusterStatus
-from mys3d.model.problems import TEMPLATES, Problem, Severity, filled
+from mys3d.model.problems import TEMPLATES, Kind, Problem, Severity, filled
 from mys3d.web.console.words import sentence_in, translate
 
 _ADD = ("nodes?open=add", "Add a node")
@@ -65,6 +65,8 @@ def _button(problem: Problem) -> tuple[str, str]:
         match shlex.split(command):
             case ["mys3d", "replace", node]:
                 return f"plan?{urlencode({'node': node, 'act': 'replace'})}", "Replace it"
+            case ["mys3d", "token"] if problem.kind == Kind.NO_WITNESS:
+                return "nodes?open=witness", "Add a witness"
             case ["mys3d", "token"]:
                 return _ADD
     return ("nodes", "Look at the nodes") if "node" in problem.values else ("", "")

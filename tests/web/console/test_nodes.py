@@ -6,6 +6,7 @@ import pytest
 
 from mys3d.errors import NO_MAJORITY, Unavailable
 from mys3d.web.console import drawing
+from tests.grid import join
 from tests.reports import directory, disk
 
 
@@ -113,3 +114,12 @@ async def test_each_disk_is_shown_with_its_state_and_its_next_step(root: Any, gr
         for words in ("/<b>{x}", "out of service", "EIO <i>", "restart n1", "/d2", "Errors: 3", "100 GB of 1.0 TB"):
             assert words in answer.text, (page, words)
         assert "<b>" not in answer.html and "<i>" not in answer.html
+
+
+async def test_a_witness_is_added_with_its_own_command_and_shown_as_such(root: Any, grids: list[Any]) -> None:
+    assert "holds all metadata and the keys" in (await root.get("nodes?open=witness")).text
+    assert "mys3d join - --witness" in (await root.post("new-token", witness="yes")).html
+    assert "witness" not in (await root.get("map")).text
+    await join(grids[0], 1)
+    await join(grids[0], 2, is_witness=True)
+    assert "It stores no objects" in (await root.get("map")).text

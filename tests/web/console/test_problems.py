@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import msgspec
 
 import mys3d.duties
-from mys3d.admin import absent, disks
+from mys3d.admin import absent, disks, two_machines
 from mys3d.admin.moving import Progress
 from mys3d.model.problems import TEMPLATES
 from mys3d.web.console.problems import notices_of
@@ -36,6 +36,11 @@ def test_a_button_is_offered_only_where_its_command_is():
     full = disks.DISK_FULL.problem("n1:/d", node="n1", free="1 GB")
     pages = [notice.page for notice in notices(waiting, too_few, absent.SILENT.problem("n2"), full)]
     assert pages == ["plan?node=a%26b&act=replace", "", "", "nodes?open=add"]
+
+
+def test_two_machines_are_offered_a_witness_and_a_lost_witness_is_not_taken_for_a_node():
+    found = notices(two_machines.NO_WITNESS.problem(), absent.WITNESS.problem("w", word="w"))
+    assert [notice.page for notice in found] == ["nodes?open=witness", ""]
 
 
 def test_a_problem_is_told_in_french():
