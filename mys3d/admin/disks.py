@@ -124,7 +124,7 @@ class DiskState(msgspec.Struct, frozen=True):
     size_bytes: int = 0
     free_bytes: int = 0
     blobs_count: int = 0
-    errors_count: int = 0  # damaged blobs since the node started, and unreadable volumes
+    errors_count: int = 0  # failed calls and damaged blobs since the node started, and unreadable volumes
     reason: str = ""  # why it is offline, or its metadata has failed
     next_step: str = ""  # the remedy of the problem whose subject is NODE:PATH; empty: there is none
 
@@ -170,7 +170,7 @@ def _of_directory(directory: DirectoryUsage, mirrors: list[Mirror]) -> DiskState
         size_bytes=directory.size_bytes,
         free_bytes=directory.free_bytes,
         blobs_count=directory.blobs_count,
-        errors_count=directory.damages_count + directory.unreadable_volumes_count,
+        errors_count=directory.errors_count + directory.damages_count + directory.unreadable_volumes_count,
         reason=directory.offline or (mirror.trouble if mirror is not None else ""),
     )
 

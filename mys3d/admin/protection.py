@@ -137,17 +137,13 @@ def _of_blobs(reports: Reports, answer: NodeStatus, name: str) -> Iterator[Probl
     copies, attainable = answer.copies, min(reports.disk_copies_count, len(staying_disks(answer)))
     if copies.blobs_lacking:
         values = {"copies": attainable, "count": copies.blobs_lacking, "size": size(copies.bytes_lacking)}
-        yield (COPYING_BLOCKED if copies.obstacle else COPYING).problem(
+        yield (COPYING_BLOCKED if copies.is_stuck else COPYING).problem(
             name, 0, node=name, why=copies.obstacle, **values
         )
-    elif copies.least_count < attainable and not is_first_check(reports, answer):
+    elif copies.least_count < attainable and answer.up_seconds >= limits.disk_check_quiet_seconds:
         yield COMPARING.problem(name, node=name, copies=attainable)
-    elif copies.bytes_moving and copies.obstacle:
+    elif copies.bytes_moving and copies.is_stuck:
         yield MOVING_BLOCKED.problem(name, node=name, size=size(copies.bytes_moving), why=copies.obstacle)
-
-
-def is_first_check(reports: Reports, answer: NodeStatus) -> bool:
-    return answer.up_seconds < limits.disk_check_quiet_seconds
 
 
 def _of_mirrors(reports: Reports, answer: NodeStatus, name: str) -> Iterator[Problem]:

@@ -43,6 +43,7 @@ DISK_BLOBS = Gauge("mys3d_disk_blobs", "Blobs in a directory.", "directory")
 DISK_OFFLINE = Gauge("mys3d_disk_offline", "1 for a directory for blobs that is out of service.", "directory")
 DISK_WRITABLE = Gauge("mys3d_disk_writable", "1 for a directory that takes new blobs.", "directory")
 DISK_DAMAGED = Counter("mys3d_disk_damaged_blobs_total", "Blobs found damaged.", "directory")
+DISK_ERRORS = Counter("mys3d_disk_errors_total", "Calls to the disk of a directory that failed or hung.", "directory")
 DISK_LEAVING = Gauge("mys3d_disk_leaving", "1 for a directory that is being emptied for its removal.", "directory")
 MIRROR_CURRENT = Gauge(
     "mys3d_mirror_current",
@@ -64,7 +65,7 @@ GARBAGE = Gauge("mys3d_garbage_bytes", "Bytes of blobs that nothing names any mo
 GARBAGE_DELETED = Counter("mys3d_garbage_deleted_bytes_total", "Bytes of such blobs that were deleted.")
 _OF_DIRECTORIES: Final[tuple[Counter | Gauge, ...]] = (
     DISK_SIZE, DISK_FREE, DISK_RECLAIMABLE, DISK_BLOBS, DISK_OFFLINE, DISK_WRITABLE, DISK_LEAVING, DISK_DAMAGED,
-    MIRROR_CURRENT,
+    DISK_ERRORS, MIRROR_CURRENT,
 )  # fmt: skip
 
 DUTY_DONE = Gauge("mys3d_duty_done_timestamp_seconds", "When a duty last did its work; 0: not yet.", "duty")
@@ -146,6 +147,7 @@ def _read_disks(status: NodeStatus) -> None:
         DISK_OFFLINE.set(bool(each.offline), each.path)
         DISK_WRITABLE.set(each.is_writable, each.path)
         DISK_LEAVING.set(each.is_leaving, each.path)
+        DISK_ERRORS.reach(each.errors_count, each.path)
         DISK_DAMAGED.reach(each.damages_count, each.path)
     for mirror in status.mirrors.each:
         MIRROR_CURRENT.set(mirror.is_current, mirror.path)

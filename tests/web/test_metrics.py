@@ -24,7 +24,7 @@ def status() -> NodeStatus:
     raft = RaftStatus(Term(3), NODE, (NODE,), True, LogIndex(7), LogIndex(8), LogIndex(9), {})
     directories = (
         DirectoryUsage("/mnt/a", 1, 100, 40, 5, is_writable=True),
-        DirectoryUsage('/mnt/"b"', 2, 0, 0, 0, is_writable=False, offline="it is not mounted"),
+        DirectoryUsage('/mnt/"b"', 2, 0, 0, 0, is_writable=False, offline="it is not mounted", errors_count=2),
     )
     duties = {"scrub": Work(5000, 0.25), "growth": Work(trouble="no leader is known")}
     return NodeStatus(NODE, raft, DiskUsage(100, 40, 5, True, directories), 2, False, "0.1.0", duties=duties)
@@ -67,6 +67,7 @@ async def test_a_scrape_reads_what_the_node_knows_and_what_it_counted(open_house
     assert value(text, "mys3d_duty_failing", duty="growth") == 1
     assert value(text, "mys3d_disk_free_bytes", directory="/mnt/a") == 40
     assert value(text, "mys3d_disk_offline", directory='/mnt/"b"') == 1
+    assert value(text, "mys3d_disk_errors_total", directory='/mnt/"b"') == 2
     assert value(text, "mys3d_s3_received_bytes_total", operation="none") >= 3
     assert value(text, "mys3d_s3_requests_total", operation="none", status="200") >= 2
     assert value(text, "mys3d_s3_request_duration_seconds_count", operation="none") >= 2
