@@ -104,6 +104,9 @@ healing: setup ## Kill a node for good, and whole zones
 .PHONY: gateways
 gateways: setup ## Break gateway processes
 	@$(BIN)/python -m pytest -q -m campaign tests/node/gateways
+.PHONY: witness
+witness: setup ## Kill and freeze two machines and their witness in turn (root for the slow link)
+	@$(campaign)/test_witness.py $(ARGS)
 .PHONY: cut-links
 cut-links: setup ## Cut links between nodes, and ask each for its status (root)
 	@$(campaign)/test_cut_links.py

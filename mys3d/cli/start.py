@@ -289,7 +289,7 @@ def _serve(
                 raise Failure(doubt.risk, doubt.remedy, Exit.REFUSED) from doubt
             return
         joined = await joining()
-        echo(f"mys3d: {joined.name} has joined; it copies what it should hold while it serves")
+        echo(f"mys3d: {joined.name} has joined; it catches up while it serves")
         await run_node(joined, on_ready=say_ready)
 
     run_until_stopped(live, until_stdin_closes=until_stdin_closes)
