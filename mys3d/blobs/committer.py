@@ -20,13 +20,22 @@ from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest
 
 
+@dataclass(slots=True, eq=False)
+class Ticket:
+    """The blobs that one caller waits for."""
+
+    digests: Sequence[Digest]
+    on_end: Callable[[BaseException | None], None]  # called on the loop, with the first error
+    left_count: int
+    error: BaseException | None = None
+
+
 @dataclass(slots=True)
 class _Write:
-    """A queued blob and the tasks that wait for it."""
+    """A queued blob and those who wait for it."""
 
     blob: NewBlob
-    tasks: list[trio.lowlevel.Task]  # empty: they were cancelled, or wait for another blob first
-    result: outcome.Maybe[None] | None = None  # None: not written yet
+    tickets: list[Ticket]  # empty: they were cancelled
 
 
 class Committer:
@@ -36,7 +45,7 @@ class Committer:
         self._commit = commit
         self._queue: queue.SimpleQueue[_Write | None] = queue.SimpleQueue()  # None: the last item
         self._waiting: dict[Digest, _Write] = {}
-        self._unattended_bytes = 0  # of writes that no task waits for
+        self._unattended_bytes = 0  # of writes that no one waits for
         self._thread = threading.Thread(target=self._run, name="blobs", daemon=True)
 
     def start(self) -> None:
@@ -60,26 +69,38 @@ class Committer:
 
         The writes continue if the caller is cancelled, so their data must never change.
         """
-        writes = [self._waiting.get(blob.digest) or self._enqueue(blob) for blob in blobs]
-        for write in reversed(writes):
-            if write.result is None:
-                await self._wait(write)
-            elif isinstance(write.result, outcome.Error):
-                _copy(write.result).unwrap()
-
-    async def _wait(self, waiting: _Write) -> None:
+        if not blobs:
+            return
         task = trio.lowlevel.current_task()
-        if not waiting.tasks:
-            self._unattended_bytes -= waiting.blob.length
-        waiting.tasks.append(task)
+
+        def wake(error: BaseException | None) -> None:
+            trio.lowlevel.reschedule(task, outcome.Value(None) if error is None else outcome.Error(error))
 
         def leave(_: object) -> trio.lowlevel.Abort:
-            waiting.tasks.remove(task)
-            if not waiting.tasks:
-                self._unattended_bytes += waiting.blob.length
+            self.leave(ticket)
             return trio.lowlevel.Abort.SUCCEEDED
 
+        ticket = self.begin(blobs, wake)
         await trio.lowlevel.wait_task_rescheduled(leave)
+
+    def begin(self, blobs: Sequence[NewBlob], on_end: Callable[[BaseException | None], None]) -> Ticket:
+        """As `write`, without a task that waits: one task can write to several disks. Raises Unavailable."""
+        writes = [self._waiting.get(blob.digest) or self._enqueue(blob) for blob in blobs]
+        ticket = Ticket([blob.digest for blob in blobs], on_end, len(writes))
+        for write in writes:
+            if not write.tickets:
+                self._unattended_bytes -= write.blob.length
+            write.tickets.append(ticket)
+        return ticket
+
+    def leave(self, ticket: Ticket) -> None:
+        """Stop waiting. The writes continue."""
+        for digest in ticket.digests:
+            write = self._waiting.get(digest)
+            if write is not None and ticket in write.tickets:
+                write.tickets.remove(ticket)
+                if not write.tickets:
+                    self._unattended_bytes += write.blob.length
 
     def _enqueue(self, blob: NewBlob) -> _Write:
         if len(self._waiting) >= limits.blob_puts_waiting_max:
@@ -126,20 +147,16 @@ class Committer:
         return batch
 
     def _wake(self, batch: Sequence[_Write], result: outcome.Maybe[None]) -> None:
+        error = result.error if isinstance(result, outcome.Error) else None
         for write in batch:
             del self._waiting[write.blob.digest]
-            write.result = result
-            if not write.tasks:
+            if not write.tickets:
                 self._unattended_bytes -= write.blob.length
-                if isinstance(result, outcome.Error) and not isinstance(result.error, Unavailable):
-                    raise result.error  # no caller is left to raise it, and a bug must stop the node
-            for task in write.tasks:
-                trio.lowlevel.reschedule(task, _copy(result))
-
-
-def _copy(result: outcome.Maybe[None]) -> outcome.Maybe[None]:
-    """Return a copy for one caller: an outcome can be unwrapped once, and an exception has one traceback."""
-    if isinstance(result, outcome.Error):
-        error = result.error
-        return outcome.Error(Unavailable(str(error)) if isinstance(error, Unavailable) else error)
-    return outcome.Value(None)
+                if error is not None and not isinstance(error, Unavailable):
+                    raise error  # no caller is left to raise it, and a bug must stop the node
+            for ticket in write.tickets:
+                if error is not None and ticket.error is None:  # an exception has one traceback
+                    ticket.error = Unavailable(str(error)) if isinstance(error, Unavailable) else error
+                ticket.left_count -= 1
+                if not ticket.left_count:
+                    ticket.on_end(ticket.error)

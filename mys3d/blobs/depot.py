@@ -193,6 +193,8 @@ class Depot:
         """The configured capacity is that of the node, so it has to take all `copies_count` copies."""
         if self.directory.offline is not None:
             return False
+        if self.directory.last_room_bytes >= wanted_bytes * copies_count + limits.disk_room_trusted_bytes:
+            return True
         space = self.directory.space()
         is_allowed = space.spare_bytes is None or space.spare_bytes >= wanted_bytes * copies_count
         return is_allowed and space.has_room(wanted_bytes)
@@ -210,6 +212,21 @@ class Depot:
         """Make blobs durable here. Raises Unavailable."""
         with self._in_use():
             await self._committer.write(*blobs)
+        self._note_written(blobs)
+
+    def begin(self, blobs: Sequence[NewBlob], on_end: Callable[[BaseException | None], None]) -> Callable[[], None]:
+        """As `write`, with a callback for its end. Returns a function that stops the waiting. Raises Unavailable."""
+        if self._is_closed:
+            raise Unavailable(f"{self.directory.folder} is closed")
+
+        def end(error: BaseException | None) -> None:
+            if error is None:
+                self._note_written(blobs)
+            on_end(error)
+
+        return partial(self._committer.leave, self._committer.begin(blobs, end))
+
+    def _note_written(self, blobs: Sequence[NewBlob]) -> None:
         now = self._world.monotonic()
         for blob in blobs:
             self._verified.add(blob.digest, now)

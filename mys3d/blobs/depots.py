@@ -183,9 +183,11 @@ class Depots:
 
     def lineup(self) -> Lineup:
         """The directories in service now. One may fail in any thread: the listeners hear of it here at the latest."""
-        if any(depot.directory.offline is not None for depot in self._lineup.serving):
-            self.rearrange()
-            self._notify()
+        for depot in self._lineup.serving:
+            if depot.directory.offline is not None:
+                self.rearrange()
+                self._notify()
+                break
         return self._lineup
 
     def rearrange(self, lost_count: int = 0) -> None:

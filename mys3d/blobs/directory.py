@@ -67,6 +67,7 @@ class Directory:
         self.offline: str | None = None  # None: in service
         self.failure = ""  # the reason within `offline`
         self.errors_count = 0
+        self.last_room_bytes = 0  # for new blobs, when the last batch was written
         self.is_index_lost = False  # True: it is offline because its index is broken
         self.is_index_stuck = False  # True: it is offline until it is reopened; nothing is broken
         self.on_offline: Callable[[], None] = _ignore  # called once, by any thread
@@ -260,6 +261,7 @@ class Directory:
             raise Unavailable(self.offline)
         total = sum(record.record_bytes(blob.length) for blob in blobs)
         space = self.space()
+        self.last_room_bytes = space.room_bytes - total
         if (space.disk_room_bytes if are_new else space.compaction_room_bytes) < total:
             raise Unavailable(f"{self.folder} has too little free space")
         if are_new and space.room_bytes < total:

@@ -5,10 +5,10 @@ that refuses, fails or stalls is replaced by the next. A blob that a request lea
 """
 
 import math
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 import trio
@@ -37,11 +37,43 @@ class Job:
     refused: list[Depot] = field(default_factory=list)
 
 
+class _Writes:
+    """What one call has begun on several disks."""
+
+    def __init__(self) -> None:
+        self.errors: Final[list[BaseException]] = []
+        self.running_count = 0
+        self.is_eager = False  # True: some may never end, so the caller is woken by each that does
+        self.ended: Final = trio.lowlevel.ParkingLot()
+        self._leaving: Final[list[Callable[[], None]]] = []
+
+    def begin(self, depot: Depot, jobs: Sequence[Job]) -> None:
+        self.running_count += 1
+        try:
+            self._leaving.append(depot.begin([job.blob for job in jobs], partial(self._end, depot, jobs)))
+        except Unavailable as error:
+            self._end(depot, jobs, error)
+
+    def _end(self, depot: Depot, jobs: Sequence[Job], error: BaseException | None) -> None:
+        self.running_count -= 1
+        for job in jobs:
+            job.running.remove(depot)
+            (job.done if error is None else job.refused).append(depot)
+        if error is not None:
+            self.errors.append(error)
+        if error is not None or self.is_eager or not self.running_count:
+            self.ended.unpark()
+
+    def leave(self) -> None:
+        for leave in self._leaving if self.running_count else ():
+            leave()
+
+
 class Writer:
     """The writes of one store, and the blobs that someone is working on."""
 
     def __init__(self, depots: Depots) -> None:
-        self.busy: Final[Counter[Digest]] = Counter()  # no one else forgets or drops a copy of these
+        self.busy: Final[dict[Digest, int]] = {}  # no one else forgets or drops a copy of these
         self._depots: Final = depots
         self._observers: Final[list[set[Digest]]] = []
 
@@ -56,14 +88,14 @@ class Writer:
 
     @contextmanager
     def reserving(self, digests: Sequence[Digest]) -> Iterator[None]:
-        self.busy.update(digests)
+        for digest in digests:
+            self.busy[digest] = self.busy.get(digest, 0) + 1
         try:
             yield
         finally:
             for digest in digests:
-                self.busy[digest] -= 1
-                if not self.busy[digest]:
-                    del self.busy[digest]
+                if (count := self.busy.pop(digest)) > 1:
+                    self.busy[digest] = count - 1
 
     @contextmanager
     def requesting(self, digests: Sequence[Digest]) -> Iterator[None]:
@@ -136,92 +168,79 @@ class Writer:
 
     def check_room(self, jobs: Sequence[Job]) -> None:
         """Raise Unavailable before anything is written, if too few disks have room for all copies."""
-        count = max(self.wanted(job.disks_min) for job in jobs)
+        count = self.wanted(max(job.disks_min for job in jobs))
         if count == 1:
             return
         size = sum(record_bytes(job.blob.length) for job in jobs)
         roomy = [depot for depot in self._depots.lineup().takers(count) if depot.has_room(size, count)]
-        for job in jobs:
+        for job in jobs if disks_count(roomy) < count else ():
             found = disks_count([*job.done, *roomy])
             if found < self.wanted(job.disks_min):  # asking for its space may have taken a directory offline
                 raise Unavailable(f"{count} copies are wanted on different disks, and free space is left for {found}")
 
     async def write(self, jobs: Sequence[Job]) -> None:
         """Make the lacking copies. Raises Unavailable: some may have been made."""
+        pending = self.unfinished(jobs)
         if len(self._depots.each) == 1 and (alone := self._depots.each[0]).offline is None:
-            blobs = [job.blob for job in self.unfinished(jobs)]
-            self._touch_joined(alone, blobs)
-            await alone.write(*blobs)
-            for job in jobs:
-                job.done = [alone]
-        while self.unfinished(jobs):  # a disk may fail while the tasks of a round end
-            await self._write_round(jobs)
+            self._touch_joined(alone, pending)
+            await alone.write(*[job.blob for job in pending])
+            for job in pending:
+                job.done.append(alone)
+            if self._depots.lineup().serving == (alone,):
+                return
+        await self._write_to_several(jobs)
         for job in jobs:
             if len(job.done) + len(job.running) > self._depots.copies_count or any(d.is_leaving for d in job.done):
                 self._depots.suspect(partition_of(job.blob.digest), 0)
 
-    async def _write_round(self, jobs: Sequence[Job]) -> None:
-        failures: list[str] = []
-        ended = trio.lowlevel.ParkingLot()
-        for job in jobs:
-            job.running.clear()
-        async with trio.open_nursery() as nursery:
+    async def _write_to_several(self, jobs: Sequence[Job]) -> None:
+        writes = _Writes()
+        try:
             while pending := self.unfinished(jobs):
+                errors_count = len(writes.errors)
                 for depot, share in self._shares(pending).items():
-                    nursery.start_soon(self._write_to, depot, share, failures, ended)
+                    self._touch_joined(depot, share)
+                    writes.begin(depot, share)
+                if len(writes.errors) > errors_count:  # refused at once
+                    continue
                 if not any(depot.offline is None for job in pending for depot in job.running):
-                    break
+                    whys = [*map(str, writes.errors), *filter(None, (depot.offline for depot in self._depots.each))]
+                    raise Unavailable("; ".join(dict.fromkeys(whys)) or "this node has no data directory in service")
                 with trio.move_on_after(limits.disk_stalled_look_seconds):
-                    await ended.park()
-            nursery.cancel_scope.cancel()
-        if pending:
-            failures += [depot.offline for depot in self._depots.each if depot.offline is not None]
-            raise Unavailable("; ".join(dict.fromkeys(failures)) or "this node has no data directory in service")
+                    await writes.ended.park()
+                writes.is_eager = True
+                for error in writes.errors:
+                    if not isinstance(error, Unavailable):
+                        raise error
+        finally:
+            writes.leave()
 
     def unfinished(self, jobs: Sequence[Job]) -> list[Job]:
-        return [job for job in jobs if disks_count(_serving(job.done)) < self.wanted(job.disks_min)]
+        return [job for job in jobs if not job.done or disks_count(_serving(job.done)) < self.wanted(job.disks_min)]
 
     def _shares(self, jobs: Sequence[Job]) -> dict[Depot, list[Job]]:
         """The writes to begin now. One that has stalled is not counted on, but goes on."""
         lineup = self._depots.lineup()
         stalled = [depot for depot in lineup.serving if depot.is_stalled()]
+        counts = {disks_min: self.wanted(disks_min) for disks_min in {job.disks_min for job in jobs}}
+        takers = {disks_min: lineup.takers(count) for disks_min, count in counts.items()}
         shares: dict[Depot, list[Job]] = {}
         for job in jobs:
-            count = self.wanted(job.disks_min)
-            covered = {depot.disk for depot in _serving([*job.done, *(d for d in job.running if d not in stalled)])}
-            if len(covered) >= count:
-                continue
-            allowed = lineup.takers(count) if job.targets is None else job.targets
-            tried = (*job.running, *job.refused)
-            order = [d for d in lineup.order(job.blob.digest) if d in allowed and d not in tried]
-            order = [depot for depot in order if depot.disk not in covered]
-            for depot in choose(order, count - len(covered), lambda each: each not in stalled, stalled.__contains__):
+            count, allowed = counts[job.disks_min], takers[job.disks_min] if job.targets is None else job.targets
+            order = [depot for depot in lineup.order(job.blob.digest) if depot in allowed]
+            if job.done or job.running or job.refused:
+                covered = {d.disk for d in _serving([*job.done, *(d for d in job.running if d not in stalled)])}
+                order = [d for d in order if d.disk not in covered and d not in (*job.running, *job.refused)]
+                count -= len(covered)
+            for depot in choose(order, count, lambda each: each not in stalled, stalled.__contains__):
                 job.running.append(depot)
                 shares.setdefault(depot, []).append(job)
         return shares
 
-    async def _write_to(
-        self, depot: Depot, jobs: Sequence[Job], failures: list[str], ended: trio.lowlevel.ParkingLot
-    ) -> None:
-        blobs = [job.blob for job in jobs]
-        self._touch_joined(depot, blobs)
-        try:
-            await depot.write(*blobs)
-        except Unavailable as error:
-            failures.append(str(error))
-            for job in jobs:
-                job.refused.append(depot)
-        else:
-            for job in jobs:
-                job.done.append(depot)
+    def _touch_joined(self, depot: Depot, jobs: Sequence[Job]) -> None:
         for job in jobs:
-            job.running.remove(depot)
-        ended.unpark()
-
-    def _touch_joined(self, depot: Depot, blobs: Sequence[NewBlob]) -> None:
-        for blob in blobs:
-            if depot.is_writing(blob.digest):  # the row being written has the touch of another put
-                self._depots.touches.touch(blob.digest, GcEpoch(blob.touch))
+            if depot.is_writing(job.blob.digest):  # the row being written has the touch of another put
+                self._depots.touches.touch(job.blob.digest, GcEpoch(job.blob.touch))
 
 
 def _serving(depots: Sequence[Depot]) -> list[Depot]:

@@ -88,6 +88,7 @@ disk_stalled_look_seconds: Final = 0.5  # how late a waiting write notices that
 disk_hung_seconds: Final = 30.0  # a disk that takes longer while others work has failed; Linux waits as long for SCSI
 disk_idle_look_seconds: Final = 0.02  # between two looks whether abandoned calls to a disk have ended
 directories_removed_max: Final = 256  # paths that a node remembers not to use, although they may be configured
+disk_room_trusted_bytes: Final = 256 * MIB  # with more room after the last batch, a put does not ask a disk again
 rebalance_room_percent: Final = 2  # of a disk that must be free for blobs to be moved there for balance
 disk_compare_blobs: Final = 4_000  # rows that one comparison of the disks reads, or one partition: 30 ms in threads
 disk_copy_blobs_max: Final = 128  # copied between disks at once: small ones share syncs ...

@@ -145,3 +145,16 @@ async def test_no_put_is_acknowledged_on_a_deleted_directory(machine: Machine) -
         (machine.folder("b") / "00000001.volume").unlink()
         with pytest.raises(Unavailable, match="No such file"):
             await machine.put(2)
+
+
+async def test_a_disk_whose_queue_is_full_is_passed_over(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "blob_puts_waiting_max", 1)
+    async with machine.started("ab", 1), trio.open_nursery() as nursery:
+        busy, other = machine.preferred(0)
+        machine.hanging = {busy: threading.Event()}
+        nursery.start_soon(machine.put, 0)
+        await until(lambda: machine.waiting)
+        number = next(number for number in range(1, 99) if machine.preferred(number)[0] == busy)
+        await machine.put(number)
+        assert machine.holders(number) == [other]
+        machine.hanging[busy].set()
