@@ -13,6 +13,7 @@ from mys3d.admin.disks import data_of, elsewhere
 from mys3d.admin.plans import setup_of
 from mys3d.admin.redundancy import mirrored_count, staying_disks
 from mys3d.admin.reports import Reports
+from mys3d.duties.layouts import nodes_of
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.units import size
@@ -95,9 +96,11 @@ MIRRORING_BLOCKED: Final = replace(
 
 
 def protection_problems(reports: Reports, node: NodeId) -> Iterator[Problem]:
-    """Older software, which reports no mirrors, knows neither the setting nor the commands."""
+    """Nothing depends on a new home until it is filled. Older software reports no mirrors, and has no such setting."""
     answer = reports.answers[node]
-    if not answer.mirrors.each or not any(member.id == node and member.is_storage() for member in reports.members):
+    if not answer.mirrors.each or node not in nodes_of(reports.layout.base) & nodes_of(
+        reports.layout.target or reports.layout.base
+    ):
         return
     name = reports.named([node])
     if not any(each.offline for each in answer.disk.directories):  # else the remedy is that of the disk

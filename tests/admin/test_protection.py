@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from mys3d import limits
 from mys3d.admin.problems import problems_of, troubles_of
@@ -75,3 +76,9 @@ def test_protection_below_the_setting_degrades_and_advice_does_not(state, templa
 def test_the_suggested_setting_fits_the_disks_and_their_room(state, commands):
     (problem,) = problems_of(state, 0)
     assert list(problem.commands) == commands
+
+
+def test_a_second_machine_is_not_held_to_the_copies_of_a_single_one_while_it_is_filled():
+    state = reports(2, settings=survive(2), n1=machine(4, 3), n2=machine(2, 2))
+    growing = structs.replace(reports(1).layout, target=state.layout.base)
+    assert found(replace(state, layout=growing)) == ([], [])

@@ -107,8 +107,8 @@ def shown_templates(machine: Machine) -> list[str]:
 
 @pytest.mark.parametrize("choice", range(2))
 def test_the_objects_of_an_unprotected_disk_are_given_up(new_disk: NewDisk, site: Site, choice: int) -> None:
-    doomed = new_disk()
-    n1 = start(site, new_disk() / "blobs", doomed / "blobs")
+    sound, doomed = new_disk(), new_disk()
+    n1 = start(site, sound / "blobs", doomed / "blobs")
     follow(n1, "mys3d survive 0")
     n1.wait_until(lambda status: status["nodes"][0]["disk"]["blobs_count"] == len(site.bodies), "one copy is left")
     asked, template = n1, "disk-offline-only-copy"
@@ -119,7 +119,9 @@ def test_the_objects_of_an_unprotected_disk_are_given_up(new_disk: NewDisk, site
         follow(n1, "mys3d drain n2")
         n1.wait_until(lambda status: "drained" in [node["state"] for node in status["nodes"]], "n2 holds nothing")
         n1.wait_until(lambda status: not all(node["disk"]["blobs_count"] for node in status["nodes"]), "n2 is empty")
+    n1.stop()  # a running node would rescue the blobs from its open files
     erase(doomed)
+    n1.serve("start", "--blobs", f"{sound / 'blobs'},{doomed / 'blobs'}")
     command = shown(asked, template)["commands"][choice]
     shown(n1, "blobs-unfound")
     refusal = n1.refusal("lost", "--give-up", "--yes")
@@ -139,6 +141,7 @@ def test_the_objects_of_an_unprotected_disk_are_given_up(new_disk: NewDisk, site
 def test_the_commands_for_the_disks_of_another_machine_name_its_directory(new_disk: NewDisk, site: Site) -> None:
     n1 = start(site, *(new_disk() / "blobs" for _ in range(4)))
     n2, second, third = site.machine(), new_disk(), new_disk()
+    n2.home = new_disk()  # nodes at one address that share a disk fail together
     n2.serve("join", "-", "--name", "n2", "--blobs", new_disk() / "blobs", given=n1.token())
     follow(n1, shown(n1, "too-few-disks-elsewhere")["commands"][0], second)
     wait_for_sentence(n1, "no data is lost if 1 node and 1 disk fail")
