@@ -138,12 +138,14 @@ class Placing:
         replicas = 1 if layout is None else replicas_of(layout)
         own = queries.member(view, self._ports.node)
         self._wanted_count = 1 if own is not None and own.is_witness else mirrors_per_node(replicas, survive)
-        if keeper.listed is None and self._wanted_count == 1:
-            return
         directories = self._ports.blobs.usage().directories
+        inner = [each.is_leaving for each in directories if Path(each.path).is_relative_to(self._home)]
+        is_moving = bool(inner) and all(inner)  # its only mirror needs a list to move, too
+        if keeper.listed is None and self._wanted_count == 1 and not is_moving:
+            return
         (home,) = await _in_time([partial(self._home_site, directories)])
         sites = await trio.to_thread.run_sync(self._sites, None if isinstance(home, OSError) else home, directories)
-        if keeper.listed is None and len(chosen(sites, (), self._home, 2)) < 2:
+        if keeper.listed is None and len(chosen(sites, (), self._home, 2)) < 2 - is_moving:
             return
         await self._drop_lost()
         await self._end_pauses([site.path for site in sites])

@@ -69,6 +69,21 @@ async def test_the_first_disk_can_be_removed(make_box) -> None:
 
 
 @pytest.mark.slow
+async def test_the_only_mirror_moves_when_its_disk_is_removed(make_box) -> None:
+    box = make_box(2)
+    async with box.running(cluster={"survive": 0}) as node:
+        await box.put("kept", LARGE)
+        await node.ports.disks.remove(str(box.disks[0]))
+        await until(lambda: len(node.ports.blobs.usage().directories) == 1)
+        await until(lambda: not (box.disks[0] / "cluster.key").exists())
+        await box.put("later", b"1")
+    box.unplug(1)
+    async with box.running() as node:
+        assert [await box.get("kept"), await box.get("later")] == [LARGE, b"1"]
+        assert current(node) == {box.places[1]}
+
+
+@pytest.mark.slow
 async def test_a_data_directory_on_its_own_disk_is_filled_again_only_when_it_was_replaced(make_box) -> None:
     box = make_box(3)
     box.config = replace(box.config, blobs=box.config.blobs[1:])
