@@ -244,10 +244,9 @@ def _removal_of_data(reports: Reports, data: str, use_data: UseData) -> _Change:
 
 def _with_failed_data(reports: Reports, data: str, use_data: UseData, change: _Change) -> _Change:
     """A data directory is given up together with the last directory in it, if their disk has failed."""
-    staying = [each for each in reports.answers[reports.node].disk.directories if each is not change.removed]
-    is_inside = [PurePath(each.path).is_relative_to(data) for each in (*staying, *change.added)]
-    was_inside = change.removed is not None and PurePath(change.removed.path).is_relative_to(data)
-    if not was_inside or any(is_inside) or not _current_mirrors(reports) or data in _current_mirrors(reports):
+    kept = [each for each in reports.answers[reports.node].disk.directories if each is not change.removed]
+    is_last = change.removed is not None and _is_last_in(data, change.removed, [*kept, *change.added])
+    if not is_last or not _current_mirrors(reports) or data in _current_mirrors(reports):
         return change
 
     async def begin() -> None:
@@ -255,6 +254,10 @@ def _with_failed_data(reports: Reports, data: str, use_data: UseData, change: _C
         await use_data(False)
 
     return replace(change, begin=begin)
+
+
+def _is_last_in(data: str, removed: DirectoryUsage, others: Sequence[DirectoryUsage]) -> bool:
+    return [each for each in (removed, *others) if PurePath(each.path).is_relative_to(data)] == [removed]
 
 
 def _current_mirrors(reports: Reports) -> set[str]:
@@ -303,6 +306,8 @@ def _plan(reports: Reports, configured: Configured, change: _Change, partition: 
     emptied_bytes = change.removed.held_bytes if change.removed is not None and not change.removed.offline else 0
     copied_bytes = max(int(filled_bytes) - sum(each.held_bytes for each in change.added), emptied_bytes)
     notes = [*change.notes, *advice_on_disks(reports, after)]
+    if change.removed is not None and _is_last_in(configured.data, change.removed, planned.directories):
+        notes.append(f"if the command that starts the node names only {configured.data}, name a remaining disk there")
     if (layout := layout_for(reports, capacity_of(planned, configured), partition)) is not None:
         copied_bytes += int(partition[1] * sum(gains_of(reports.layout, layout).values()))
         notes.append("partitions move between the nodes, so that their shares follow the new capacity")

@@ -180,5 +180,6 @@ async def test_the_data_directory_is_given_up_with_its_failed_disk(operating):
     async with operating("abc", 1) as (operator, disks):
         operator.mirrors.append(Mirror(f"{disks.folder('b')}/mirror", ("b",), True))
         disks.blobs.disks.fail(disks.path("a"), "for the test")
-        await operator.do(calls.RemoveDisk(disks.path("a")), data=disks.path("a"))
+        plan = await operator.do(calls.RemoveDisk(disks.path("a")), data=disks.path("a"))
+        assert "name a remaining disk" in plan.notes[-1]
         assert (list(disks.states()), operator.uses, operator.copies()) == (["b", "c"], [False], {2})
