@@ -279,9 +279,8 @@ def test_the_only_node_goes_on_after_the_loss_of_either_of_its_disks(site: Site)
     node.serve("start")
     lost = eventually(lambda: lost_keys(node), 60, "blobs are missed")
     told = node.refusal("lost", "--give-up", "--yes")
-    assert "mys3d remove" not in told and "without it in --blobs" in told
-    node.stop()
-    node.serve("start", "--blobs", first)
+    assert "mys3d remove" not in told and "mys3d disk list" in told
+    done("disk", "remove", second, "--yes", "--no-wait", "--data", node.data)
     eventually(lambda: lost_keys(node) == lost, 60, "the same blobs are missed")
     done("lost", "--give-up", "--yes", "--data", node.data)
     site.bodies = {key: body for key, body in site.bodies.items() if key not in lost}
