@@ -9,8 +9,11 @@ from pathlib import Path
 
 import structlog
 
+from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
+from mys3d.config.remembered import read_remembered
 from mys3d.consensus.identity import JournalForgot
+from mys3d.durable import Folder
 from mys3d.errors import Unavailable
 from mys3d.node import founding, rebirth
 from mys3d.node.mirror_lists import finding
@@ -62,14 +65,16 @@ def forced(config: NodeConfig, found: Found, place: Path) -> Start:
 
 
 def _sound(places: list[Path]) -> tuple[Path, ...]:
-    """Leave out mirrors whose identity or journal is missing or damaged. If all are, the first one says why."""
+    """Leave out mirrors with a damaged identity, journal, roster or settings. If all have, the first says why."""
     if len(places) == 1:
         return tuple(places)
     sound = []
     for place in places:
         try:
             rebirth.life_of(place, identities.load(place))
-        except (Unavailable, JournalForgot, OSError) as error:
+            Roster(Folder(place))
+            read_remembered(place)
+        except (Unavailable, JournalForgot, OSError, ValueError) as error:
             log.error("a mirror of the metadata is not used", path=str(place), why=str(error))
         else:
             sound.append(place)
