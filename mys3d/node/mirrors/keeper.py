@@ -64,13 +64,24 @@ class Keeper:
                 -limits.mirror_forks_max :
             ]
             wanted = replace(wanted, history=_new_id(), number=before.number + 1, forks=forks, disks={})
-            wanted = self._with_disks(wanted, [*start.mirrors, *found.records])
+            first = self._begin_history(wanted)
+            wanted = self._with_disks(replace(first, number=first.number + 1), [*start.mirrors, *found.records])
         else:
             self._changes = Changes(self, found.evidence)
             wanted = replace(wanted, disks={disk: str(found.place_of(disk)) for disk in found.evidence.agreeing})
         self._commit(replace(wanted, mirrors=_ids(wanted, start.mirrors)))
         self._audit = _newest_audit([*self.current, *found.records])
         self.copy_files()
+
+    def _begin_history(self, empty: MirrorList) -> MirrorList:
+        """The only mirror gets the first list alone, or it would look like an old copy of itself after a crash."""
+        data = self.config.data
+        first = self._with_disks(empty, [data])
+        (disk,) = first.disks
+        first = replace(first, mirrors=(disk,))
+        write_aside(data / finding.LIST_NAME, finding.packed(Record(FORMAT, disk, first)))
+        self._new.clear()
+        return first
 
     def close(self) -> None:
         """Commit the list once more, so that an image of a disk from during this run counts as out of date."""

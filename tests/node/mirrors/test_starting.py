@@ -5,6 +5,7 @@ import shutil
 import pytest
 
 from mys3d.node.mirror_lists import finding
+from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.starting import Unproven, choose
 
 
@@ -50,6 +51,22 @@ def test_the_word_of_the_operator_counts_once(make_box) -> None:
     assert finding.find_for(box.config).evidence.newest.number != number
 
 
+def test_a_crash_before_a_forced_list_has_reached_all_disks_leaves_a_mirror(make_box, monkeypatch) -> None:
+    box = make_box(4)
+    box.with_lists(1)
+    box.unplug(1, 4), box.lose_note()
+    number, to_disks = refusal_of(box).number, Keeper.to_disks
+
+    def crashing(keeper: Keeper, disks: dict[str, str], *lists: object) -> None:
+        to_disks(keeper, {disk: path for disk, path in disks.items() if path == str(box.places[2])}, *lists)
+        raise SystemExit
+
+    with monkeypatch.context() as patched, pytest.raises(SystemExit):
+        patched.setattr(Keeper, "to_disks", crashing)
+        box.keeper(accepted_loss=number)
+    assert finding.find_for(box.config).best == box.places[1]
+
+
 def test_the_disk_that_had_the_newer_writes_is_not_overwritten_when_it_returns(make_box) -> None:
     box = stale_first_disk(make_box)
     box.keeper(accepted_loss=refusal_of(box).number)
@@ -74,8 +91,8 @@ def test_an_image_from_before_the_mirrors_is_stale(make_box) -> None:
     assert choose(box.config).mirrors == (box.places[1],)
 
 
-@pytest.mark.parametrize("name", ["identity", "tls/node.pem"])
-def test_a_mirror_with_a_damaged_identity_is_left_out(make_box, name) -> None:
+@pytest.mark.parametrize("name", ["identity", "tls/node.pem", "directories.json", "settings.json"])
+def test_a_mirror_with_a_damaged_file_is_left_out(make_box, name) -> None:
     box = make_box(2)
     box.with_lists(1)
     (box.places[0] / name).write_bytes(b"rot")
