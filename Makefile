@@ -3,7 +3,7 @@
 PYTHON ?= $(shell for p in python3.11 python3.12 python3.13 python3; do command -v $$p >/dev/null 2>&1 && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && { echo $$p; break; }; done)
 BIN := .venv/bin
 
-.PHONY: run test check setup kill-rounds wiped-node lost-node broken-uploads disk-full corrupt simulate mutants fuzz-raft gc-model gc-race rot-registry lock
+.PHONY: run test check setup kill-rounds wiped-node lost-node broken-uploads disk-full corrupt simulate simulate-disks mutants fuzz-raft gc-model gc-race rot-registry lock
 
 setup: .venv/.ready ## Create .venv with the locked dependencies
 
@@ -221,6 +221,10 @@ SEED ?= 7
 SEEDS ?= 1
 simulate: setup ## Simulate whole clusters in virtual time; SEED=7 SEEDS=20
 	@$(BIN)/python -m tests.simulation --seed $(SEED) --count $(SEEDS) $(if $(PROFILE),--profile $(PROFILE))
+
+# The same for machines with several disks, and for two machines with a witness.
+simulate-disks: setup ## Simulate machines whose disks fail; SEED=1 SEEDS=200
+	@$(BIN)/python -m tests.simulation --disks --seed $(SEED) --count $(SEEDS) --seconds 30 $(if $(PROFILE),--profile $(PROFILE))
 
 # One planted bug after the other, or those of MUTANTS, each in up to fifty runs: all must be found.
 MUTANTS ?= all

@@ -7,7 +7,7 @@ from collections import Counter
 from tests.simulation.campaign import PROCESSES, verdicts
 from tests.simulation.hunt import SECONDS, SEEDS_MAX, hunts
 from tests.simulation.mutants import MUTANTS
-from tests.simulation.profiles import PROFILES
+from tests.simulation.profiles import PROFILES, profile_of
 from tests.simulation.run import VIRTUAL_SECONDS, Verdict, simulate
 
 
@@ -17,6 +17,7 @@ def main() -> int:
     parser.add_argument("--count", type=int, default=1, help="how many seeds (default: 1)")
     parser.add_argument("--seconds", type=float, help=f"virtual seconds of faults (default: {VIRTUAL_SECONDS:g})")
     parser.add_argument("--profile", choices=PROFILES, help="kind of weather (default: each seed its own)")
+    parser.add_argument("--disks", action="store_true", help="machines with several disks, and pairs with a witness")
     parser.add_argument(
         "--mutant", choices=[*MUTANTS, "all"], action="append", help="plant a bug, and seek a seed that finds it"
     )
@@ -30,20 +31,22 @@ def main() -> int:
         chosen.seconds or VIRTUAL_SECONDS,
         chosen.profile,
         chosen.processes,
+        has_disks=chosen.disks,
     )
 
 
-def run(seeds: range, seconds: float, profile: str | None, processes: int) -> int:
+def run(seeds: range, seconds: float, profile: str | None, processes: int, *, has_disks: bool) -> int:
     if len(seeds) == 1:
+        profile = profile or profile_of(seeds[0], has_disks=has_disks)
         return 0 if show(simulate(seeds[0], seconds, say=print, profile=profile), seconds) else 1
     bad, counts, claims = [], Counter(), Counter()
-    for verdict in verdicts(seeds, seconds, profile=profile, processes=processes):
+    for verdict in verdicts(seeds, seconds, profile=profile, processes=processes, has_disks=has_disks):
         claims.update(verdict.claims)
         counts.update(verdict.counts)
         if not show(verdict, seconds):
             bad.append(verdict.seed)
     print("in all:", ", ".join(f"{count} {name}" for name, count in counts.items()))
-    print("status was put to the test:", ", ".join(f"{count} {kind}" for kind, count in sorted(claims.items())))
+    print("put to the test:", ", ".join(f"{count} {kind}" for kind, count in sorted(claims.items())))
     print(f"{len(seeds) - len(bad)} of {len(seeds)} seeds kept all promises; bad: {bad or 'none'}")
     return 1 if bad else 0
 

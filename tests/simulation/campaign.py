@@ -10,16 +10,22 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
+from tests.simulation.profiles import profile_of
 from tests.simulation.run import VIRTUAL_SECONDS, Verdict, simulate
 
 PROCESSES = 2  # a run keeps one core busy
 
 
 def verdicts(
-    seeds: Sequence[int], seconds: float = VIRTUAL_SECONDS, profile: str | None = None, processes: int = PROCESSES
+    seeds: Sequence[int],
+    seconds: float = VIRTUAL_SECONDS,
+    profile: str | None = None,
+    processes: int = PROCESSES,
+    *,
+    has_disks: bool = False,
 ) -> Iterator[Verdict]:
     """Run each seed, in processes of their own, and yield what it showed. `profile` None: each seed its own."""
-    jobs = [(seed, seconds, profile) for seed in seeds]
+    jobs = [(seed, seconds, profile or profile_of(seed, has_disks=has_disks)) for seed in seeds]
     workers = min(processes, os.cpu_count() or 1, len(jobs))
     if workers <= 1:
         yield from map(_run, jobs)

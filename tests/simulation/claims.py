@@ -78,13 +78,14 @@ class Claims:
         while True:
             await trio.sleep(self._dice.uniform(0.5, 1.5) * self._world.profile.claims_seconds)
             async with self.turn:
-                await self._test_one()
+                await self.test_one()
 
     async def finish(self) -> None:
         """Wait for the test that is running; no other one begins."""
         await self.turn.acquire()
 
-    async def _test_one(self) -> None:
+    async def test_one(self) -> None:
+        """The caller has the turn."""
         world = self._world
         down = [node for node in world.nodes if not _runs(node) and self._dice.random() < 0.5]
         with world.hold.on(), world.keeping_down(down):

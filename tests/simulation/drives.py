@@ -82,12 +82,15 @@ class SystemDisk(Disk):
     def area_of(self, path: str) -> str:
         return area_of(path)
 
-    def parks_next_thread(self) -> bool:
+    def may_hang(self) -> bool:
+        return any(Failure.HUNG in (each.failure, each.due) for each in self.drives.values())
+
+    def interleaves_next_thread(self) -> bool:
         """Always when the power is about to fail: then it may find several drives between a write and its sync."""
-        if self.threads.parked or (self.trouble.calls_left is not None and not self.cut_after_area):
+        if self.trouble.calls_left is not None and not self.cut_after_area:
             return True
-        may_hang = any(Failure.HUNG in (each.failure, each.due) for each in self.drives.values())
-        return may_hang or self.dice.random() < PARKING_CHANCE
+        is_awaited = any(work.waits_in_syncs and not work.is_syncing for work in self.threads.parked[-1:])
+        return self.dice.random() < PARKING_CHANCE or (is_awaited and not self.may_hang())
 
     def boot(self) -> None:
         """The numbers of the devices may differ from one start to the next."""
@@ -170,9 +173,7 @@ class Drive(Disk):
 
     def sync(self, node: File | Folder) -> None:
         seconds = self.dice.expovariate(1 / self.trouble.sync_seconds)
-        if parking.is_in_thread():
-            parking.sync_for(seconds)
-        else:
+        if not parking.waits_in_sync(seconds):
             self._system.owed_seconds += seconds
         super().sync(node)
 

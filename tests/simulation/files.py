@@ -206,8 +206,11 @@ class Disk:
         """The file system that a path lies on."""
         return self
 
-    def parks_next_thread(self) -> bool:
-        """True when other work is to go on while that thread waits, in the middle of its calls."""
+    def may_hang(self) -> bool:
+        return False
+
+    def interleaves_next_thread(self) -> bool:
+        """True when other work is to go on while that thread waits for a sync."""
         return False
 
     # --- lives

@@ -25,6 +25,7 @@ class Hardware:
     link_bytes_per_second: float = math.inf  # in each direction, shared by all its peers
     drives: tuple[tuple[int, float], ...] = ()  # size and sync time of each; empty: everything is on one disk
     is_data_apart: bool = False  # the data directory has a further disk, without blobs
+    has_twin: bool = False  # its second disk has two directories for blobs
     has_note: bool = False  # it has a state directory on its system disk
     survive: int | None = None  # as configured for its first start; None: the product decides
 
@@ -50,6 +51,7 @@ class Fleet:
             hardware,
             drives=tuple(drives[:1] * count if dice.random() < 0.4 else drives),
             is_data_apart=count > 1 and dice.random() < 0.2,
+            has_twin=count > 1 and dice.random() < 0.25,
             has_note=dice.random() < 0.7,
             survive=dice.choice([each for each in self.survives if each is None or each < count]),
         )
@@ -68,4 +70,4 @@ class Fleet:
 
 EQUAL = Fleet()
 UNEQUAL = Fleet((1, 1, 2, 8), (), (0.0005, SYNC_SECONDS, SYNC_SECONDS, 0.015), (math.inf, math.inf, 10_000, 1_000))
-WITNESSES = Fleet(syncs_seconds=(SYNC_SECONDS, 0.03), links_mbit=(math.inf, 100, 5))
+WITNESSES = Fleet(syncs_seconds=(SYNC_SECONDS, 0.03), links_mbit=(math.inf, 1_000))

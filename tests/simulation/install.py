@@ -5,6 +5,7 @@ sockets) and bounds that would make a short run pointless are exchanged, and all
 """
 
 import fcntl
+import gc
 import importlib
 import os
 import pkgutil
@@ -12,12 +13,13 @@ import secrets
 import shutil
 import sys
 import threading
+import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
-from types import ModuleType
+from types import ModuleType, SimpleNamespace
 
 import rocksdict
 import trio
@@ -31,8 +33,9 @@ from mys3d.blobs.footprint import Holes
 from mys3d.blobs.index import Index
 from mys3d.blobs.store import BlobStore
 from mys3d.consensus import store
-from mys3d.consensus.disk import FileDisk, Loaded, Work
+from mys3d.consensus.disk import Loaded, Work
 from mys3d.consensus.mirror_threads import Worker
+from mys3d.consensus.mirrored_journal import MirroredJournal
 from mys3d.consensus.ticker import in_thread
 from mys3d.consensus.writer import own_thread
 from mys3d.engine import cluster_keys
@@ -141,6 +144,8 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         id(os): machine.OS,
         id(Path): machine.AnyPath,
         id(threading): threads.SimulatedThreading(),
+        id(gc): SimpleNamespace(collect=lambda: 0),  # no iterator keeps a simulated store open
+        id(time): threads.SimulatedTime(),
         id(shutil): machine.SimulatedShutil(),
         id(secrets): SeededSecrets(),
         id(fcntl): FreeLocks(),
@@ -203,16 +208,16 @@ def _told_of(forget: Callable[[Index, Digest], object]) -> Callable[[Index, Dige
     return wrapped
 
 
-def _noting_writes(write: Callable[[FileDisk, Work], None]) -> Callable[[FileDisk, Work], None]:
-    def wrapped(disk: FileDisk, work: Work) -> None:
+def _noting_writes(write: Callable[[MirroredJournal, Work], None]) -> Callable[[MirroredJournal, Work], None]:
+    def wrapped(disk: MirroredJournal, work: Work) -> None:
         write(disk, work)
         HERE.get().promises.wrote(work)
 
     return wrapped
 
 
-def _noting_resets(reset: Callable[[FileDisk, int, int], None]) -> Callable[[FileDisk, int, int], None]:
-    def wrapped(disk: FileDisk, index: int, term: int) -> None:
+def _noting_resets(reset: Callable[[MirroredJournal, int, int], None]) -> Callable[[MirroredJournal, int, int], None]:
+    def wrapped(disk: MirroredJournal, index: int, term: int) -> None:
         promises = HERE.get().promises
         promises.resets(index, term)
         reset(disk, index, term)
@@ -221,8 +226,8 @@ def _noting_resets(reset: Callable[[FileDisk, int, int], None]) -> Callable[[Fil
     return wrapped
 
 
-def _noting_loads(load: Callable[[FileDisk], Loaded]) -> Callable[[FileDisk], Loaded]:
-    def wrapped(disk: FileDisk) -> Loaded:
+def _noting_loads(load: Callable[[MirroredJournal], Loaded]) -> Callable[[MirroredJournal], Loaded]:
+    def wrapped(disk: MirroredJournal) -> Loaded:
         found = load(disk)
         HERE.get().promises.loaded(found)
         return found
@@ -282,9 +287,9 @@ def _noting_deletions(forget: Callable[..., bool]) -> Callable[..., bool]:
 
 
 PROMISING = (
-    (FileDisk, "write", _noting_writes),
-    (FileDisk, "reset", _noting_resets),
-    (FileDisk, "load", _noting_loads),
+    (MirroredJournal, "write", _noting_writes),
+    (MirroredJournal, "reset", _noting_resets),
+    (MirroredJournal, "load", _noting_loads),
     (rebirth, "put_aside", _noting_journals_put_aside),
     (BlobStore, "put", _noting_puts),
     (BlobStore, "put_many", _noting_batches),

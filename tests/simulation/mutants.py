@@ -12,20 +12,28 @@ from unittest.mock import patch
 
 import msgspec
 
-from mys3d.admin import status
+from mys3d import devices
+from mys3d.admin import redundancy, reports, status, tolerance
 from mys3d.admin.reports import Reports
+from mys3d.blobs.disks import StoreDisks
+from mys3d.blobs.store import BlobStore
+from mys3d.blobs.writer import Writer
 from mys3d.consensus import segments, transport
 from mys3d.consensus.compaction import Compaction
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.disk import FileDisk
+from mys3d.consensus.mirror_list import MirrorList
+from mys3d.consensus.mirrored_store import MirroredStore
 from mys3d.consensus.raft import Raft
 from mys3d.duties import absences, gc, membership
 from mys3d.duties.gc import Collector
 from mys3d.duties.rebuilds import Outlook
 from mys3d.duties.voting import Electorate
-from mys3d.engine import intake
+from mys3d.engine import intake, replicate
 from mys3d.model.names import GcEpoch
+from mys3d.node.mirror_lists.lists import Evidence
 from mys3d.registry import apply, bodies, carried, objects
+from tests.simulation.drives import Drive
 from tests.simulation.files import Disk, File, Folder
 
 
@@ -261,8 +269,8 @@ def status_misses_no_copy(stack: ExitStack) -> None:
 
 @mutant("status never promises more than one node", "five-voters")
 def status_is_pessimistic(stack: ExitStack) -> None:
-    real = status.losses_survived
-    stack.enter_context(patch.object(status, "losses_survived", lambda *facts: min(1, real(*facts))))
+    real = tolerance.losses_survived
+    stack.enter_context(patch.object(tolerance, "losses_survived", lambda *facts: min(1, real(*facts))))
 
 
 @mutant("the first members vote, whatever their zones", "zones")
@@ -283,3 +291,83 @@ def no_rebuild(stack: ExitStack) -> None:
 @mutant("a rebuild begins whether or not the other nodes have room", "no-room")
 def rebuild_ignores_room(stack: ExitStack) -> None:
     stack.enter_context(patch.object(Outlook, "lacking_bytes", lambda *_: 0))
+
+
+# --- the disks of one machine
+
+
+@mutant("writes continue without a mirror, and the list still names it", "two-disks")
+def list_not_changed(stack: ExitStack) -> None:
+    stack.enter_context(patch.object(MirrorList, "record_losses", lambda mirrors: mirrors.unrecorded.clear()))
+
+
+@mutant("the journal is synced on the first disk only", "two-disks")
+def one_mirror_synced(stack: ExitStack) -> None:
+    real = Drive.sync
+
+    def sync(self: Drive, node: File | Folder) -> None:
+        is_segment = isinstance(node, File) and node.area == "journal" and node.durable.size > 0
+        if not is_segment or self.root.endswith("/d1"):
+            real(self, node)
+
+    stack.enter_context(patch.object(Drive, "sync", sync))
+
+
+@mutant("two directories on one disk count as two disks", "two-disks")
+def two_copies_on_one_disk(stack: ExitStack) -> None:
+    real = devices.disk_of
+    stack.enter_context(patch.object(devices, "disk_of", lambda path: real(path) + "-twin" * ("twin" in path.parts)))
+
+
+@mutant("a node starts from any mirror that its list names", "four-disks")
+def stale_start_accepted(stack: ExitStack) -> None:
+    stack.enter_context(patch.object(Evidence, "is_proven", property(lambda evidence: bool(evidence.usable))))
+
+
+@mutant("the journals are cut when the rows of one mirror are on disk", "two-disks")
+def journal_cut_below_one_mirror(stack: ExitStack) -> None:
+    stack.enter_context(patch.object(MirroredStore, "flush", lambda store: store.flush_one(store.chosen())))
+
+
+@mutant("a blob that is on one disk already is not written to further ones", "four-disks")
+def dedup_with_too_few_copies(stack: ExitStack) -> None:
+    real = BlobStore._write
+
+    async def write(self: BlobStore, jobs: Sequence[object]) -> None:
+        await real(self, [job for job in jobs if not job.done])
+
+    stack.enter_context(patch.object(BlobStore, "_write", write))
+
+
+@mutant("the copies of a lost disk are not made again", "four-disks")
+def lost_copies_not_made(stack: ExitStack) -> None:
+    async def compare(*_: object) -> list[object]:
+        return []
+
+    stack.enter_context(patch.object(StoreDisks, "compare", compare))
+
+
+@mutant("status counts the copies that are wanted, and not those that exist", "six-disks")
+def status_ignores_lost_copies(stack: ExitStack) -> None:
+    def redundancy_of(answer: object, *facts: object) -> object:
+        return replace(redundancy.redundancy_of(answer, *facts), blobs=answer.copies.wanted_count)
+
+    stack.enter_context(patch.object(reports, "redundancy_of", redundancy_of))
+
+
+# --- two machines and a witness
+
+
+@mutant("a machine writes alone although the other one is up", "single-machine-writes")
+def writes_alone_beside_the_other(stack: ExitStack) -> None:
+    def itself(ports: object, homes: Sequence[str]) -> str | None:
+        return ports.node if ports.node in homes else None
+
+    stack.enter_context(patch.object(replicate, "remaining_machine", itself))
+    stack.enter_context(patch.object(replicate, "single_writer", itself))
+
+
+@mutant("a machine that writes alone uses one of its disks", "single-machine-writes")
+def writes_alone_to_one_disk(stack: ExitStack) -> None:
+    real = Writer.wanted
+    stack.enter_context(patch.object(Writer, "wanted", lambda writer, disks_min=1: real(writer)))

@@ -334,5 +334,10 @@ class SimulatedNode:
         generations = self.node.metadata.mirrors.store.read_first[0].store
         return generations._store._rows
 
+    def has_level(self, rows: Rdict) -> bool:
+        """True for the store of a mirror that has the last write. The node is up."""
+        mirrors = self.node.metadata.mirrors.store.read_first
+        return any(each.is_level and each.store._store._rows is rows for each in mirrors)
+
     def applied(self) -> LogIndex:
         return LogIndex(0) if self.node is None else queries.applied(self.rows())[0]

@@ -5,6 +5,7 @@ moment one of them runs, so a seed still repeats its run. Most work runs in one 
 loop itself must never wait for a disk that hangs, nor for a lock that is held there.
 """
 
+import _thread
 import contextvars
 import math
 import threading
@@ -31,7 +32,8 @@ class LoopBlocked(BaseException):
 class Work:
     """One function in a real thread. `result` None: it has not ended."""
 
-    def __init__(self, function: Callable[[], object]) -> None:
+    def __init__(self, function: Callable[[], object], *, waits_in_syncs: bool) -> None:
+        self.waits_in_syncs = waits_in_syncs  # False: it waits only for locks and for disks that hang
         self.result: outcome.Maybe[object] | None = None
         self.is_ready: Callable[[], bool] = lambda: True
         self.deadline = math.inf  # when it continues even if it is not ready
@@ -42,7 +44,7 @@ class Work:
         self._its_turn.acquire()
         self._our_turn.acquire()
         arguments = (self._serve, function, _run.GLOBAL_RUN_CONTEXT.runner)
-        threading.Thread(target=contextvars.copy_context().run, args=arguments, daemon=True).start()
+        _thread.start_new_thread(contextvars.copy_context().run, arguments)  # unlike a Thread, without a handshake
 
     def advance(self) -> None:
         """Let it run until it ends, or waits again."""
@@ -118,9 +120,11 @@ def wait_until(is_ready: Callable[[], bool], what: str, seconds: float = math.in
     _OWN.work._wait(is_ready, seconds, False)
 
 
-def sync_for(seconds: float) -> None:
-    """In a thread: other work goes on while its disk syncs."""
-    _OWN.work._wait(lambda: False, seconds, True)
+def waits_in_sync(seconds: float) -> bool:
+    """Let other work go on while a disk syncs. False: the caller runs in one piece, and owes the time."""
+    if is_waiting := is_in_thread() and _OWN.work.waits_in_syncs:
+        _OWN.work._wait(lambda: False, seconds, True)
+    return is_waiting
 
 
 class Lock:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from mys3d import limits
+from mys3d.cluster_settings import SingleMachineWrites
 from tests.simulation.hardware import EQUAL, UNEQUAL, Fleet
 
 MIX = {"put": 40, "get": 35, "head": 5, "list": 5, "delete": 10, "create": 5, "replace": 5, "broken": 3}
@@ -22,7 +23,9 @@ class Profile:
     faults: Mapping[str, float] | None = None
     clusters: tuple[str, ...] = ("AAA", "AAA", "AAA", "AAA", "AAAA", "AAAAA")  # the zone of each node, as they join
     fleets: tuple[Fleet, ...] = (EQUAL,)
-    settings: Mapping[str, tuple[int, ...]] = field(default_factory=dict)  # of the cluster, with values to choose from
+    settings: Mapping[str, tuple[object, ...]] = field(
+        default_factory=dict
+    )  # of the cluster, with values to choose from
     claims_seconds: float = 30.0  # between two tests of what status says, on average
     clients_count: int = 5
     is_saturated: bool = False  # clients send more than the links carry: few writes end, and repair never catches up
@@ -34,6 +37,8 @@ class Profile:
     is_loyal: bool = False  # each client keeps to one node: who waits for one that is cut off stops no other
     blocks_count: int = 40  # so many that one is often named by nothing, and put again while it is collected
     flush_chance: float = 0.02  # that a write of rows is followed by a flush of all of them
+    rounds: Mapping[str, int] = field(default_factory=dict)  # parts of each kind of round in the life of disks
+    first_count: int | None = None  # of the nodes that exist before the faults begin; None: all
 
 
 PROFILES = {
@@ -153,8 +158,78 @@ _LASTING = {
 }
 PROFILES |= _LASTING
 
+# Machines with several disks. A zone W in `clusters` is a witness.
+_drives = partial(Fleet, (1, 1, 2, 8), (), (0.0005, 0.002, 0.002, 0.015))
+_CRASHES = {"kill": 25.0, "power": 25.0, "power in a call": 12.0, "restart": 40.0, "scrub": 30.0}
+_machine = partial(
+    Profile,
+    faults=_CRASHES,
+    clusters=("A",),
+    claims_seconds=15.0,
+    clients_count=2,
+    rotators_count=0,
+    gc_periods_ms=(500, 1_000, 3_000),
+    blocks_count=12,
+    rounds={"failures": 1},
+)
+_pair = partial(
+    _machine,
+    faults={
+        "kill": 25.0,
+        "power in a call": 25.0,
+        "kill leader": 30.0,
+        "node outage": 20.0,
+        "cut link": 25.0,
+        "slow link": 15.0,
+    },
+    clusters=("AAW", "ABW"),
+    fleets=(_drives(drives_counts=(0, 0, 2, 3)),),
+    claims_seconds=5.0,
+    is_loyal=True,
+    clients_count=3,
+)
+MACHINES = {
+    "two-disks": _machine(
+        "one machine loses one of its two disks, again and again",
+        fleets=(_drives(drives_counts=(2,)),),
+        rotators_count=1,
+    ),
+    "four-disks": _machine(
+        "one machine loses one or two of its four disks",
+        fleets=(_drives(drives_counts=(4,), survives=(None, None, 1)),),
+    ),
+    "six-disks": _machine(
+        "one machine loses one or two of its six disks, and further ones when the copies are back",
+        fleets=(_drives(drives_counts=(6,), survives=(None, 1)),),
+    ),
+    "changing-disks": _machine(
+        "disks are added, replaced and removed, and `survive` is changed, while others fail",
+        fleets=(_drives(drives_counts=(2, 3, 4, 6), survives=(None, None, 0, 1)),),
+        rounds={"failures": 1, "add": 2, "remove": 3, "survive": 3},
+    ),
+    "witness": _pair(
+        "two machines and a witness crash and lose each other; every write needs both machines",
+        settings={"survive": (1, 1, 2)},
+    ),
+    "single-machine-writes": _pair(
+        "the same, and one machine writes alone while the other one is away",
+        settings={"survive": (1, 1, 2), "single_machine_writes": (SingleMachineWrites.ON,)},
+    ),
+    "growth": _machine(
+        "one disk becomes four, then come a second machine, a witness and a third machine",
+        faults={"kill": 25.0, "power in a call": 25.0},
+        clusters=("AAWA", "ABWC"),
+        first_count=1,
+        fleets=(_drives(drives_counts=(1,)),),
+    ),
+}
+_TURNS = (*list(MACHINES)[:4] * 4, "witness", "single-machine-writes", "single-machine-writes", "growth")
+PROFILES |= MACHINES
 
-def profile_of(seed: int) -> str:
-    """The default profile of a seed."""
+
+def profile_of(seed: int, *, has_disks: bool = False) -> str:
+    """The default profile of a seed. `has_disks`: among those of `MACHINES`."""
+    if has_disks:
+        return _TURNS[seed % len(_TURNS)]
     names = (_AIMED, ["any-weather"], list(_LASTING))[seed % 3]
     return names[seed // 3 % len(names)]

@@ -14,8 +14,9 @@ import trio
 from trio.testing import MockClock
 
 from tests.simulation.install import installed
+from tests.simulation.machine_world import MachineWorld
 from tests.simulation.node import OUTSIDE
-from tests.simulation.profiles import PROFILES, profile_of
+from tests.simulation.profiles import MACHINES, PROFILES, profile_of
 from tests.simulation.world import World, told
 
 VIRTUAL_SECONDS = 60.0
@@ -70,10 +71,11 @@ def simulate(
     with silent_logs(), _rare_collections(), installed(seed, OUTSIDE), ExitStack() as planted:
         if plant is not None:
             plant(planted)
-        world = World(Random(seed), seconds, say, PROFILES[profile], is_hunting=is_hunting)
+        kind = MachineWorld if profile in MACHINES else World
+        world = kind(Random(seed), seconds, say, PROFILES[profile], is_hunting=is_hunting)
         try:
             trio.run(world.run, clock=MockClock(autojump_threshold=0))
-        except Exception as error:  # noqa: BLE001 # an assertion of the product is a broken promise like any other
+        except (Exception, BaseExceptionGroup) as error:  # noqa: BLE001 # an assertion of the product is a broken promise like any other
             world.problems.append(f"the run ended in {told(error)}")
     verdict.trace, verdict.counts, verdict.problems = (
         world.trace.hexdigest(),

@@ -8,6 +8,7 @@ crash finds it done or not.
 import contextlib
 import queue
 import threading
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextvars import ContextVar
 from functools import partial
@@ -78,7 +79,11 @@ async def _run(host: Host, function: Callable[[], object]) -> object:
     disk = host.disk
     await _pass(host, disk.dice.random() * disk.dice.expovariate(1 / disk.trouble.sync_seconds))
     disk.owed_seconds = 0.0
-    result = await _parked(host, function) if disk.parks_next_thread() else _inline(host, function)
+    is_interleaved = disk.interleaves_next_thread()
+    if is_interleaved or disk.threads.parked or disk.may_hang():
+        result = await _parked(host, parking.Work(function, waits_in_syncs=is_interleaved))
+    else:
+        result = _inline(host, function)
     if isinstance(result, outcome.Error) and isinstance(result.error, PowerCut):
         raise PowerCut
     await _pass(host, disk.dice.random() * disk.owed_seconds)
@@ -95,8 +100,8 @@ def _inline(host: Host, function: Callable[[], object]) -> outcome.Maybe[object]
     return result
 
 
-async def _parked(host: Host, function: Callable[[], object]) -> outcome.Maybe[object]:
-    work, parked = parking.Work(function), host.disk.threads.parked
+async def _parked(host: Host, work: parking.Work) -> outcome.Maybe[object]:
+    parked = host.disk.threads.parked
     parked.append(work)
     try:
         work.advance()
@@ -160,6 +165,17 @@ async def _do_jobs(host: Host, jobs: parking.Jobs) -> None:
     HERE.set(host)
     with trio.CancelScope(shield=True), contextlib.suppress(PowerCut):
         await _run(host, run)
+
+
+class SimulatedTime:
+    """Module `time`: a thread that sleeps lets the others work."""
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(time, name)
+
+    def sleep(self, seconds: float) -> None:
+        if seconds and (parking.is_in_thread() or not HERE.get().disk.threads.help_out()):
+            parking.wait_until(lambda: False, "the end of a sleep", max(seconds, PARKED_SECONDS))
 
 
 class SimulatedThreading:

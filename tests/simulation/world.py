@@ -122,7 +122,7 @@ class World:
 
     async def _tell_the_story(self) -> None:
         await self._found()
-        for _ in self._zones[1:]:
+        for _ in self._zones[1 : self.profile.first_count]:
             await self.join()
         await until(self.is_grown, FORM_SECONDS_MAX)
         self.say(f"{trio.current_time():7.1f} s  nodes in the zones {self._zones}")
@@ -133,9 +133,10 @@ class World:
         async with trio.open_nursery() as weather:
             self._begin_weather(weather)
             looks_count = 100 if self._is_hunting else 10
-            for _ in range(looks_count):
+            for number in range(looks_count):
                 await trio.sleep(self._seconds / looks_count)
-                self.say(f"{trio.current_time():7.1f} s  {self.history.counts()}")
+                if number % (looks_count // 10) == 0:
+                    self.say(f"{trio.current_time():7.1f} s  {self.history.counts()}")
                 if self.problems:
                     break  # the verdict is known, and a broken cluster makes a long run
             if not self._is_found():
@@ -223,6 +224,7 @@ class World:
             node.hardware.capacity_bytes,
             LEVEL,
             papers.papers_of(node.id)[0],
+            node.is_witness,
         )
         try:
             return (await admit(door, command)).members
@@ -444,7 +446,7 @@ class World:
         return [problem for node in self.nodes if node.ports is not None for problem in leaks(node)]
 
     def _note_rows(self, rows: rocks.Rdict) -> None:
-        if not any(node.node is not None and node.registry is rows for node in self.nodes):
+        if not any(node.node is not None and node.has_level(rows) for node in self.nodes):
             return  # an index, or a copy
         applied = queries.applied(rocks.Bare(rows))
         self._seen.append((rows.path.split("/")[2][:4], applied[0], rows.fingerprint))
