@@ -39,8 +39,8 @@ async def data_usage(desk: Desk, _: DataUsage) -> object:
     found = await cluster_status(desk.ports, desk.parts.missing, desk.parts.scrub)
     copies, held = max(1, found.copies.target), census.total
     counted = {name: each.held for name, each in census.buckets.items()}
-    size = sum(node.disk.size_bytes for node in found.nodes) // copies
-    free = sum(node.disk.free_bytes for node in found.nodes) // copies
+    size = sum(node.disk.size_bytes for node in found.nodes if not node.is_witness) // copies
+    free = sum(node.disk.free_bytes for node in found.nodes if not node.is_witness) // copies
     return {
         "lastUpdate": dates.iso_date(desk.ports.clock.now()),
         "objectsCount": held.objects_count,
