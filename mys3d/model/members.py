@@ -75,7 +75,7 @@ def partition_bits(is_held: Sequence[bool]) -> bytes:
     return sum(flag << number for number, flag in enumerate(is_held)).to_bytes(len(is_held) // 8, "little")
 
 
-class SingleCopies(msgspec.Struct, frozen=True, array_like=True):
+class SingleCopies(msgspec.Struct, frozen=True):
     """The blobs that one of two machines acknowledged alone, and that no other machine has fetched yet."""
 
     node: NodeId

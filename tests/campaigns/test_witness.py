@@ -187,18 +187,28 @@ def without_the_setting(cluster: Cluster) -> None:
 
 
 def with_the_setting(cluster: Cluster) -> None:
-    """What one machine wrote alone is never reported as missing, and keeps it from being stopped, also after its
-    restart."""
+    """What one machine wrote alone is never reported as missing. It is counted while that machine is down, and after
+    its restart."""
     cluster.kill("n2")
     assert ask(cluster, "n1", "PUT", "alone", b"on one machine").status == 200
     cluster.kill("n1")
     cluster.launch("n2")
     cluster.wait_for(lambda: cluster.leader() == "n2", START_SECONDS, "the witness has handed over to n2")
     assert ask(cluster, "n2", "GET", "alone").status == 503
-    assert not json.loads(command(cluster, "n2", "safe-to-stop", "n1", "--json"))["is_safe"]
+    assert single_copies(cluster, "n2") == [1]
+    cluster.kill("n2")
     cluster.launch("n1")
+    cluster.wait_for(lambda: cluster.leader() == "n1", START_SECONDS, "the witness has handed over to n1")
+    assert single_copies(cluster, "n1") == single_copies(cluster, WITNESS) == [1]
+    assert not json.loads(command(cluster, "n1", "safe-to-stop", "--json"))["is_safe"]
+    cluster.launch("n2")
     cluster.heal()
+    assert single_copies(cluster, "n1") == []
     assert ask(cluster, "n2", "GET", "alone").body == b"on one machine"
+
+
+def single_copies(cluster: Cluster, door: str) -> list[int]:
+    return [each["blobs_count"] for each in cluster.admin(door, "GET", "status", START_SECONDS)["single_copies"]]
 
 
 def median_put_seconds(cluster: Cluster) -> float:

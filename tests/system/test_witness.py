@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from tests.campaigns.cluster import START_SECONDS, Cluster, Place
-from tests.campaigns.test_witness import ask
+from tests.campaigns.test_witness import ask, form
 from tests.free_ports import free_port_run
 
 WITNESS = "n3"
@@ -77,4 +77,21 @@ def test_a_witness_votes_whenever_there_are_two_machines_and_stays_a_witness(clu
     assert "only storage machine" in typed(cluster, WITNESS, "remove", "n1", "--force", "--force").stderr
     leave(cluster, WITNESS)
     settle(cluster, ("n1",))
+    assert cluster.crashes == []
+
+
+@pytest.mark.slow
+def test_a_recovered_witness_gets_the_objects_of_a_machine_that_rejoins(cluster):
+    form(cluster)
+    assert ask(cluster, "n1", "PUT", "small", b"kept").status == 200
+    assert ask(cluster, WITNESS, "GET", "small").body == b"kept"  # so it has the entry
+    cluster.stop()
+    assert typed(cluster, WITNESS, "recover", "--yes", "--from-witness").returncode == 0
+    cluster.launch(WITNESS)
+    cluster.wait_for(lambda: cluster.leader() == WITNESS, START_SECONDS, "it leads a cluster of its own")
+    token, port = cluster.admin(WITNESS, "POST", "token", START_SECONDS)["token"], str(cluster.nodes["n1"].place.port)
+    refused = typed(cluster, "n1", "join", token, "--rejoin", "--witness", "--bind", "127.0.0.1", "--port", port)
+    assert "belongs to a former storage member" in refused.stderr
+    cluster.launch("n1", token, ("--rejoin",))
+    cluster.wait_for(lambda: ask(cluster, WITNESS, "GET", "small").body == b"kept", START_SECONDS, "it is read again")
     assert cluster.crashes == []
