@@ -1,7 +1,8 @@
 """Turns command line options into a `NodeConfig`; `config check`.    Floor: top. Called by: the commands."""
 
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -67,12 +68,25 @@ def config_of(flags: dict[str, Any]) -> NodeConfig:
         if found is None or (place := found.best) is None:
             return load_config(settings, sources, parse_bucket_name, has_open_admin, read_remembered)
         settings["data"] = str(found.home)
-        is_open, remembered = lambda _: has_open_admin(place), lambda _: read_remembered(place)
-        return finding.located(load_config(settings, sources, parse_bucket_name, is_open, remembered), place)
+        places = found.usable or [place]
+        config = load_config(settings, sources, parse_bucket_name, lambda _: has_open_admin(place), _reader_of(places))
+        return finding.located(config, place)
     except ConfigurationInvalid as error:
         raise Failure(
             "the configuration has problems", "every name: docs/operations.md", Exit.CONFIG, str(error)
         ) from error
+
+
+def _reader_of(places: Sequence[Path]) -> Callable[[Path], Mapping[str, object]]:
+    """Reads the remembered settings from the first mirror in which they are not damaged."""
+
+    def read(_: Path) -> Mapping[str, object]:
+        for place in places[:-1]:
+            with suppress(ValueError):
+                return read_remembered(place)
+        return read_remembered(places[-1])
+
+    return read
 
 
 def _mirrors_of(settings: dict[str, Any], sources: Sources) -> finding.Found | None:

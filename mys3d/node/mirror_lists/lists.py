@@ -32,6 +32,7 @@ class MirrorList(msgspec.Struct, frozen=True):
     copies_count: int = 1  # of each blob on this node: the registry may lag when the node starts
     uses_home: bool = True  # False: an operator has removed the disk of the data directory
     forks: tuple[tuple[str, int], ...] = ()  # earlier histories, each with the last number that this one continues
+    digests: dict[str, str] = {}  # of the files with identity and keys: they tell a rotten copy from a good one
 
 
 class Record(msgspec.Struct, frozen=True):

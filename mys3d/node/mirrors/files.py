@@ -5,6 +5,7 @@ A directory without its list is an empty mount point, or a deleted one, and noth
 """
 
 import shutil
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -13,14 +14,17 @@ from mys3d.config.remembered import REMEMBERED_NAME
 from mys3d.config.sources import IDENTITY_NAME, LOOPBACK_NAME
 from mys3d.consensus.mirrors import Place, empty_place
 from mys3d.durable import sync_folder, write_aside
+from mys3d.model.digest import digest_of
 from mys3d.node import founding, rebirth
 from mys3d.node.files import ALERTS_FILE, FILLING_FILE, NODE_FILE, SCRUB_FILE
 from mys3d.node.mirror_lists.finding import LIST_NAME
 
 _TLS: Final = "tls"
+_KEYS: Final = (
+    *(f"{_TLS}/{name}" for name in ("ca.pem", "ca.key", "node.pem", "node.key", "members.pem")), "cluster.key",
+)  # fmt: skip
 NAMES: Final = (
-    *(f"{_TLS}/{name}" for name in ("ca.pem", "ca.key", "node.pem", "node.key", "members.pem")),
-    "cluster.key", CREDENTIALS_NAME, LOOPBACK_NAME, REMEMBERED_NAME, founding.ROSTER_NAME, founding.BEGUN_NAME,
+    *_KEYS, CREDENTIALS_NAME, LOOPBACK_NAME, REMEMBERED_NAME, founding.ROSTER_NAME, founding.BEGUN_NAME,
     ALERTS_FILE, FILLING_FILE, SCRUB_FILE, NODE_FILE, IDENTITY_NAME,
 )  # fmt: skip
 
@@ -31,6 +35,20 @@ def read_all(place: Path) -> Contents:
     """Raises OSError."""
     require_list(place)
     return {name: _content(place / name) for name in NAMES}
+
+
+def digests_of(contents: Contents) -> dict[str, str]:
+    """Of identity and keys. Operators may edit the other files."""
+    guarded = [name for name in (*_KEYS, IDENTITY_NAME) if name in contents]
+    return {name: digest_of(contents[name] or b"").hex() for name in guarded}
+
+
+def best_of(copies: Sequence[Contents], digests: Mapping[str, str]) -> Contents:
+    """The files of the first mirror, except those that are rotten there and whole in another one."""
+    best = dict(copies[0])
+    for contents in reversed(copies):
+        best |= {name: contents[name] for name, found in digests_of(contents).items() if found == digests.get(name)}
+    return best
 
 
 def write_all(place: Path, contents: Contents) -> None:

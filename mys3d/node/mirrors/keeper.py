@@ -126,7 +126,8 @@ class Keeper:
         first = replace(first, number=1, mirrors=(disk,))
         write_aside(data / finding.LIST_NAME, finding.packed(Record(FORMAT, disk, first)))
         self._new.clear()
-        self._commit(replace(first, number=2))
+        first = replace(first, number=2, digests=files.digests_of(files.read_all(data)))
+        self._commit(first)
         return first
 
     def record(self, places: tuple[Place, ...], lost: Mapping[Place, str]) -> None:
@@ -156,9 +157,9 @@ class Keeper:
         with self._lock:
             self.troubles = {other: why for other, why in self.troubles.items() if other != path}
 
-    def _keep(self, mirrors: Sequence[Path]) -> None:
+    def _keep(self, mirrors: Sequence[Path], digests: dict[str, str] | None = None) -> None:
         assert self.listed is not None
-        wanted = replace(self.listed, mirrors=_ids(self.listed, mirrors))
+        wanted = replace(self.listed, mirrors=_ids(self.listed, mirrors), digests=digests or self.listed.digests)
         if wanted != self.listed:
             self._commit(wanted)
 
@@ -246,15 +247,16 @@ class Keeper:
     def copy_files(self) -> None:
         """Give the other mirrors the files of the first, which a start writes there alone. Raises OSError."""
         with self._lock:
-            if len(self.current) > 1:
+            if self.listed is not None:
                 self._write(self._contents())
 
     def _contents(self) -> files.Contents:
-        *first, last = self.current
-        for place in first:
-            with suppress(OSError):  # the next mirror has the same
-                return files.read_all(place)
-        return files.read_all(last)
+        assert self.listed is not None
+        results = at_once([partial(files.read_all, place) for place in self.current])
+        copies = [result for result in results if not isinstance(result, OSError)]
+        if not copies:
+            raise next(result for result in results if isinstance(result, OSError))
+        return files.best_of(copies, self.listed.digests)
 
     def _write(self, contents: files.Contents) -> None:
         """If no mirror takes them, all stay in the list: the disks may be full."""
@@ -262,7 +264,8 @@ class Keeper:
         errors = [result for result in results if result is not None]
         if len(errors) == len(results):
             raise errors[0]
-        self._keep(self._survivors(self.current, results))
+        assert self.listed is not None
+        self._keep(self._survivors(self.current, results), self.listed.digests | files.digests_of(contents))
 
     def _on_each(
         self, places: Sequence[Path], work: Callable[[Path], None], seconds: float | None = None

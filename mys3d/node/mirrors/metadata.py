@@ -45,10 +45,10 @@ class Metadata:
 
     def open(self) -> None:
         """Raises StoreDamaged, Unavailable, OSError."""
-        identity = identities.load(self.config.data)
         if self._start.is_forced:
-            _give_up_vote(self.config, identity)
+            _give_up_vote(self.config, identities.load(self.config.data))
         self.keeper.open()
+        identity = identities.load(self.config.data)
         try:
             self.mirrors = MirrorSet(self.keeper.places, identity.cluster_id, self.keeper.record)
         except MirrorDamaged as damage:

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from mys3d.cli import configuration
 from mys3d.config import BlobsFolder
 from mys3d.node.mirror_lists import finding
 
@@ -57,3 +58,16 @@ def test_a_list_with_a_flipped_bit_is_not_believed(make_box) -> None:
     path.write_bytes(path.read_bytes().replace(b'"survive":1', b'"survive":0'))
     assert finding.read(path) is None
     assert box.current() == [box.places[1]]
+
+
+@pytest.mark.parametrize("fault", ["lost", "rotten"])
+def test_a_command_gets_the_remembered_settings_from_another_mirror(make_box, fault) -> None:
+    box = make_box(2)
+    box.config = replace(box.config, remembered={"port": 9123})
+    box.with_lists(1)
+    if fault == "lost":
+        box.unplug(1)
+    else:
+        (box.disks[0] / "settings.json").write_bytes(b"{rot")
+    config = configuration.config_of({"data": str(box.disks[1])})
+    assert (config.named_data, config.s3_bind.port) == (box.disks[0], 9123)

@@ -98,3 +98,16 @@ def test_a_disk_whose_mirror_hangs_is_not_waited_for_again(make_box, monkeypatch
     )
     keeper.record((keeper.place_of(box.places[1]),), {keeper.place_of(box.places[0]): "it hangs"})
     assert keeper.disks == [box.places[1]]
+
+
+@pytest.mark.parametrize("rotten", [0, 1])
+@pytest.mark.parametrize("was_rotated", [False, True])
+def test_a_rotten_key_is_replaced_by_the_good_one(make_box, rotten, was_rotated) -> None:
+    box = make_box(2)
+    keeper = box.with_lists(1)
+    if was_rotated:
+        keeper.write("cluster.key", b"k" * 32)
+    good = keeper.read("cluster.key")
+    (box.places[rotten] / "cluster.key").write_bytes(bytes([good[0] ^ 1]) + good[1:])
+    box.keeper()
+    assert [(place / "cluster.key").read_bytes() for place in box.places] == [good, good]
