@@ -14,6 +14,7 @@ from typing import Final
 import structlog
 import trio
 
+from mys3d import limits
 from mys3d.blobs import identity, opening
 from mys3d.blobs.balance import Balance
 from mys3d.blobs.depot import Depot
@@ -93,7 +94,11 @@ class StoreDisks:
 
     async def _vetted(self, path: str, replaced: Path | None, *, insists: bool) -> NewDisk:
         try:
-            new = await trio.to_thread.run_sync(vet, self._depots, _absolute(path), replaced, abandon_on_cancel=True)
+            with trio.fail_after(limits.disk_hung_seconds):
+                check = partial(vet, self._depots, _absolute(path), replaced)
+                new = await trio.to_thread.run_sync(check, abandon_on_cancel=True)
+        except trio.TooSlowError as error:
+            raise Unavailable(f"the disk of {path} does not answer") from error
         except OSError as error:
             raise Unavailable(f"{path} cannot be used: {error}") from error
         if replaced is not None and (leaving := self._serving_at(replaced)) is not None:

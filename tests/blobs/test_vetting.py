@@ -1,12 +1,13 @@
 """What may become a directory of a node."""
 
 import shutil
+import threading
 from pathlib import Path
 
 import pytest
 
 from mys3d.blobs.identity import claim
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, Unavailable
 from tests.blobs.machine import CLUSTER, Machine
 
 
@@ -60,3 +61,12 @@ async def test_a_likely_mistake_is_refused_unless_the_operator_insists(
         (Path(machine.path("a2")) / "lost+found").mkdir(parents=True)
         await blobs.disks.replace(machine.path("b"), machine.path("a2"), insists=True)
         assert (list(machine.states()), blobs.usage().copies_count) == (["a", "a2"], 1)
+
+
+async def test_a_path_whose_disk_hangs_is_not_waited_for(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mys3d.limits.disk_hung_seconds", 0.01)
+    async with machine.started("a") as blobs:
+        machine.hanging["b"] = threading.Event()
+        monkeypatch.setattr("mys3d.blobs.disks.vet", lambda *_: machine.hanging["b"].wait())
+        with pytest.raises(Unavailable, match="does not answer"):
+            await blobs.disks.add(machine.path("b"))
