@@ -243,3 +243,11 @@ async def test_many_blobs_are_put_at_once_and_one_that_was_held_is_touched(blobs
     assert [(name, await blobs.read(name, 0, len(data))) for name, data in many] == many
     assert blobs.usage().blobs_count == len(many)
     assert not any(blobs.forget(name, GcEpoch(EPOCH - 1)) for name, _ in many)
+
+
+async def test_a_write_that_asks_for_more_disks_than_there_are_uses_those(blobs: Blobs, blob: Build) -> None:
+    name, data = blob(1)
+    assert not await blobs.have(name, EPOCH, 2)
+    await blobs.put(name, [data], EPOCH, 2)
+    assert await blobs.have(name, EPOCH, 2)
+    assert (blobs.usage().blobs_count, blobs.usage().copies_count) == (1, 1)

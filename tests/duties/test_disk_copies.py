@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from random import Random
+from typing import Any
 
 import pytest
 import trio
@@ -14,11 +15,17 @@ from trio.testing import MockClock
 from mys3d import limits
 from mys3d.duties.disk_copies import DiskCopying
 from mys3d.duties.duty import run_duties
+from mys3d.duties.layouts import begin
+from mys3d.duties.repair import MissingCopies
+from mys3d.engine.budget import BufferBudget
+from mys3d.engine.put import put_object
 from mys3d.errors import Rejected, Unavailable
+from mys3d.model.digest import partition_of
+from mys3d.model.members import Intent
 from mys3d.model.names import GcEpoch
 from mys3d.ports import DiskCopies, Mirror, Mirrors, Ports
 from mys3d.registry import queries
-from mys3d.registry.commands import BumpGcEpoch, ChangeSettings
+from mys3d.registry.commands import BumpGcEpoch, ChangeSettings, UpdateMember
 from tests.blobs.machine import EPOCH, Machine, data_of, name_of, until
 from tests.grid import Grid
 
@@ -127,6 +134,25 @@ async def test_with_two_machines_a_second_copy_stays_until_it_is_old_and_the_oth
         assert machine.holders(0) == ["a", "b"]
         grid[1].missing.reconciling = False
         await until(lambda: len(machine.holders(0)) == 1)
+
+
+async def test_the_last_machine_has_its_copies_before_it_reports_its_partitions(
+    make_grid: MakeGrid, machine: Machine, pieces: Any, finisher: Any
+) -> None:
+    grid = await make_grid(2)
+    await survive(grid, 1)
+    registry, body = grid[0].ports.registry, data_of(0)
+    await put_object(grid[0].ports, BufferBudget(), pieces(body), frozenset(), finisher(grid, "key"))
+    async with machine.started("ab", 1) as blobs:
+        await machine.put(0)
+        ports = replace(grid[0].ports, blobs=blobs, disks=blobs.disks)
+        missing = MissingCopies(ports)
+        DiskCopying(ports, missing)  # it does not run, and still follows the layout
+        await registry.propose(UpdateMember(grid.ids[1], intent=Intent.DRAIN))
+        await registry.propose(begin(queries.layout(registry.view()), queries.members(registry.view())[:1]))
+        assert len(machine.holders(0)) == 1
+        await missing.hold_all([partition_of(name_of(0))])
+        assert machine.holders(0) == ["a", "b"]
 
 
 async def test_the_count_is_not_lowered_without_a_majority(make_grid: MakeGrid, machine: Machine) -> None:
