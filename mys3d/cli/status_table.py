@@ -145,9 +145,16 @@ def _copies(status: dict[str, Any]) -> Text:
     copies, layout = status["copies"], status["layout"]
     target = copies["target"]
     wanted = f"{target} {'copy' if target == 1 else 'copies'} of every blob wanted"
-    if (per_node := status.get("copies_per_node", 1)) > 1:
-        wanted = f"{target * per_node} copies of every blob wanted, on {per_node} disks of each node"
     text = f"{wanted}, {copies['missing_blobs']} under-replicated"
+    if (per_node := status.get("copies_per_node", 1)) > 1:
+        reported = (node["disk_copies"] for node in status["nodes"] if node["disk_copies"] and not node["is_witness"])
+        least = min((each["least_count"] for each in reported), default=1)
+        text = f"{target * per_node} copies of every blob wanted, on {per_node} disks of each node"
+        text += (
+            f", {copies['missing_blobs']} under-replicated"
+            if least >= per_node
+            else f"; some are on only {least}, or not checked yet"
+        )
     return rich_text(f"{text}; layout {layout['epoch']}{_moving(layout)}")
 
 

@@ -85,7 +85,7 @@ class Verdicts:
         except Unavailable:
             return Verdict(False, (Trouble.UNKNOWN_CLUSTER,))
         troubles = () if reports.standstill is None else (reports.standstill,)
-        return Verdict(not troubles, troubles, reports.resources.write_quorum)
+        return Verdict(not troubles, troubles, reports.resources.writers_needed)
 
     async def _reports(self, *, is_fresh: bool = False) -> Reports:
         """Those of the collection that runs now, or else of the next. `is_fresh`: always of the next, because a node

@@ -69,9 +69,13 @@ def test_a_line_counts_copies_and_tells_of_moves() -> None:
     assert shown().splitlines()[-2] == "3 copies of every blob wanted, 0 under-replicated; layout 4"
     moving = shown(layout={"epoch": 5, "sealed": 4, "in_transition": True}, copies={"target": 1, "missing_blobs": 9})
     assert moving.splitlines()[-2] == "1 copy of every blob wanted, 9 under-replicated; layout 5, moving"
-    assert "4 copies of every blob wanted, on 2 disks of each node, 0 under" in shown(
-        copies={"target": 2, "missing_blobs": 0}, copies_per_node=2
-    )
+
+
+def test_copies_on_the_disks_of_a_node_do_not_pass_for_complete_before_they_are() -> None:
+    for least_count, ending in ((2, ", 0 under-replicated"), (1, "; some are on only 1, or not checked yet")):
+        nodes = [node("n1", is_witness=False, disk_copies={"least_count": least_count})]
+        told = shown(copies={"target": 2, "missing_blobs": 0}, copies_per_node=2, nodes=nodes)
+        assert f"4 copies of every blob wanted, on 2 disks of each node{ending}" in told
 
 
 def test_the_last_line_tells_of_the_scrubs() -> None:
