@@ -119,13 +119,8 @@ class Keeper:
                 self._commit(wanted)
 
     def _first_list(self) -> MirrorList:
-        """The data directory gets it first, or it would look like an old copy of itself after a crash."""
         data = self.config.data
-        first = self._with_disks(MirrorList(_new_id(), 0, finding.node_in(data), str(data), {}, (), 0), [data])
-        (disk,) = first.disks
-        first = replace(first, number=1, mirrors=(disk,))
-        write_aside(data / finding.LIST_NAME, finding.packed(Record(FORMAT, disk, first)))
-        self._new.clear()
+        first = self._begin_history(MirrorList(_new_id(), 1, finding.node_in(data), str(data), {}, (), 0))
         first = replace(first, number=2, digests=files.digests_of(files.read_all(data)))
         self._commit(first)
         return first
