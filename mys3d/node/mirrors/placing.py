@@ -245,6 +245,9 @@ class Placing:
         self._filling, sources = path, self._mirrors.places
         self._wiped.discard(path)
         try:
+            (error,) = await _in_time([partial(files.require_list, path)])
+            if error is not None:  # its disk was unmounted while another mirror was filled
+                raise Unavailable(f"no mirror was made in {path}: {error}") from error
             await self._mirrors.add(self._keeper.place_of(path))
         except Unavailable as error:
             if self._mirrors.places == sources:  # else it failed because its source did

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from mys3d.errors import Unavailable
 from mys3d.node.mirrors.placing import Site, chosen
 from mys3d.registry.commands import ChangeSettings
 from tests.node.box import until
@@ -53,6 +54,18 @@ async def test_mirrors_follow_the_setting_and_leave_no_keys_behind(make_box) -> 
     box.unplug(2, 3, 4), box.lose_note()
     async with box.running():
         await box.put("alone", b"1")
+
+
+@pytest.mark.slow
+async def test_a_disk_that_was_unmounted_after_it_was_chosen_is_not_filled(make_box) -> None:
+    box = make_box(3)
+    async with box.running(cluster={"survive": 1}) as node:
+        (spare,) = set(box.places) - current(node)
+        number = box.places.index(spare) + 1
+        box.unplug(number)
+        with pytest.raises(Unavailable, match="no mirror was made"):
+            await node.placing._fill(spare)
+        assert list(box.disks[number - 1].iterdir()) == []
 
 
 @pytest.mark.slow
