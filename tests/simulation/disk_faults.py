@@ -33,7 +33,7 @@ class Harm(enum.StrEnum):
 WHILE_STOPPED = (Harm.MISSING, Harm.EMPTY, Harm.DEAD, Harm.ROLLED_BACK)
 ROT = (Harm.ROTTEN_JOURNAL, Harm.ROTTEN_ROWS, Harm.ROTTEN_FILE, Harm.ROTTEN_BLOBS)
 _ERRORS = [each for each in Failure if each is not Failure.HUNG]
-_SMALL_FILES = ("mirrors.json", "identity", "directories.json", "settings.json")
+_SMALL_FILES = ("mirrors.json", "identity", "cluster.key", "directories.json", "settings.json")
 
 
 def fresh_drive(machine: Machine, dice: Random) -> Drive:
@@ -77,19 +77,17 @@ def _rot_blobs(machine: Machine, drive: Drive, dice: Random) -> None:
 
 
 def _rot_journal(mirror: Folder, dice: Random) -> None:
-    _flip_one_of(list(mirror.entries["journal"].entries.values()), dice, 1 << dice.randrange(8))
+    _flip_one_of(list(mirror.entries["journal"].entries.values()), dice)
 
 
 def _rot_file(mirror: Folder, dice: Random) -> None:
-    """Only the list has a checksum. In the other files the bit is one that makes the text invalid."""
-    name = dice.choice([name for name in _SMALL_FILES if name in mirror.entries])
-    _flip_one_of([mirror.entries[name]], dice, 1 << (dice.randrange(8) if name == "mirrors.json" else 7))
+    _flip_one_of([mirror.entries[name] for name in _SMALL_FILES if name in mirror.entries], dice)
 
 
-def _flip_one_of(files: list[File], dice: Random, mask: int) -> None:
+def _flip_one_of(files: list[File], dice: Random) -> None:
     if filled := [file for file in files if file.cached.data]:
         file = dice.choice(filled)
-        file.rot(dice.randrange(len(file.cached.data)), mask)
+        file.rot(dice.randrange(len(file.cached.data)), 1 << dice.randrange(8))
 
 
 def _rot_rows(mirror: Folder, dice: Random) -> None:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from tests.simulation.machine_world import MachineWorld
 
 PAUSE_SECONDS = 4.0  # after a disk has failed, requests may fail for so long
-HANG_PAUSE_SECONDS = 30.0  # the same when it hangs
+HANG_PAUSE_SECONDS = limits.disk_hung_seconds + 2 * PAUSE_SECONDS  # when it hangs, and no other can take its copies
 HANG_SECONDS = (0.5, 3.0, 45.0)  # until a disk that hangs answers again, or fails
 START_SECONDS = 10.0  # until a node that starts serves
 DISKS_MAX = 7
@@ -43,6 +43,7 @@ class Round:
         self._operator = DiskOperator(world, machine, dice)
         self._harms: dict[str, Harm] = {}
         self._images: dict[str, Folder] = {}
+        self._raised_survive = 0  # set, and not promised yet
         self._is_alone = len(world.nodes) == 1
 
     async def run(self) -> None:
@@ -100,7 +101,7 @@ class Round:
 
     async def set_survive(self, survive: int) -> None:
         machine = self._machine
-        machine.survive = min(machine.survive, survive)
+        machine.survive, self._raised_survive = min(machine.survive, survive), survive
         self._aim_power_cut()
         await self._operator.set_survive(survive)
         self._count("changes of survive")
@@ -114,7 +115,9 @@ class Round:
             await self._fail(budget, is_sudden=True)
 
     def _is_spare(self, name: str) -> bool:
-        return name != HOME and len(set(self._machine.blob_disks()) - {name}) > max(1, self._machine.survive)
+        return name != HOME and len(set(self._machine.blob_disks()) - {name}) > max(
+            1, self._machine.survive, self._raised_survive
+        )
 
     # --- failures
 

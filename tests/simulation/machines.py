@@ -102,7 +102,8 @@ class Machine(SimulatedNode):
     def _named_folders(self) -> tuple[BlobsFolder, ...]:
         """Without the note, and without any disk that the command names, nothing leads to those that were added."""
         named = {path.parts[3] for path in (self.config.data, *(folder.path for folder in self.config.blobs))}
-        if self.is_note_current or self.is_refusal_due or not named.isdisjoint(self.working().keys() - self.leaving):
+        at_hand = self.disk.drives.keys() if self.is_refusal_due else self.working().keys() - self.leaving
+        if self.is_note_current or not named.isdisjoint(at_hand):
             return self.config.blobs
         self.counts["commands that had to name added disks"] += 1
         added = [

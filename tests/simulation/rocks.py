@@ -107,7 +107,7 @@ class Rdict:
         return self._row(key)
 
     def _row(self, key: bytes) -> bytes | None:
-        if self.disk.is_unreadable and self.disk.dice.random() < UNCACHED_CHANCE:
+        if self.disk.is_unreadable and self.disk.is_on and self.disk.dice.random() < UNCACHED_CHANCE:
             _begin(self.disk, "read", "registry")
         if key in self._table.rotten:
             raise Exception("Corruption: block checksum mismatch")  # noqa: TRY002 # what rocksdict raises
