@@ -106,13 +106,20 @@ class Placing:
         """Take a data directory on a disk of its own into service again, or out of it. Raises Unavailable."""
         if self._keeper.listed is None:
             raise Unavailable(f"{self._home} has the only copy of this node's metadata: run `mys3d survive` first")
+        if not self._has_begun:
+            raise Unavailable("this node has not caught up with its cluster yet")
         if is_used and (missing := await trio.to_thread.run_sync(devices.missing_mount, self._home)) is not None:
             raise Unavailable(f"nothing is mounted at {missing}, where the disk for {self._home} belongs")
         async with self._looking:
             self._uses_home = self._is_home_replaced = is_used
             self._retries.pop(self._home, None)
             await trio.to_thread.run_sync(self._keeper.forgive, self._home)
-        self.duty.wake()
+            try:
+                await self._describe()  # so that a crash does not undo it
+            except OSError as error:
+                raise Unavailable(f"the list of this node's disks cannot be written: {error}") from error
+            finally:
+                self.duty.wake()
 
     def _rest_seconds(self) -> float:
         is_plain = self._keeper.listed is None and not queries.settings(self._ports.registry.view()).survive
@@ -133,6 +140,21 @@ class Placing:
             self._looked.set()
 
     async def _arrange(self) -> None:
+        keeper, sites = self._keeper, await self._describe()
+        if sites is None:
+            return
+        usable = [site for site in sites if site.path in keeper.disks and site.path not in keeper.troubles]
+        wanted = chosen(usable, self._current(), self._home, self._wanted_count)
+        for path in wanted:
+            if path not in self._current():
+                await self._fill(path)
+        if surplus := [path for path in self._current() if path not in wanted]:
+            await self._give_up(surplus, self._ports.blobs.usage().directories)
+            await self._describe()  # with a mirror too many, a start needed more disks than `survive` demands
+        await self._wipe([path for path in keeper.disks if path not in (*self._current(), *wanted)])
+
+    async def _describe(self) -> list[Site] | None:
+        """Bring the disks and the settings in the list up to date. None: the node needs no list."""
         keeper, view = self._keeper, self._ports.registry.view()
         layout, survive = queries.layout(view), queries.settings(view).survive
         replicas = 1 if layout is None else replicas_of(layout)
@@ -142,24 +164,18 @@ class Placing:
         inner = [each.is_leaving for each in directories if Path(each.path).is_relative_to(self._home)]
         is_moving = bool(inner) and all(inner)  # its only mirror needs a list to move, too
         if keeper.listed is None and self._wanted_count == 1 and not is_moving:
-            return
+            return None
         (home,) = await _in_time([partial(self._home_site, directories)])
         sites = await trio.to_thread.run_sync(self._sites, None if isinstance(home, OSError) else home, directories)
         if keeper.listed is None and len(chosen(sites, (), self._home, 2)) < 2 - is_moving:
-            return
+            return None
         await self._drop_lost()
         await self._end_pauses([site.path for site in sites])
         disks = await self._listable([site.path for site in sites])
         copies_count = copies_per_node(replicas, survive)
         await trio.to_thread.run_sync(partial(keeper.describe, disks, survive, copies_count, uses_home=self._uses_home))
         self._is_home_replaced = False
-        usable = [site for site in sites if site.path in keeper.disks and site.path not in keeper.troubles]
-        wanted = chosen(usable, self._current(), self._home, self._wanted_count)
-        for path in wanted:
-            if path not in self._current():
-                await self._fill(path)
-        await self._give_up([path for path in self._current() if path not in wanted], directories)
-        await self._wipe([path for path in keeper.disks if path not in (*self._current(), *wanted)])
+        return sites
 
     # --- Which directories may have one
 

@@ -109,7 +109,9 @@ async def test_a_data_directory_on_its_own_disk_is_filled_again_only_when_it_was
         assert list(box.disks[0].iterdir()) == []
         await node.placing.use_data_directory(True)
         await until(lambda: box.places[0] in current(node) and len(node.ports.mirrors().each) == 2)
+        await until(lambda: node.metadata.keeper.listed.survive == 1)
         await node.placing.use_data_directory(False)
+        assert not node.metadata.keeper.listed.uses_home
         await until(
             lambda: {Path(each.path) for each in node.ports.mirrors().each} == current(node) == set(box.places[1:])
         )
