@@ -6,6 +6,7 @@ node may crash at any moment. Whatever they wait for in vain is a broken promise
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from functools import partial
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -122,8 +123,7 @@ class DiskOperator:
 
         await self.expect(lambda: "" if is_emptied() else f"{name} is still being removed")
         for place in places:  # one that has failed meanwhile is forgotten only on the operator's word
-            request = calls.RemoveDisk(machine.path_of(place), dry_run=False)
-            await self._call(request, lambda place=place: self._directory(place) is None)
+            await self._call(calls.RemoveDisk(machine.path_of(place), dry_run=False), partial(self._is_gone, place))
         machine.names.remove(name)
         machine.leaving.remove(name)
         machine.harmed.pop(name, None)
@@ -165,6 +165,12 @@ class DiskOperator:
     def _directory(self, name: str) -> DirectoryUsage | None:
         path = f"{self._machine.path_of(name)}/blobs"
         return next((each for each in self._machine.node.blobs.usage().directories if each.path == path), None)
+
+    def _is_gone(self, place: str) -> bool:
+        """A node knows of a data directory that it misses only when it is ready."""
+        node, path = self._machine.node, self._machine.path_of(place)
+        is_listed = any(each.path == path for each in node.ports.mirrors().each)
+        return self._directory(place) is None and node.begun.is_set() and not is_listed
 
     def _is_in_service(self, name: str) -> bool:
         directory = self._directory(name)

@@ -1,7 +1,7 @@
 """One disk becomes four, then come a second machine, a witness and a third machine.        Floor: tests.
 
-Called by: machine_world. Law: clients work and nodes crash all the while. After each step status must promise at least
-as much as before it, and what it promises is put to the test.
+Called by: machine_world. Law: clients work and nodes crash all the while. After each step status must promise that as
+many disks may fail without loss as before it, and what it promises is put to the test.
 """
 
 from random import Random
@@ -49,7 +49,7 @@ class Growth:
 
     async def _test(self, step: str) -> None:
         first, until = self._first, trio.current_time() + PATIENCE_SECONDS
-        while (told := await status_of(first)) is None or told.tolerance.failures_without_loss < first.survive:
+        while (told := await status_of(first)) is None or told.tolerance.disks_without_loss < first.survive:
             if trio.current_time() >= until:
                 raise self._operator.give_up(f"with {step} status promises {told and told.tolerance}")
             await trio.sleep(4 * LOOK_SECONDS)

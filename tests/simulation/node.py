@@ -104,6 +104,9 @@ async def serve_front(
     try:
         await shutdown.wait()
     finally:
+        if not shutdown.is_set():  # it opens its files again within its process, and closes its connections
+            for scope in host.requests:
+                scope.cancel()
         host.services = None
 
 
