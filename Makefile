@@ -163,6 +163,11 @@ bench-others: setup ## Check that the other stores of the bench start
 bench-kill: setup ## Measure a cluster whose leader is killed
 	@$(BIN)/mys3d bench kill-node --out $(BENCH)/kill $(ARGS)
 
+# Two and a half minutes. MinIO takes part if it is on the PATH. ARGS="--before ../old" adds another checkout on one disk.
+.PHONY: bench-disks
+bench-disks: setup ## Measure small PUTs on four disks, beside one disk and MinIO (root)
+	@$(BIN)/python -u -m bench.disks $(ARGS)
+
 # Needs strace, and the right to attach it. ARGS="--target before=../old --target after=." compares two checkouts.
 .PHONY: syncs
 syncs: setup ## Count the syncs of small PUTs and of idle nodes, and slow all syncs down (root)

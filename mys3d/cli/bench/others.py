@@ -11,7 +11,7 @@ import secrets
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -49,8 +49,9 @@ _LEVELDB: Final = '[leveldb2]\nenabled = true\ndir = "filer"\n'
 class Launch:
     """The directory, ports, keys and processes of one store. The processes end with `stack`."""
 
-    def __init__(self, program: str, folder: Path, stack: ExitStack) -> None:
+    def __init__(self, program: str, folder: Path, stack: ExitStack, disks: Sequence[Path] = ()) -> None:
         self.folder: Final = folder
+        self.disks: Final = [str(disk) for disk in disks]  # of a single node of MinIO, in place of its directory
         self.keys: Final = Keys(f"GK{secrets.token_hex(12)}", secrets.token_hex(32))  # Garage takes no other form
         self.servers: Final[dict[str, subprocess.Popen[bytes]]] = {}
         self._program: Final = program
@@ -100,7 +101,7 @@ def _minio(launch: Launch, nodes: int) -> list[int]:
             name,
             "server",
             f"--address={HOST}:{port}",
-            *(drives if nodes > 1 else [name]),
+            *(drives if nodes > 1 else launch.disks or [name]),
             MINIO_ROOT_USER=launch.keys.access_key,
             MINIO_ROOT_PASSWORD=launch.keys.secret_key,
             MINIO_UPDATE="off",
@@ -110,7 +111,7 @@ def _minio(launch: Launch, nodes: int) -> list[int]:
             _MINIO_SERVER_LOCAL=f"{HOST}:{port}",  # in a container it cannot tell which of the drives is its own
         )
     for name, port in ports.items():
-        launch.wait(name, partial(_is_ok, port, "/minio/health/cluster"))
+        launch.wait(name, partial(is_ok, port, "/minio/health/cluster"))
     return list(ports.values())
 
 
@@ -152,7 +153,7 @@ def _seaweedfs(filer: str, launch: Launch, nodes: int) -> list[int]:
     for name in (f"n{number + 1}" for number in range(1, nodes)):
         words = ["volume", f"-dir={name}", *local, master, f"-port={launch.port()}", f"-port.grpc={launch.port()}"]
         launch.serve(name, "-logtostderr", *words, "-max=100", "-preStopSeconds=0")
-    launch.wait(f"n{nodes}", partial(_is_ok, ports["master.port"], "/dir/assign"))  # all copies have a server
+    launch.wait(f"n{nodes}", partial(is_ok, ports["master.port"], "/dir/assign"))  # all copies have a server
     rule = f"fs.configure -locationPrefix=/buckets/ -fsync=true -replication={copies} -apply\n"
     found = launch.run("-logtostderr", "shell", master, typed=rule)
     if '"fsync":true' not in found.replace(" ", ""):
@@ -160,7 +161,7 @@ def _seaweedfs(filer: str, launch: Launch, nodes: int) -> list[int]:
     return [ports["s3.port"]]
 
 
-def _is_ok(port: int, path: str) -> bool:
+def is_ok(port: int, path: str) -> bool:
     try:
         with closing(http.client.HTTPConnection(HOST, port, timeout=5.0)) as connection:
             connection.request("GET", path)
@@ -198,10 +199,10 @@ def program_of(name: str) -> str:
 
 
 @contextmanager
-def started(name: str, nodes: int, bucket: str) -> Iterator[Target]:
+def started(name: str, nodes: int, bucket: str, disks: Sequence[Path] = ()) -> Iterator[Target]:
     """Run one of OTHERS in a temporary directory. Raises Failure if it does not start."""
     with tempfile.TemporaryDirectory(prefix=f"bench-{name}-") as folder, ExitStack() as stack:
-        launch = Launch(program_of(name), Path(folder), stack)
+        launch = Launch(program_of(name), Path(folder), stack, disks)
         version = launch.run(OTHERS[name].version).partition("\n")[0]
         endpoints = tuple(f"{HOST}:{port}" for port in OTHERS[name].start(launch, nodes))
         pids = {server: process.pid for server, process in launch.servers.items()}
