@@ -115,8 +115,11 @@ chaos: setup ## Kill, pause, partition and slow down nodes (root)
 .PHONY: slow-links
 slow-links: setup ## Upload, download and repair over links of 5 and 20 Mbit/s (root, AWS CLI)
 	@$(campaign)/test_slow_links.py $(ARGS)
-power-cuts: setup ## Cut the power of all nodes 50 times (root)
-	@$(campaign)/test_power_cuts.py
+power-cuts: setup ## Cut the power of all nodes 50 times; ARGS="-k disks": only of one machine with several disks (root)
+	@$(campaign)/test_power_cuts.py $(ARGS)
+.PHONY: disks
+disks: setup ## Lose, replace and put back each disk of one machine, and grow to three machines (root)
+	@$(campaign)/test_disks.py tests/campaigns/test_growth.py $(ARGS)
 corrupt-registry: setup ## Flip bits in the registry of a running cluster
 	@$(campaign)/test_corrupt_registry.py
 corrupt-journal: setup ## Flip bits in the journal of a node

@@ -18,6 +18,7 @@ from typing import Any
 from mys3d.cli.admin_client import authorization
 from mys3d.cli.nodes import read_node
 from mys3d.model.admin_calls import API_PATH
+from mys3d.node.mirror_lists.finding import best_place
 from tests.campaigns.client import Keys
 from tests.released.software import TODAY, Software
 
@@ -280,7 +281,7 @@ class Cluster:
         place = self.nodes[name].place
         connection = http.client.HTTPConnection(place.host, place.port + 1, timeout=seconds)
         try:
-            node = read_node(place.data)
+            node = read_node(best_place(place.data, place.state))
             assert node is not None
             target = f"{API_PATH}/{path}"
             connection.request(method, target, headers={"Authorization": authorization(node, method, target)})

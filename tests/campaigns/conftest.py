@@ -2,7 +2,7 @@
 
 import os
 import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
@@ -11,9 +11,11 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from tests.campaigns.cluster import Cluster, Place
+from tests.campaigns.machine import Machine, machine_on
 from tests.campaigns.sandbox import NotHere, sandbox
 from tests.campaigns.world import World, build
 from tests.free_ports import free_port_run
+from tests.released.software import TODAY, Software
 
 DISK_BYTES = 2 << 30
 
@@ -71,6 +73,25 @@ def form_world(own_world: Path, tmp_path: Path) -> Iterator[Callable[..., World]
     yield form
     for world in formed:
         world.cluster.stop()
+
+
+@pytest.fixture
+def form_machine(own_world: Path, tmp_path: Path) -> Iterator[Callable[..., Machine]]:
+    """Start one machine on loop disks of the given sizes. Logs and its notes stay in the test's directory."""
+    formed: list[Machine] = []
+
+    def form(sizes: Sequence[int], software: Software = TODAY, **environment: str) -> Machine:
+        try:
+            formed.append(machine_on(own_world / "n1", tmp_path, sizes, **environment))
+        except NotHere as reason:
+            pytest.skip(str(reason))
+        formed[-1].cluster.nodes["n1"].software = software
+        formed[-1].start()
+        return formed[-1]
+
+    yield form
+    for machine in formed:
+        machine.cluster.stop()
 
 
 @pytest.fixture

@@ -2,16 +2,20 @@
 
 Run by `make power-cuts`, as root. Each node's data lies on an ext4 of its own. Before a cut random ranges of the files
 are written back, so that the disks hold an arbitrary mixture of old and new; then all nodes are killed and their
-file systems shut down without flushing.
+file systems shut down without flushing. `ARGS="-k disks"` runs only the cuts of one machine with several disks.
 """
 
 from collections.abc import Callable
+from contextlib import ExitStack
+from hashlib import md5
 from random import Random
 
 import pytest
 
 from tests.campaigns.checks import Verdict, judge, percentile, sweep
 from tests.campaigns.cluster import SHORT_LOG
+from tests.campaigns.machine import Machine, names
+from tests.campaigns.trial import trial_of
 from tests.campaigns.workload import MIXED, WRITES, Plan, Workload
 from tests.campaigns.world import World
 
@@ -20,6 +24,8 @@ ACKNOWLEDGED_MIN = 10_000
 BETWEEN_SECONDS = (2.0, 6.0)
 DISK_BYTES = 4 << 30  # on a RAM disk: fifty cuts leave some 2 GiB of objects on each
 PAUSE_SECONDS = 0.15  # mean between two requests of a client: cuts count here, and a fast cluster would fill its disks
+MACHINE_CUTS = 12  # for each number of disks
+STALL_SECONDS = (0.05, 0.3)
 SOME_KEYS = 200  # read again through one node after each cut; all of them through all nodes at the end
 
 
@@ -77,3 +83,54 @@ def test_power_cuts_of_small_clusters_lose_nothing(
     count: int, form_world: Callable[..., World], seed: int, scale: float
 ) -> None:
     run(form_world(count, **SHORT_LOG), max(1, int(CUTS * scale / 10)), seed)
+
+
+def cut_machine(machine: Machine, dice: Random) -> None:
+    """Some disks stall in the last moment, and each keeps none, some or most of what was not synced."""
+    with ExitStack() as stalled:
+        for disk in dice.sample(machine.disks, dice.randrange(len(machine.disks))):
+            stalled.enter_context(disk.frozen())
+        machine.cluster.wait(dice.uniform(*STALL_SECONDS))
+        machine.cluster.pause(machine.name)  # it cannot end while a write hangs
+    machine.cluster.kill(machine.name)
+    for disk in machine.disks:
+        disk.write_back_some(dice, share=dice.choice((0.0, 0.5, 1.0)))
+        disk.cut_power()
+
+
+def journals_differ(machine: Machine) -> bool:
+    """Whether the newest segments of its mirrors end differently."""
+    segments = [sorted(disk.folder.rglob("journal/*.log"), key=lambda path: path.name) for disk in machine.disks]
+    return (
+        len({md5(each[-1].read_bytes().rstrip(b"\0"), usedforsecurity=False).digest() for each in segments if each}) > 1
+    )
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize(("count", "survived"), [(2, 1), (4, 2), (6, 2)])
+def test_power_cuts_of_a_machine_with_several_disks_lose_nothing(
+    count: int, survived: int, form_machine: Callable[..., Machine], seed: int, scale: float
+) -> None:
+    machine = form_machine([DISK_BYTES] * count, **SHORT_LOG)
+    machine.wait_until_protected(survived)
+    with trial_of(machine, f"power-cuts, {count} disks", seed) as trial:
+        dice = trial.dice
+        for cut in range(max(2, int(MACHINE_CUTS * scale))):
+            trial.write_on()
+            cut_machine(machine, dice)
+            trial.count("power cuts")
+            if journals_differ(machine):
+                trial.count("... after which the journals of the disks differed")
+            gone = dice.sample(machine.disks, dice.randint(1, survived)) if cut % 2 else []
+            for disk in gone:
+                disk.unmount()
+            machine.start()
+            trial.check(f"cut {cut}, disks gone: {names(gone)}")
+            if not gone:
+                machine.wait_until_protected(survived)
+                continue
+            trial.count("... after which disks were gone")
+            if dice.random() < 0.5:
+                trial.replace(gone, survived)
+            else:
+                trial.bring_back(gone, survived)
