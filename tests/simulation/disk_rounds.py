@@ -32,7 +32,7 @@ HANG_PAUSE_SECONDS = limits.disk_hung_seconds + 2 * PAUSE_SECONDS  # when it han
 HANG_SECONDS = (0.5, 3.0, 45.0)  # until a disk that hangs answers again, or fails
 START_SECONDS = 10.0  # until a node that starts serves
 DISKS_MAX = 7
-CLAIM_CHANCE = 0.35  # that a claim of status is carried out, and not only compared with the drives
+CLAIM_CHANCE = 0.35  # that the first claim of status after a mending is carried out
 _SUDDEN = (Harm.FAILS, Harm.FAILS, Harm.UNPLUGGED)
 _HARMS = (*Harm, *_SUDDEN, Harm.FAILS, Harm.HANGS, Harm.MISSING, Harm.MISSING)
 

@@ -7,6 +7,7 @@ counted in the bytes that the drives have synced, and not taken from what the no
 import math
 from collections import Counter
 from dataclasses import dataclass, field, replace
+from itertools import islice
 from random import Random
 
 import trio
@@ -195,7 +196,8 @@ class Machine(SimulatedNode):
         if owed < 2:
             return
         drives = {*self.disk.drives.values(), *self.harmed.values()}  # a disk may have failed since it took its copy
-        count = sum((drive, digest) in self.rotten or has_record(drive, digest) for drive in drives)
+        holding = (drive for drive in drives if (drive, digest) in self.rotten or has_record(drive, digest))
+        count = len(list(islice(holding, owed)))
         if count < owed:
             self.laws.note(f"{self.id[:4]} answered for blob {digest.hex()[:8]} with {count} of {owed} copies")
 

@@ -12,7 +12,7 @@ from tests.simulation.run import simulate
 
 SEEDS_COUNT = 2  # of each commit; `make simulate` runs as many as one likes
 SECONDS = 12.0
-REPEAT = "from tests.simulation.run import simulate; v = simulate({seed}, 3.0); print(v.trace, v.counts, v.problems)"
+REPEAT = "from tests.simulation.run import simulate; v = simulate(11, 3.0, profile={profile!r}); print(v, v.problems)"
 
 
 @pytest.mark.parametrize("number", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, SEEDS_COUNT))])
@@ -32,19 +32,35 @@ def test_a_log_that_is_cut_short_makes_nodes_that_were_away_install_snapshots() 
     pytest.fail("no snapshot was installed in three runs")
 
 
+def test_a_machine_keeps_its_promises_while_its_disks_fail() -> None:
+    verdict = simulate(1, 4.0, profile="two-disks")
+    assert verdict.is_good, f"{verdict}\n  {verdict.problems[:5]}"
+    assert any(kind.startswith("a disk ") for kind in verdict.claims)
+
+
 @pytest.mark.slow
-def test_the_same_seed_gives_the_same_run_byte_for_byte_whatever_the_order_of_sets() -> None:
+@pytest.mark.parametrize("profile", ["changing-disks", "single-machine-writes"])
+def test_disks_change_and_machines_write_alone(profile: str) -> None:
+    verdict = simulate(1, SECONDS, profile=profile)
+    assert verdict.is_good, f"{verdict}\n  {verdict.problems[:5]}"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("profile", [None, "four-disks"])
+def test_the_same_seed_gives_the_same_run_byte_for_byte_whatever_the_order_of_sets(profile: str | None) -> None:
     told = set()
     for hash_seed in ("0", "1"):
         environment = {**os.environ, "PYTHONHASHSEED": hash_seed}
-        command = [sys.executable, "-c", REPEAT.format(seed=11)]
+        command = [sys.executable, "-c", REPEAT.format(profile=profile)]
         done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True, timeout=600)
         told.add(done.stdout)
     assert len(told) == 1, told
-    assert simulate(12, 3.0).trace not in next(iter(told))
+    assert simulate(12, 3.0, profile=profile).trace not in next(iter(told))
 
 
-@pytest.mark.parametrize("name", ["ack-at-one-copy", "no-read-barrier"])  # the others: make mutants
+@pytest.mark.parametrize(
+    "name", ["ack-at-one-copy", "no-read-barrier", "dedup-with-too-few-copies"]
+)  # the others: make mutants
 @pytest.mark.slow
 def test_a_planted_bug_is_found(name: str) -> None:
     (hunt,) = hunts([name], first_seed=7)
