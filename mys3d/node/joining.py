@@ -14,7 +14,7 @@ from mys3d.config import NodeConfig
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.members import JoinOptions
 from mys3d.node import founding, recovering, rejoining
-from mys3d.node.mirrors.metadata import only_mirror
+from mys3d.node.mirrors.metadata import newest_mirror
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
@@ -47,7 +47,7 @@ async def join_cluster(
     except ValueError as error:
         raise Unavailable(str(error)) from error
     if is_rejoin:
-        config = await trio.to_thread.run_sync(only_mirror, config)
+        config = await trio.to_thread.run_sync(newest_mirror, config)
     else:
         founding.check_registry_is_new(config)
     former = _former_identity(config) if is_rejoin else None

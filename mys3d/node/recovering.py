@@ -26,7 +26,7 @@ from mys3d.model.access import Credential
 from mys3d.model.members import Member
 from mys3d.model.names import Instant, LogIndex, NodeId, Term
 from mys3d.node import founding, refounding, stopped
-from mys3d.node.mirrors.metadata import only_mirror
+from mys3d.node.mirrors.metadata import newest_mirror, only_mirror
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
 from mys3d.ports import Clock, Entropy
@@ -84,7 +84,7 @@ def recover(config: NodeConfig, clock: Clock, entropy: Entropy) -> NodeId:
     Raises Unavailable: its files are damaged, or it does not have the keys of its cluster.
     """
     if not refounding.has_rows(config.data):
-        config = only_mirror(config)
+        config = newest_mirror(config)
         before = identities.load(config.data)
         with _rows(config, before) as rows:
             cluster = queries.cluster(rows)
@@ -107,7 +107,7 @@ def recover(config: NodeConfig, clock: Clock, entropy: Entropy) -> NodeId:
             key_again = taken_over(vault, openers, entropy)
             refounding.write_rows(config, identity, kept, origin, sealed_again, key_again, entropy)
     identity = refounding.begin(config, clock, entropy)
-    refounding.finish(config, identity)
+    refounding.finish(only_mirror(config), identity)
     return identity.node
 
 

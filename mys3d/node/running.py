@@ -26,7 +26,7 @@ from mys3d.node import founding, rebirth, rejoining
 from mys3d.node.life import Node, Ready, Restarting, RunningNode
 from mys3d.node.logs import set_up_logging
 from mys3d.node.mirrors import starting
-from mys3d.node.mirrors.metadata import Metadata
+from mys3d.node.mirrors.metadata import Metadata, newest_mirror, only_mirror
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.registry.codec import RowDamaged
 from mys3d.web import descriptors
@@ -82,10 +82,9 @@ def _once(on_ready: Ready | None) -> Ready | None:
 
 def _prepare(config: NodeConfig) -> None:
     """Give an empty directory its identity. Only here: a disk that vanishes later must not found a cluster."""
-    config = starting.choose(config).config
-    if rejoining.is_begun(config.data):
-        rejoining.finish(config)
-    founding.open_identity(config, MachineEntropy(), MachineClock())
+    if rejoining.is_begun(newest_mirror(config).data):
+        rejoining.finish(only_mirror(config))
+    founding.open_identity(starting.choose(config).config, MachineEntropy(), MachineClock())
 
 
 async def _live(config: NodeConfig, stop: trio.Event, on_ready: Ready | None) -> None:

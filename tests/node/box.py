@@ -28,6 +28,7 @@ class Box:
         self.root, self.disks = root, [root / f"d{number}" for number in range(1, count + 1)]
         self.places = [self.disks[0], *(disk / "blobs" / "mirror" for disk in self.disks[1:])]
         self.nodes: list[Node] = []
+        self._keepers: list[Keeper] = []
         self.config = replace(
             config,
             data=self.disks[0],
@@ -60,10 +61,15 @@ class Box:
         keeper = self.keeper()
         keeper.describe(self.places, survive, survive + 1, uses_home=True)
         keeper.record(tuple(map(keeper.place_of, self.places[: survive + 1])), {})
+        keeper.unlock()
         return keeper
 
     def keeper(self, **changes: object) -> Keeper:
+        """That of a new process; earlier ones have crashed."""
+        for earlier in self._keepers:
+            earlier.unlock()
         keeper = Keeper(starting.choose(replace(self.config, **changes)))
+        self._keepers.append(keeper)
         keeper.open()
         return keeper
 

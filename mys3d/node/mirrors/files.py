@@ -15,7 +15,7 @@ from mys3d.config.sources import IDENTITY_NAME, LOOPBACK_NAME
 from mys3d.consensus.mirrors import Place, empty_place
 from mys3d.durable import sync_folder, write_aside
 from mys3d.model.digest import digest_of
-from mys3d.node import founding, rebirth
+from mys3d.node import founding, rebirth, rejoining
 from mys3d.node.files import ALERTS_FILE, FILLING_FILE, NODE_FILE, SCRUB_FILE
 from mys3d.node.mirror_lists.finding import LIST_NAME
 
@@ -68,6 +68,13 @@ def write_all(place: Path, contents: Contents) -> None:
         write_aside(path, data)
 
 
+def write_new(place: Path, contents: Contents) -> None:
+    """The files of a mirror that has just been filled. Raises OSError."""
+    require_list(place)
+    _remove_unfinished(place)
+    write_all(place, contents)
+
+
 def require_list(place: Path) -> None:
     """Raises OSError when the disk is gone, or cannot be read."""
     (place / LIST_NAME).read_bytes()
@@ -76,9 +83,19 @@ def require_list(place: Path) -> None:
 def wipe(place: Path, mirror: Place) -> None:
     """Remove a mirror that is not current, with its keys. Its list and its audit log stay. Raises OSError."""
     write_all(place, dict.fromkeys(reversed(NAMES)))
+    _remove_unfinished(place)
     empty_place(mirror)
-    for path in (*rebirth.aside(place), *rebirth.quarantined(mirror.registry)):
+    former = mirror.registry.glob(rejoining.ASIDE_NAME)
+    for path in (*rebirth.aside(place), *rebirth.quarantined(mirror.registry), *former):
         shutil.rmtree(path)
+
+
+def _remove_unfinished(place: Path) -> None:
+    """The node went on elsewhere after an interrupted rejoin or recover: a later start must not finish that."""
+    for folder in (place / rejoining.FOLDER, place / founding.REFOUNDING_NAME):
+        if folder.exists():
+            shutil.rmtree(folder)
+            sync_folder(place)
 
 
 def _content(path: Path) -> bytes | None:

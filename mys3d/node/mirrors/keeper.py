@@ -23,11 +23,13 @@ from mys3d.blobs.volume import SCARCE
 from mys3d.consensus.mirror_snapshots import INSTALLING
 from mys3d.consensus.mirrors import Place
 from mys3d.durable import sync_folder, write_aside
+from mys3d.errors import Unavailable
 from mys3d.node import founding
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirror_lists.lists import FORMAT, Changes, MirrorList, Record, TooFewDisks
 from mys3d.node.mirrors import files
+from mys3d.node.mirrors.locks import Locks
 from mys3d.node.mirrors.starting import Start
 
 log = structlog.get_logger("mys3d.node")
@@ -47,15 +49,35 @@ class Keeper:
         self.failure: OSError | None = None  # the list could not be changed: the node must end
         self._start: Final = start
         self._lock: Final = threading.RLock()
+        self._places: Final = Locks()
         self._changes = Changes(self, None)
         self._new: set[str] = set()  # disks whose first list is not written yet
         self._audit = self.config.data
 
+    def lock(self) -> None:
+        """Keep other processes from the disks at hand, until `unlock`. Raises Unavailable: one was there first."""
+        records = {} if self._start.found is None else self._start.found.records
+
+        def has_changed(place: Path) -> bool:
+            self._places.take(place)
+            now = finding.read(place / finding.LIST_NAME)
+            return now is not None and now.newest.number > records[place].newest.number
+
+        self._places.want(records)
+        for place, result in zip(records, at_once([partial(has_changed, place) for place in records]), strict=True):
+            if result is True or isinstance(result, BlockingIOError):  # another error shows when the list is written
+                self.unlock()
+                raise Unavailable(f"another process runs on {place}: stop that one first")
+
+    def unlock(self) -> None:
+        self._places.want(())
+
     def open(self) -> None:
-        """Commit a list of the disks at hand, and give all mirrors the same files. Raises OSError."""
+        """Commit a list of the disks at hand, and give all mirrors the same files. Raises OSError, Unavailable."""
         start, found = self._start, self._start.found
         if found is None:
             return
+        self.lock()
         before, node = found.evidence.newest, finding.node_in(self.config.data)
         wanted = replace(before, node=node or before.node, home=str(self.config.named_data), number=0)
         if start.is_forced:
@@ -88,6 +110,7 @@ class Keeper:
         with self._lock, suppress(OSError):  # the last list stays valid
             if self.listed is not None:
                 self._commit(self.listed)
+        self.unlock()
 
     @property
     def places(self) -> list[Place]:
@@ -139,7 +162,7 @@ class Keeper:
                 raise OSError(errno.EIO, "the last mirror of the list has failed, so this node stops")
             self._keep(kept)
             if added:
-                self._keep([*self.current, *self._on_each(added, partial(files.write_all, contents=self._contents()))])
+                self._keep([*self.current, *self._on_each(added, partial(files.write_new, contents=self._contents()))])
 
     def keep_only(self, path: Path) -> None:
         """Give up the other mirrors, before journal, rows or identity are changed in this one. Raises OSError."""
@@ -193,8 +216,10 @@ class Keeper:
         def write(place: Path) -> None:
             if ids[place] not in self._new:
                 files.require_list(place)
+            self._places.take(place)
             write_aside(place / finding.LIST_NAME, finding.packed(Record(FORMAT, ids[place], committed, proposed)))
 
+        self._places.want(ids)
         doubted = [place for place in ids if place in self.troubles]
         written = self._on_each([place for place in ids if place not in doubted], write)
         written += self._on_each(doubted, write, limits.mirror_doubted_seconds)

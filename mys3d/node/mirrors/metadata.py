@@ -46,6 +46,7 @@ class Metadata:
     def open(self) -> None:
         """Raises StoreDamaged, Unavailable, OSError."""
         if self._start.is_forced:
+            self.keeper.lock()
             _give_up_vote(self.config, identities.load(self.config.data))
         self.keeper.open()
         identity = identities.load(self.config.data)
@@ -58,10 +59,13 @@ class Metadata:
         self.identity = replace(identity, directory=self.config.data, files=self.keeper)
 
     def close(self) -> None:
-        if self._is_open:
-            self._read_last, self._is_open = self._read_now(), False
-            self.mirrors.close()
-            self.keeper.close()
+        try:
+            if self._is_open:
+                self._read_last, self._is_open = self._read_now(), False
+                self.mirrors.close()
+                self.keeper.close()
+        finally:
+            self.keeper.unlock()
 
     def distrust(self, why: str) -> bool:
         """A damaged row has ended the node. True: its mirror is given up, and the next start reads another one."""
@@ -72,7 +76,11 @@ class Metadata:
         if self._is_open:
             self._read_last = self._read_now()
             self.mirrors.keep_only(self.mirrors.places[0], NOT_WANTED)
-        self.keeper.keep_only(self._read_last)
+        try:
+            self.keeper.keep_only(self._read_last)
+        finally:
+            if not self._is_open:
+                self.keeper.unlock()
         return self.config
 
     def _read_now(self) -> Path:
@@ -91,14 +99,30 @@ def _give_up_vote(config: NodeConfig, identity: Identity) -> None:
         rebirth.put_aside(config.data)
 
 
-def only_mirror(config: NodeConfig) -> NodeConfig:
-    """Give up all mirrors of a stopped node but the newest, before it gets another identity. Raises OSError.
-
-    The others would bring the former node back when this one is lost.
-    """
+def newest_mirror(config: NodeConfig) -> NodeConfig:
+    """The configuration with the newest mirror of a stopped node. Changes nothing. Raises Unavailable: it runs."""
     found = finding.find_for(config)
     if found is None or found.best is None:
         return config
     keeper = Keeper(starting.forced(config, found, found.best))
-    keeper.open()
+    keeper.lock()
+    keeper.unlock()
+    return keeper.config
+
+
+def only_mirror(config: NodeConfig) -> NodeConfig:
+    """Give up all mirrors of a stopped node but the newest, which may be stale. Raises OSError, Unavailable.
+
+    The others would bring the former node back when this one is lost. Call it only when the next identity is whole,
+    so that the former one cannot start from here.
+    """
+    found = finding.find_for(config)
+    if found is None or found.best is None:
+        (config.data / finding.LIST_NAME).unlink(missing_ok=True)  # it would name the lost mirrors of the former node
+        return config
+    keeper = Keeper(starting.forced(config, found, found.best))
+    try:
+        keeper.open()
+    finally:
+        keeper.unlock()
     return keeper.config

@@ -4,13 +4,18 @@ import shutil
 
 import pytest
 
-from mys3d.node import recovering
+from mys3d.errors import Unavailable
+from mys3d.node import recovering, refounding, rejoining, running
+from mys3d.node.joining import join_cluster
 from mys3d.node.mirror_lists import finding
+from mys3d.node.mirrors import files
 from mys3d.node.mirrors.metadata import only_mirror
 from mys3d.node.mirrors.starting import Unproven, choose
 from mys3d.node.world import MachineClock, MachineEntropy
+from mys3d.peers import identity as identities
 from mys3d.registry import keys
 from tests.node.box import until
+from tests.node.test_joining import UNREACHABLE
 
 
 def test_after_a_change_of_identity_the_other_mirrors_do_not_start(make_box) -> None:
@@ -77,3 +82,45 @@ async def test_a_damaged_row_that_a_duty_reads_costs_its_mirror_and_not_the_soun
     assert list(box.root.rglob("damaged-*")) == []
     async with box.running():
         assert await box.get("kept") == b"1"
+
+
+async def test_a_rejoin_that_fails_does_not_make_stale_disks_current(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    box.unplug(1)
+    box.keeper().close()
+    box.plug(1), box.unplug(2)
+    with pytest.raises(Unavailable, match=r"127\.0\.0\.1:1"):
+        await join_cluster(box.config, UNREACHABLE, is_rejoin=True)
+    with pytest.raises(Unproven):
+        choose(box.config)
+
+
+def test_a_recover_that_fails_gives_up_no_mirror(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1).close()
+    with pytest.raises(Unavailable):
+        recovering.recover(box.config, MachineClock(), MachineEntropy())
+    assert box.current() == box.places
+
+
+@pytest.mark.parametrize("lost", [(1,), (1, 3), (2,), (1, 2)])
+def test_a_node_that_was_admitted_again_starts_whichever_disks_it_has_lost(make_box, lost) -> None:
+    box = make_box(3)
+    box.with_lists(1).close()
+    box.unplug(*lost), box.lose_note()
+    place = finding.find_for(box.config).best or box.config.data
+    new = identities.create_cluster(rejoining.prepare(place), MachineEntropy(), MachineClock().now(), "h:1")
+    running._prepare(box.config)
+    assert identities.load(choose(box.config).config.data).node == new.node
+
+
+@pytest.mark.parametrize("folder", [rejoining.FOLDER, refounding.FOLDER])
+def test_an_identity_that_was_never_activated_does_not_outlast_its_mirror(make_box, folder) -> None:
+    box = make_box(3)
+    keeper = box.with_lists(1)
+    for place in box.places[1:]:
+        identities.create_cluster(place / folder, MachineEntropy(), MachineClock().now(), "h:1")
+    keeper.record((keeper.place_of(box.places[0]), keeper.place_of(box.places[2])), {})
+    files.wipe(box.places[1], keeper.place_of(box.places[1]))
+    assert list(box.root.rglob(folder)) == []
