@@ -319,7 +319,7 @@ def _new_id() -> str:
 
 def _is_removed(path: Path) -> bool:
     try:
-        path.unlink()
+        path.unlink(missing_ok=True)
         sync_folder(path.parent)
     except OSError:
         return False

@@ -1,12 +1,15 @@
 """The list and the small files of a running node."""
 
+import errno
 import math
 import shutil
 import threading
+from pathlib import Path
 
 import pytest
 
 from mys3d import limits
+from mys3d.durable import write_aside
 from mys3d.node import founding
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import files
@@ -111,3 +114,19 @@ def test_a_rotten_key_is_replaced_by_the_good_one(make_box, rotten, was_rotated)
     (box.places[rotten] / "cluster.key").write_bytes(bytes([good[0] ^ 1]) + good[1:])
     box.keeper()
     assert [(place / "cluster.key").read_bytes() for place in box.places] == [good, good]
+
+
+def test_a_full_system_disk_does_not_make_the_loss_of_a_disk_fatal(make_box, monkeypatch) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+
+    def write(path: Path, data: bytes) -> None:
+        if path.parent == box.config.state:
+            raise OSError(errno.ENOSPC, "no space left")
+        write_aside(path, data)
+
+    monkeypatch.setattr("mys3d.node.mirrors.keeper.write_aside", write)
+    keeper = box.keeper()
+    box.unplug(1)
+    keeper.write("credentials", b"new")
+    assert keeper.current == (box.places[1],)
