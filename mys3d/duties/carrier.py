@@ -61,8 +61,9 @@ class CarriedBodies:
 
     async def store(self) -> None:
         self._load()
-        if self._waiting and is_witness(self._ports):  # they are from before it joined
+        if self._waiting and not self._keeps_blobs():  # they are from before it joined
             self._waiting.clear()
+            self._has_all = is_witness(self._ports)  # else it may still need them, and reads their rows again
         bodies = list(self._waiting.values())
         for start in range(0, len(bodies), limits.commit_blobs_max):
             some = bodies[start : start + limits.commit_blobs_max]
@@ -77,10 +78,10 @@ class CarriedBodies:
 
     async def settle(self) -> None:
         registry, node = self._ports.registry, self._ports.node
-        stop = carried.queue(registry.view()).stop
+        stop = carried.queue(registry.view()).stop if self._keeps_blobs() else 0
         await self.store()
         found = carried.queue(registry.view())
-        is_news = stop > self._reported(found) and not is_witness(self._ports)
+        is_news = stop > self._reported(found)
         while is_news or carried.needed_from(registry.view(), found) > found.start:
             await registry.propose(ReportStored(node, stop))
             found, is_news = carried.queue(registry.view()), False
@@ -110,6 +111,11 @@ class CarriedBodies:
             return limits.carried_rest_seconds
         due_at = min(self._report_at, self._store_at if self._waiting else math.inf)
         return min(limits.carried_rest_seconds, due_at - self._ports.clock.monotonic())
+
+    def _keeps_blobs(self) -> bool:
+        """False on a witness, and on a node that has not applied its own join yet: it may be one."""
+        own = queries.member(self._ports.registry.view(), self._ports.node)
+        return own is not None and not own.is_witness
 
     def _reported(self, found: Queue) -> int:
         """The rows below this number need no report of this node."""

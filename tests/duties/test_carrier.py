@@ -15,7 +15,7 @@ from mys3d.model.digest import digest_of
 from mys3d.model.names import Epoch
 from mys3d.registry import carried, queries
 from mys3d.registry.commands import BeginLayout, ChangeSettings
-from tests.grid import Pieces
+from tests.grid import Pieces, add_node, join
 
 CAT = BlobRef(digest_of(b"a cat"), 5)
 
@@ -82,6 +82,18 @@ async def test_a_body_is_pushed_where_the_log_would_not_keep_the_promise(make_gr
     await grid[0].ports.registry.propose(settings)
     await put_small(grid[0].ports, Pieces(b"a cat"), frozenset(), finisher(grid))
     assert (len(grid.holders(CAT)), rows_count(grid)) == (3, 0)
+
+
+@pytest.mark.parametrize("is_witness", [False, True])
+async def test_a_node_stores_the_bodies_from_before_its_join_only_once_it_knows_that_it_is_no_witness(grid, is_witness):
+    add_node(grid, 3)
+    carrier = CarriedBodies(grid[3].ports)
+    await grid[3].ports.registry.barrier()
+    await carrier.settle()
+    assert (grid.holders(CAT), carried.queue(grid[0].ports.registry.view()).stored) == (set(), ())
+    await join(grid, 3, is_witness=is_witness)
+    await carrier.settle()
+    assert grid.holders(CAT) == (set() if is_witness else {3})
 
 
 async def test_nothing_is_carried_while_a_home_has_no_vote(make_grid):
