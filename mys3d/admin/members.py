@@ -181,7 +181,8 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
         )
     may_fail = losses_survived(meanwhile, {node: node for node in reports.answers})
     lacks = obstacles(meanwhile, frozenset())
-    stops = act is Act.PAUSE and (Trouble.VOTE_NEEDED in lacks or Trouble.SPACE_NEEDED in lacks)
+    has_only_copies = any(each.node == member.id for each in reports.single_copies)
+    stops = act is Act.PAUSE and (Trouble.VOTE_NEEDED in lacks or Trouble.SPACE_NEEDED in lacks or has_only_copies)
     return Departure(
         member.id,
         member.name,
@@ -303,5 +304,5 @@ def stop_verdict(reports: Reports, name: str) -> StopVerdict:
 
 def _only_the_second_copy_lacks(reports: Reports, member: Member, reasons: set[Trouble]) -> bool:
     """True when the other one of two machines would serve reads with the witness, and has room."""
-    has_room = bool(reports.resources.writable - {member.id})
+    has_room = bool(reports.resources.without(frozenset({member.id})).writable)
     return bool(reports.witnesses) and reports.copies_count == 2 and has_room and reasons == {Trouble.SPACE_NEEDED}

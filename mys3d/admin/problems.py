@@ -381,7 +381,9 @@ def _zones(reports: Reports) -> Iterator[Problem]:
         return
     storage = frozenset(member.id for member in members if member.is_storage() or member.is_excluded)
     voting = frozenset(reports.voters)
-    at_best = replace(reports.resources, voting=voting, writable=storage, cuts=frozenset(), partners=reports.pair)
+    at_best = replace(
+        reports.resources, voting=voting, writable=storage, cuts=frozenset(), partners=reports.pair, cramped=frozenset()
+    )
     for zone in zones:
         lost = frozenset[NodeId](member.id for member in members if member.zone == zone)
         reasons = obstacles(at_best, lost)

@@ -13,7 +13,7 @@ from itertools import combinations
 import trio
 
 from mys3d import limits
-from mys3d.admin.redundancy import redundancy_of
+from mys3d.admin.redundancy import redundancy_of, writable_count
 from mys3d.admin.tolerance import Nodes, Redundancy, Resources, Tolerance, tolerance
 from mys3d.admin.troubles import Trouble
 from mys3d.cluster_settings import ClusterSettings
@@ -81,6 +81,12 @@ class Reports:
         """The two machines, if each may acknowledge writes alone while the other is down. Else empty."""
         homes = self.layout.homes(Partition(0))
         return frozenset(() if single_machine.obstacle(self.members, homes, self.settings) else homes)
+
+    @cached_property
+    def partners(self) -> Nodes:
+        """Those of `pair` that a write at `node` needs. A machine writes alone only if it does not reach the other."""
+        reached = (self.answers[node].reaches or () for node in self.pair.intersection(self.answers))
+        return self.pair & self.connected.union(*reached)
 
     @cached_property
     def connected(self) -> Nodes:
@@ -167,15 +173,26 @@ class Reports:
     def redundancy(self) -> dict[NodeId, Redundancy]:
         hosts = {member.id: member.addresses.peers.rpartition(":")[0] for member in self.members}
         return {
-            node: redundancy_of(answer, hosts.get(node, node), self.disk_copies_count, self.settings.survive)
+            node: redundancy_of(
+                answer,
+                hosts.get(node, node),
+                self._copies_alone_count if self.partners == {node} else self.disk_copies_count,
+                self.settings.survive,
+            )
             for node, answer in self.answers.items()
         }
+
+    @property
+    def _copies_alone_count(self) -> int:
+        """On how many of its disks a machine keeps a blob that it acknowledges alone, if it has so many."""
+        return max(self.disk_copies_count, limits.single_machine_disks)
 
     @cached_property
     def resources(self) -> Resources:
         """During a layout change the old homes count: they keep and fetch every blob until it ends."""
         storage = {member.id for member in self.members if member.is_storage()}
         complete = (self.serving - self.unchecked - self.waiting).difference(self.lacking, self.differing)
+        answering = self.pair.intersection(self.answers)
         return Resources(
             voters_count=len(self.voters),
             voting=self.voters_up & self.serving,
@@ -185,7 +202,10 @@ class Reports:
             complete=complete.intersection(*([each.node] for each in self.single_copies)),
             cuts=self.cuts,
             skewed=self.skewed,
-            partners=self.pair & self.connected,
+            partners=self.partners,
+            cramped=frozenset(
+                node for node in answering if not writable_count(self.answers[node], self._copies_alone_count)
+            ),
         )
 
     @property

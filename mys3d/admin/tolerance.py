@@ -55,6 +55,7 @@ class Resources:
     cuts: frozenset[Nodes] = frozenset()  # pairs of running nodes that do not reach each other
     skewed: frozenset[Nodes] = frozenset()  # pairs whose clocks differ so much that one refuses writes of the other
     partners: Nodes = frozenset()  # the running ones of two machines, if one may write while the other is down
+    cramped: Nodes = frozenset()  # they have room on too few disks to write alone
 
     @property
     def majority(self) -> int:
@@ -66,10 +67,11 @@ class Resources:
         return len(self.partners) or self.write_quorum
 
     def without(self, lost: Nodes) -> "Resources":
+        refusing = self.cramped if len(self.partners - lost) == 1 else frozenset()
         return replace(
             self,
             voting=self.voting - lost,
-            writable=self.writable - lost,
+            writable=self.writable - lost - refusing,
             complete=self.complete - lost,
             cuts=frozenset(filter(lost.isdisjoint, self.cuts)),
             skewed=frozenset(filter(lost.isdisjoint, self.skewed)),
@@ -107,8 +109,8 @@ def tolerance(resources: Resources, zone_of: Mapping[NodeId, str], inside: Mappi
     votes = {node: each.metadata for node, each in inside.items()}
     blobs = {node: min(each.blobs, each.metadata) for node, each in inside.items()}
     writes = {node: min(each.writes, each.metadata) for node, each in inside.items()}
-    # A machine that loses only some of its disks may keep running without room, and then its partner cannot write.
-    jams = [writes[node] - 1 for node in resources.partners & resources.writable if len(inside[node].disks) > 1]
+    # A machine that has lost disks, even its only one, may keep running, and then its partner cannot write alone.
+    jams = [writes[node] - 1 for node in resources.partners & resources.writable]
     return Tolerance(
         nodes=losses_survived(resources, itself),
         zones=losses_survived(resources, zone_of),
@@ -178,7 +180,7 @@ def _spare_for_reads(resources: Resources, domain_of: Mapping[NodeId, str], vote
 
 
 def _spare_for_writes(resources: Resources, domain_of: Mapping[NodeId, str], costs: Costs) -> int:
-    may_shrink = bool(resources.partners) and resources.partners <= resources.writable
+    may_shrink = bool(resources.partners) and resources.partners <= resources.writable - resources.cramped
     return _spare(resources.writable, 1 if may_shrink else resources.writers_needed, domain_of, costs)
 
 

@@ -81,7 +81,7 @@ def test_one_of_two_machines_writes_alone_only_while_the_other_is_down():
         ([4, 4], 2, {}, Tolerance(0, 0, 1, 0, 1, 3, 2)),
         ([4, 1], 2, {}, Tolerance(0, 0, 0, 0, 1, 2, 1)),
         ([1, 1], 0, {"has_witness": True}, Tolerance(0, 0, 0, 1, 1, 1, 1)),
-        ([1, 1], 0, {"has_witness": True, "writes_alone": True}, Tolerance(1, 1, 1, 1, 1, 1, 1)),
+        ([1, 1], 0, {"has_witness": True, "writes_alone": True}, Tolerance(1, 1, 0, 1, 1, 1, 1)),
         ([1, 1], 0, {"has_witness": True, "writes_alone": True, "needs_all": True}, Tolerance(0, 0, 0, 1, 1, 1, 1)),
         ([1, 1], 0, {"writes_alone": True}, Tolerance(0, 0, 0, 0, 1, 1, 1)),
         ([1, 1, 1], 2, {}, Tolerance(1, 1, 1, 1, 2, 2, 2)),

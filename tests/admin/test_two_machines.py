@@ -10,9 +10,10 @@ from mys3d.admin.tolerance import planned_tolerance
 from mys3d.admin.troubles import Trouble
 from mys3d.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.model.problems import by_urgency
-from tests.reports import FULL, reports, witnessed
+from tests.reports import FULL, machine, reports, witnessed
 
 ALL = ClusterSettings(write_quorum=WriteQuorum.ALL)
+HALF_FULL = machine(2, full=[2])  # it has room for one copy, and not for the two of a write on one machine
 
 
 @pytest.mark.parametrize(
@@ -29,6 +30,14 @@ ALL = ClusterSettings(write_quorum=WriteQuorum.ALL)
         (witnessed(down=[2], n1=FULL), ["no-write-quorum", "node-down-lost", "disk-full-of-few"], [Trouble.FEW_TAKERS]),
         (witnessed(alone=True, n2=FULL), ["no-write-quorum", "disk-full-of-few"], [Trouble.FEW_TAKERS]),
         (witnessed(alone=True, down=[2]), ["node-down-lost"], [Trouble.AWAY]),
+        (
+            witnessed(alone=True, down=[2], n1=HALF_FULL),
+            ["no-write-quorum", "node-down-lost", "disk-full-of-few"],
+            [Trouble.FEW_TAKERS],
+        ),
+        (witnessed(alone=True, at=3, cuts=[(2, 3)]), ["no-write-quorum", "link-down"], [Trouble.FEW_TAKERS]),
+        (witnessed(at=3, cuts=[(2, 3)]), ["no-write-quorum", "link-down"], [Trouble.FEW_TAKERS]),
+        (witnessed(alone=True, cuts=[(1, 2)]), ["link-down"], [Trouble.CUT]),
         (
             witnessed(alone=True, down=[2], single=3),
             ["node-down-lost", "single-copies"],
@@ -49,7 +58,13 @@ def test_a_witness_gives_what_its_plan_said(alone):
         tolerance_of(witnessed(alone=alone)),
         planned_tolerance([1, 1], 0, has_witness=True, writes_alone=alone),
     )
-    assert (found.nodes, found.disks, found.nodes_for_reads) == (planned.nodes, planned.disks, 1) == (alone, alone, 1)
+    assert (found.nodes, found.disks, found.nodes_for_reads) == (planned.nodes, planned.disks, 1) == (alone, 0, 1)
+
+
+def test_a_machine_is_not_counted_on_to_write_alone_without_room_on_two_disks():
+    states = [witnessed(alone=True, n2=fields) for fields in (HALF_FULL, machine(3, full=[2]))]
+    assert [(tolerance_of(each).nodes, tolerance_of(each).nodes_for_reads) for each in states] == [(0, 1), (1, 1)]
+    assert troubles_of(states[0], problems_of(states[0], 0)) == ()
 
 
 def test_nothing_may_be_lost_while_writes_are_on_one_machine():
@@ -66,6 +81,8 @@ def test_nothing_may_be_lost_while_writes_are_on_one_machine():
         (witnessed(alone=True), "n1", []),
         (witnessed(alone=True, n2=FULL), "n1", [Trouble.SPACE_NEEDED]),
         (witnessed(alone=True, n2=FULL), "n2", []),
+        (witnessed(alone=True, n2=HALF_FULL), "n1", [Trouble.SPACE_NEEDED]),
+        (witnessed(alone=True, n2=HALF_FULL), "n2", []),
         (witnessed(alone=True, n2={"blobs_missing": 1}), "n1", [Trouble.OTHERS_LACK]),
         (witnessed(alone=True, down=[3]), "n2", [Trouble.VOTE_NEEDED]),
         (witnessed(down=[3]), "n2", [Trouble.VOTE_NEEDED, Trouble.SPACE_NEEDED]),

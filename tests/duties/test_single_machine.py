@@ -6,6 +6,8 @@ import pytest
 import trio
 
 from mys3d import limits
+from mys3d.admin.calls import Act, Depart
+from mys3d.admin.members import depart
 from mys3d.cluster_settings import SingleMachineWrites, WriteQuorum
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_small
@@ -147,6 +149,22 @@ async def test_machines_that_are_down_in_turn_keep_both_counts_and_lose_nothing(
         town.return_(A)
         await trio.sleep(3.0)
         assert town.grid.holders(first) == town.grid.holders(second) == {A, B} and counted(town) == {}
+
+
+async def test_the_plan_of_a_maintenance_says_that_requests_fail_without_the_only_copies(make_pair, autojump_clock):
+    async with make_pair() as town:
+        door = town.grid[B]
+
+        async def stops(number):
+            asked = Depart(Act.PAUSE, town.grid.ids[number], dry_run=True)
+            return (await depart(door.ports, door.missing, door.scrub, None, None, asked)).stops_requests
+
+        assert not await stops(A)
+        town.lose(B)
+        await town.put(town.grid[A], "alone")
+        town.return_(B)
+        town.grid.network.delay(town.grid.ids[B], town.grid.ids[A], 0.1)
+        assert await stops(A) and counted(town) == {A: 1}
 
 
 async def test_the_successor_of_a_lost_machine_fetches_what_was_written_alone(make_pair, autojump_clock):
