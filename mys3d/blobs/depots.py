@@ -98,7 +98,7 @@ class Depots:
                 self.each.append(self._depot(await trio.to_thread.run_sync(self._open_first, folder.path, data)))
             except (Absent, IndexLost, NoRoom) as error:
                 log.error("blobs.absent", folder=str(folder.path), why=str(error))
-                self._miss(folder.path, str(error))
+                self.miss(folder.path, str(error))
         present = {depot.directory.folder: depot.id for depot in self.each}
         try:
             await trio.to_thread.run_sync(self.roster.remember, present, list(self.absent))
@@ -163,12 +163,14 @@ class Depots:
         self.rearrange(0 if is_harmless else limits.disk_copies_max)  # it may bring the only copy of a blob
         self._notify()
 
-    async def take_out(self, depot: Depot, why: str) -> None:
-        """Close a directory. It is absent from then on."""
+    async def take_out(self, depot: Depot, why: str, *, is_leaving: bool = False) -> None:
+        """Close a directory. It is absent from then on, and reported as failed unless it `is_leaving`."""
         depot.directory.stop_serving(why)
-        self.lineup()
-        self.absent[depot.directory.folder] = replace(depot.usage(), offline=why)
+        self.absent[depot.directory.folder] = replace(
+            depot.usage(), offline="" if is_leaving else why, is_leaving=is_leaving
+        )
         self.each = [each for each in self.each if each is not depot]
+        self.lineup()
         await depot.close()
 
     def drop(self, path: Path) -> None:
@@ -177,9 +179,9 @@ class Depots:
         self._waiting.pop(path, None)
         self.rearrange()
 
-    def _miss(self, folder: Path, why: str) -> None:
+    def miss(self, folder: Path, why: str) -> None:
         known = self.absent.get(folder) or DirectoryUsage(str(folder), 0, 0, 0, 0, False)
-        self.absent[folder] = replace(known, offline=why)
+        self.absent[folder] = replace(known, offline=why, is_leaving=False)
 
     def lineup(self) -> Lineup:
         """The directories in service now. One may fail in any thread: the listeners hear of it here at the latest."""
@@ -261,7 +263,7 @@ class Depots:
         try:
             opened = await trio.to_thread.run_sync(self.open_directory, path, expected)
         except (Unavailable, OSError) as error:
-            self._miss(path, str(error))
+            self.miss(path, str(error))
             if not _is_lack_of_files(error):
                 del self._waiting[path]
             return

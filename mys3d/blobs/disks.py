@@ -188,12 +188,25 @@ class StoreDisks:
             if disks_count([each for each in lineup.serving if each is not depot]) < lineup.copies_count:
                 raise Unavailable(f"{folder} stays, because too few other disks are in service")
             with trio.CancelScope(shield=True):
-                await depots.take_out(depot, "it is empty, and its removal was not finished")
-                await self._save(partial(depots.roster.change, removed=folder))
-                await trio.to_thread.run_sync(_delete_files, folder)
-                depots.drop(folder)
+                await self._give_up(depot)
         log.info("blobs.removed", folder=str(folder))
         return True
+
+    async def _give_up(self, depot: Depot) -> None:
+        """It is reported as leaving until its disk may be unmounted. What could not be read stays for a rescue."""
+        depots, directory = self._depots, depot.directory
+        has_remains = directory.unreadable_count > 0 or bool(directory.index.volumes)  # of quarantined records
+        await depots.take_out(depot, "it is empty, and its removal was not finished", is_leaving=True)
+        try:
+            await self._save(partial(depots.roster.change, removed=directory.folder))
+        except Unavailable:
+            depots.miss(directory.folder, directory.failure)
+            raise
+        if has_remains:
+            log.warning("blobs.not_deleted", folder=str(directory.folder), why="it has damaged records or volumes")
+        else:
+            await trio.to_thread.run_sync(_delete_files, directory.folder)
+        depots.drop(directory.folder)
 
     def fail(self, path: str, why: str) -> None:
         for depot in self._depots.each:

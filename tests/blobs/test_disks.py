@@ -3,9 +3,12 @@
 import shutil
 
 import pytest
+import trio
 
+from mys3d.blobs.record import RECORDS_START
 from mys3d.errors import Reason, Rejected, Unavailable
-from tests.blobs.machine import Machine
+from mys3d.ports import DirectoryUsage
+from tests.blobs.machine import Machine, data_of, name_of
 
 COUNT = 16
 
@@ -91,3 +94,39 @@ async def test_a_change_that_cannot_be_saved_does_not_happen_and_can_be_repeated
         (machine.root / "data").mkdir()
         await blobs.disks.add(machine.path("b"))
         assert list(machine.states()) == ["a", "b"]
+
+
+@pytest.mark.parametrize("damage", ["record", "volume"])
+async def test_a_removal_deletes_nothing_that_could_not_be_copied(machine: Machine, damage: str) -> None:
+    volume = machine.folder("a") / "00000001.volume"
+    async with machine.started("a", 1) as blobs:
+        await machine.put(0)
+        if damage == "record":  # as a bad cable does it: the bytes on the disk may be right
+            machine.rot("a", 0)
+            await blobs.examine(name_of(0))
+    if damage == "volume":
+        volume.write_bytes(bytes(RECORDS_START) + volume.read_bytes()[RECORDS_START:])
+    async with machine.started("a", 1) as blobs:
+        await blobs.disks.replace(machine.path("a"), machine.path("b"))
+        assert await blobs.disks.finish_removal(str(machine.folder("a")))
+        assert (list(machine.states()), data_of(0)[1:] in volume.read_bytes()) == (["b"], True)
+
+
+async def test_a_directory_is_leaving_until_its_files_are_deleted(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    seen: list[DirectoryUsage] = []
+    async with machine.started("abc", 1) as blobs:
+
+        def look(_: object) -> None:
+            seen.append(trio.from_thread.run_sync(blobs.usage).directories[-1])
+
+        monkeypatch.setattr("mys3d.blobs.opening.delete_all", look)
+        for name in "ab":
+            await blobs.disks.remove(machine.path(name))
+        assert await blobs.disks.finish_removal(str(machine.folder("a")))
+        shutil.rmtree(machine.root / "data")
+        with pytest.raises(Unavailable, match="cannot be written"):
+            await blobs.disks.finish_removal(str(machine.folder("b")))
+        failed = blobs.usage().directories[-1]
+    assert [(each.is_leaving, bool(each.offline)) for each in (*seen, failed)] == [(True, False), (False, True)]
