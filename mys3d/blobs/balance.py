@@ -2,6 +2,7 @@
 
 Law: a copy is dropped only in a step without an await in which the wanted number of others are held, verified, on
 different disks and not leaving. Its touch is kept. Blobs move for balance only while every directory is in service.
+With too few disks no copy is surplus: directories may only seem to share a disk.
 """
 
 from collections.abc import Sequence
@@ -32,6 +33,7 @@ class _Room:
     lineup: Lineup
     roomy: Sequence[Depot]  # that take a copy which has no other place
     ample: Sequence[Depot]  # that also take one for balance
+    lacks_disks: bool
 
     def keepers(self, digest: Digest, holders: Sequence[Depot], count: int) -> list[Depot]:
         """Up to `count` directories that should hold a blob. No copy moves within its disk."""
@@ -72,7 +74,11 @@ class Balance:
         rooms = {depot: depot.room_bytes() - size for depot in lineup.serving}
         is_whole = len(lineup.serving) == len(self._depots.folders)  # else the blobs would soon move back
         ample = [d for d, room in rooms.items() if room >= d.size_bytes * limits.rebalance_room_percent // 100]
-        return _Room(lineup, [depot for depot, room in rooms.items() if room >= 0], ample if is_whole else ())
+        roomy = [depot for depot, room in rooms.items() if room >= 0]
+        return _Room(lineup, roomy, ample if is_whole else (), self._lacks_disks())
+
+    def _lacks_disks(self) -> bool:
+        return self._depots.lineup().disks_count < self._depots.copies_count
 
     async def copy(self, blobs: Sequence[BlobRef]) -> None:
         writer, room = self._writer, self._room()
@@ -146,7 +152,8 @@ class Balance:
         if any(places[depot].touch < newest for depot in kept):
             self._depots.touches.touch(digest, GcEpoch(newest))
         for depot in self._depots.lineup().serving:
-            if depot not in kept:
+            is_spared = depot in places and not depot.is_leaving and self._lacks_disks()
+            if depot not in kept and not is_spared:
                 depot.forget(digest)  # also a damaged record
 
 
@@ -167,6 +174,7 @@ def _misplaced(room: _Room, rows: dict[Depot, Rows]) -> list[Misplaced]:
             continue
         moving = sum(depot not in depots for depot in room.keepers(blob.digest, depots, wanted))
         moving = max(moving, wanted - disks_count([depot for depot in depots if not depot.is_leaving]))
-        if moving or len(depots) > wanted or blob.digest in damaged:
+        has_surplus = len(depots) > wanted and (not room.lacks_disks or any(depot.is_leaving for depot in depots))
+        if moving or has_surplus or blob.digest in damaged:
             found.append(Misplaced(blob, count, 0, moving))
     return found

@@ -48,6 +48,7 @@ class Machine:
         self.hanging: dict[str, threading.Event] = {}  # syncs wait for these
         self.waiting: set[str] = set()  # disks on which one does
         self.now = 0.0
+        self.disk_of: Callable[[Path], str] = lambda path: self._name_of(path)[:1] or "system"
         self.blobs: BlobStore
         (root / "data").mkdir(exist_ok=True)
 
@@ -66,7 +67,7 @@ class Machine:
             copies_count=copies_count,
             calls=DiskCalls(sync=self._sync),
             space=self._space,
-            disk_of=lambda path: self._name_of(path)[:1] or "system",
+            disk_of=self.disk_of,
             monotonic=lambda: self.now,
             **more,
         )

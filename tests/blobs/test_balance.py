@@ -6,6 +6,7 @@ import pytest
 import trio
 
 from mys3d.errors import Unavailable
+from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch
 from tests.blobs.machine import EPOCH, Machine, data_of, name_of, until
 
@@ -84,3 +85,18 @@ async def test_a_blob_that_is_being_put_does_not_count_as_lacking(machine: Machi
         await until(lambda: machine.holders(0))
         assert await machine.misplaced(1) == []
         machine.hanging["a"].set()
+
+
+async def test_no_copy_is_dropped_while_the_directories_seem_to_be_too_few_disks(machine: Machine) -> None:
+    async with machine.started("abc"):
+        await machine.fill(COUNT)
+    machine.disk_of = lambda _: "one"  # as in a sandbox that shows all volumes as one file system
+    async with machine.started("abc") as blobs:
+        assert await machine.misplaced(COUNT) == []
+        await blobs.disks.remove(machine.path("a"))
+        held = [[name for name in machine.holders(number) if name != "a"] for number in range(COUNT)]
+        await blobs.disks.tidy([BlobRef(name_of(number), len(data_of(number))) for number in range(COUNT)], EPOCH)
+        assert [machine.holders(number) for number in range(COUNT)] == held
+        blobs.disks.want(1, 1)
+        await machine.tidy(COUNT)
+        assert blobs.usage().blobs_count == COUNT
