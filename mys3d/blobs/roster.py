@@ -102,7 +102,7 @@ class Roster:
             if (point := devices.missing_mount(folder)) is not None:
                 raise Absent(f"nothing is mounted at {point}, where its disk belongs")
             return None
-        if data is not None and folder.is_relative_to(data) and not folder.exists():
+        if data is not None and _is_wiped(folder, data):
             return None
         raise Absent(f"it has no {identity.FILE}, but blobs were kept there: its disk is not mounted, or is empty")
 
@@ -160,6 +160,14 @@ class Roster:
         if stored != self._stored and self._files is not None:
             self._files.write(NAME, msgspec.json.format(msgspec.json.encode(stored)) + b"\n")
         self._stored = stored
+
+
+def _is_wiped(folder: Path, data: Path) -> bool:
+    """True if it vanished from the data directory, and not with a disk that was mounted in there. Raises OSError."""
+    if not folder.is_relative_to(data) or folder.exists() or devices.missing_mount(folder) is not None:
+        return False
+    around = devices.nearest_existing(folder)
+    return not around.parent.is_relative_to(data) or bool(os.listdir(around))
 
 
 def _load(files: Files) -> _Stored:

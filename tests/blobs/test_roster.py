@@ -102,3 +102,24 @@ def test_a_roster_of_a_later_format_is_refused(files: Folder) -> None:
     files.write(NAME, b'{"format": 3, "directories": {}}')
     with pytest.raises(Unavailable, match="format 3"):
         Roster(files)
+
+
+def test_an_empty_mount_point_within_the_data_directory_is_not_filled(files: Folder) -> None:
+    inner = files.path / "disk2" / "blobs"
+    roster = remembered(files, inner)
+    shutil.rmtree(inner)
+    with pytest.raises(Absent, match="not mounted"):
+        roster.expected(inner, [inner], files.path)
+    inner.parent.rmdir()
+    assert roster.expected(inner, [inner], files.path) is None
+
+
+def test_a_mount_point_of_fstab_within_the_data_directory_is_not_made(
+    files: Folder, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    inner = files.path / "blobs"
+    roster = remembered(files, inner)
+    shutil.rmtree(inner)
+    monkeypatch.setattr(devices, "missing_mount", lambda _: inner)
+    with pytest.raises(Absent, match="not mounted"):
+        roster.expected(inner, [inner], files.path)
