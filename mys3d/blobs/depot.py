@@ -117,11 +117,11 @@ class Depot:
         for scope in self._waits:
             scope.cancel()
 
-    async def probe(self) -> None:
+    async def probe(self, reads: bool) -> None:
         self.is_probed = True
         try:
             with contextlib.suppress(Unavailable):  # it was closed, or hangs
-                await self._in_thread(self._timed, self.directory.probe, is_read=True)
+                await self._in_thread(self._timed, self.directory.probe, reads, is_read=True)
         finally:
             self.is_probed = False
 

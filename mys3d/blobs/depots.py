@@ -282,11 +282,13 @@ class Depots:
                     is_watched = count * limits.disk_probe_seconds >= limits.disk_hung_seconds / 2
                     if is_watched and depot.stalled_seconds() >= limits.disk_hung_seconds:
                         depot.directory.take_offline(f"its disk did not answer for {limits.disk_hung_seconds:.0f} s")
+                # An idle disk may hang just as well, so it has to show that it answers.
+                reads = any(depot.stalled_seconds() >= limits.disk_hung_seconds / 2 for depot in looks)
                 for depot in self.each:
                     if depot.offline is not None:
                         depot.abandon_stalled_calls()
                     elif not depot.is_probed:
-                        nursery.start_soon(depot.probe)
+                        nursery.start_soon(depot.probe, reads)
 
     def _hangs_alone(self, depot: Depot) -> bool:
         others = (each for each in self.lineup().serving if each.disk != depot.disk)

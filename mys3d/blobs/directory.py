@@ -339,14 +339,18 @@ class Directory:
             self.take_offline(f"reading its free space: {error}")
             return Space(0, 0)
 
-    def probe(self) -> None:
+    def probe(self, reads: bool = False) -> None:
         """Go offline if the directory is gone, or its file system was shut down or made read-only.
 
-        Opening a file that is open already needs no access to the disk, so an idle one sleeps on.
+        Opening a file that is open already needs no access to the disk, so an idle one sleeps on, unless it `reads`.
         """
         try:
             self._check_present()
             os.close(os.open(self._identity_path, os.O_RDWR | os.O_CLOEXEC))
+            if reads:
+                if hasattr(os, "posix_fadvise"):
+                    os.posix_fadvise(self.identity.lock_fd, 0, 0, os.POSIX_FADV_DONTNEED)
+                os.pread(self.identity.lock_fd, 1, 0)
         except OSError as error:
             if error.errno not in (*volume.SCARCE, *volume.FULL, errno.EACCES, errno.EPERM):  # these prove nothing
                 self.take_offline(str(error))

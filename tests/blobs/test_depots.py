@@ -1,5 +1,6 @@
 """Directories that are gone, wrong or hang, at the start and later."""
 
+import os
 import shutil
 import threading
 
@@ -90,3 +91,31 @@ async def test_room_counts_the_copies_the_reserve_for_mirrors_and_the_capacity(m
         assert room_bytes(blobs.usage()) == 3 * (300 * MIB - reserve_bytes(512 * MIB, True)) // 2
     async with machine.started("abc", capacity_bytes=20 * MIB) as blobs:
         assert room_bytes(blobs.usage()) == 10 * MIB
+
+
+async def test_an_idle_disk_has_to_answer_before_another_one_counts_as_hanging_alone(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Both hang, as behind a controller that is being reset, but only one of them has been asked."""
+    resumed, reading, pread = threading.Event(), set[int](), os.pread
+
+    def hang(fd: int, size: int, offset: int) -> bytes:
+        reading.add(fd)
+        resumed.wait()
+        return pread(fd, size, offset)
+
+    monkeypatch.setattr(limits, "disk_hung_seconds", 0.1)
+    async with machine.started("ab", 1) as blobs, trio.open_nursery() as nursery:
+        await machine.put(1)
+        machine.hanging["all"], asked = resumed, machine.depot(machine.holders(1)[0])
+        asked._reader.nowait = False
+        monkeypatch.setattr(asked._reader, "read_waiting", lambda *_: hang(asked.directory.identity.lock_fd, 0, 0))
+        monkeypatch.setattr(os, "pread", hang)
+        nursery.start_soon(machine.read, 1)
+        await until(lambda: reading)
+        machine.now += limits.disk_stalled_seconds
+        nursery.start_soon(blobs.maintain)
+        await until(lambda: len(reading) == 2 or asked.offline)
+        machine.now += limits.disk_stalled_seconds
+        assert (asked.offline, any(map(blobs._depots._hangs_alone, blobs.depots))) == (None, False)
+        nursery.cancel_scope.cancel()
