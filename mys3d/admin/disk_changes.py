@@ -119,7 +119,7 @@ async def replace_disk(
         change = _return_of_data(reports, configured.data, use_data_directory, is_same=is_same)
         await _refuse_system_disk(configured.data, request.force)
     else:
-        change = await _replacement(ports, old, request.new_path or old.path, request.force)
+        change = await _replacement(ports, reports, old, request.new_path or old.path, request.force)
         change = _with_failed_data(reports, configured.data, use_data_directory, change)
     return await _carry_out(ports, reports, configured, change, request.dry_run)
 
@@ -179,7 +179,7 @@ def _refuse_twins(changes: Sequence[_Change], insists: bool) -> None:
             raise Rejected(Reason.DISKS_UNFIT, f"{other.path} and {last.path} are on the same disk: {_FORCE}")
 
 
-async def _replacement(ports: Ports, old: DirectoryUsage, new_path: str, insists: bool) -> _Change:
+async def _replacement(ports: Ports, reports: Reports, old: DirectoryUsage, new_path: str, insists: bool) -> _Change:
     is_same = await _leads_to(new_path, _names_of(old.path))
     if is_same and not old.offline:
         advice = f"mount the new disk elsewhere, and name that too: mys3d disk replace {shlex.quote(old.path)} NEW"
@@ -194,7 +194,8 @@ async def _replacement(ports: Ports, old: DirectoryUsage, new_path: str, insists
     else:
         action = f"{new.path} is added, and everything is moved off {old.path}; then that may be unmounted"
     begin = partial(ports.disks.replace, old.path, path, insists=insists)
-    return _Change(action, begin, [_usage_of(new)], old, _doubts(new, insists))
+    given_up = _only_copies(reports, old) if old.offline and not new.is_back else ()
+    return _Change(action, begin, [_usage_of(new)], old, [*given_up, *_doubts(new, insists)])
 
 
 def _removal(ports: Ports, reports: Reports, old: DirectoryUsage) -> _Change:

@@ -29,7 +29,8 @@ def vet(depots: Depots, given: Path, replaced: Path | None) -> NewDisk:
     disk, space = depots.hardware.disk_of(folder), depots.world.space(devices.nearest_existing(folder))
     found = _directory_in(depots, folder, replaced)
     if found is not None and (depots.roster.path_of(found) is not None or depots.roster.was_removed(found)):
-        return NewDisk(str(folder), disk, space.size_bytes, max(0, space.disk_room_bytes))
+        is_back = replaced is not None and depots.roster.id_at(replaced) == found
+        return NewDisk(str(folder), disk, space.size_bytes, max(0, space.disk_room_bytes), is_back=is_back)
     if found is None:
         _refuse_content(folder)
         if folder != replaced and depots.roster.removed_at(folder) is None:

@@ -26,6 +26,7 @@ class NewDisk:
     size_bytes: int
     room_bytes: int
     doubts: tuple[str, ...] = ()  # why it is refused unless the operator insists
+    is_back: bool = False  # it is the directory that it replaces, with its blobs
 
 
 class Misplaced(NamedTuple):

@@ -183,3 +183,14 @@ async def test_the_data_directory_is_given_up_with_its_failed_disk(operating):
         plan = await operator.do(calls.RemoveDisk(disks.path("a")), data=disks.path("a"))
         assert "name a remaining disk" in plan.notes[-1]
         assert (list(disks.states()), operator.uses, operator.copies()) == (["b", "c"], [False], {2})
+
+
+async def test_every_plan_that_gives_up_the_only_copies_says_so(operating):
+    async with operating("ab", 0) as (operator, disks):
+        old = disks.path("a")
+        assert "unreadable" not in str((await operator(calls.ReplaceDisk(old, disks.path("c")))).notes)
+        disks.blobs.disks.fail(old, "for the test")
+        assert "unreadable" not in str((await operator(calls.ReplaceDisk(old))).notes), "it is back"
+        shutil.rmtree(disks.folder("a"))
+        for request in (calls.RemoveDisk(old), calls.ReplaceDisk(old), calls.ReplaceDisk(old, disks.path("c"))):
+            assert "stay unreadable" in (await operator(request)).notes[0]
