@@ -42,6 +42,7 @@ class Hardware:
     calls: DiskCalls
     space: Callable[[Path], Space]
     disk_of: Callable[[Path], str]
+    other_node_at: Callable[[Path], str]  # the id of another node whose metadata is in or around a directory
     monotonic: Callable[[], float]
     volumes_open_max: int
     capacity_bytes: int | None  # how much all directories together may hold; None: as much as fits on their disks

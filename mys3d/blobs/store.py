@@ -56,6 +56,7 @@ class BlobStore:
         calls: DiskCalls | None = None,
         space: Callable[[Path], Space] = measure,
         disk_of: Callable[[Path], str] | None = None,
+        other_node_at: Callable[[Path], str] = lambda _: "",
         monotonic: Callable[[], float] = time.monotonic,
         volumes_open_max: int = limits.volumes_open_max,
         capacity_bytes: int | None = None,
@@ -67,7 +68,13 @@ class BlobStore:
         hold, with all copies. None: as much as fits on their disks.
         """
         hardware = Hardware(
-            calls or DiskCalls(), space, disk_of or devices.disk_of, monotonic, volumes_open_max, capacity_bytes
+            calls or DiskCalls(),
+            space,
+            disk_of or devices.disk_of,
+            other_node_at,
+            monotonic,
+            volumes_open_max,
+            capacity_bytes,
         )
         self._folders, self._roster, self._data = tuple(folders), roster, data
         self._depots = Depots(cluster_id, hardware, copies_count, mirrors_count)

@@ -18,7 +18,7 @@ from mys3d.errors import Reason, Rejected
 from mys3d.ports import NewDisk
 
 _ROOT: Final = Path("/")
-_HARMLESS: Final = (".", "lost+found", "mirror", identity.FILE + ".new")  # beginnings of names that are no content
+_HARMLESS: Final = ("lost+found", "mirror", identity.FILE + ".new")  # names that are no content, as are hidden ones
 _NAMED_MAX: Final = 3  # entries in a message
 
 
@@ -75,6 +75,8 @@ def _directory_in(depots: Depots, folder: Path, replaced: Path | None) -> bytes 
         raise _refusal(f"{folder / identity.FILE} is damaged or unreadable: empty the directory first")
     if cluster != depots.world.cluster_id:
         raise _refusal(f"{folder} belongs to cluster {cluster.hex()}, this is {depots.world.cluster_id.hex()}")
+    if other := depots.hardware.other_node_at(folder):
+        raise _refusal(f"{folder} belongs to the node {other} of this cluster: empty the disk first")
     home = depots.roster.path_of(found)
     is_open = any(depot.id == found and depot.offline is None for depot in depots.each)
     if is_open or home not in (None, replaced):
@@ -88,7 +90,7 @@ def _refuse_content(folder: Path, *allowed: str) -> None:
         return
     if not folder.is_dir():
         raise _refusal(f"{folder} is not a directory")
-    names = [name for name in sorted(os.listdir(folder)) if name not in allowed and not name.startswith(_HARMLESS)]
+    names = [name for name in sorted(os.listdir(folder)) if name not in (*allowed, *_HARMLESS) and name[0] != "."]
     if names:
         found = ", ".join(names[:_NAMED_MAX]) + (", ..." if len(names) > _NAMED_MAX else "")
         raise _refusal(f"{folder} is not empty ({found}): name an empty directory")

@@ -25,6 +25,7 @@ from mys3d.errors import Unavailable
 from mys3d.node import founding, rebirth, rejoining
 from mys3d.node.life import Node, Ready, Restarting, RunningNode
 from mys3d.node.logs import set_up_logging
+from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.metadata import Metadata, newest_mirror, only_mirror
 from mys3d.node.world import MachineClock, MachineEntropy
@@ -142,6 +143,7 @@ def _blobs_of(metadata: Metadata) -> BlobStore:
         copies_count=1 if listed is None else listed.copies_count,
         mirrors_count=1 if listed is None else len(listed.mirrors),
         space=measure_beside([config.data, config.registry_path]),
+        other_node_at=partial(finding.other_node_at, metadata.identity.node),
         volumes_open_max=descriptors.volumes(),
         capacity_bytes=config.capacity_bytes,
     )

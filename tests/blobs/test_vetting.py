@@ -70,3 +70,10 @@ async def test_a_path_whose_disk_hangs_is_not_waited_for(machine: Machine, monke
         monkeypatch.setattr("mys3d.blobs.disks.vet", lambda *_: machine.hanging["b"].wait())
         with pytest.raises(Unavailable, match="does not answer"):
             await blobs.disks.add(machine.path("b"))
+
+
+async def test_a_name_that_only_begins_like_a_harmless_one_is_content(machine: Machine) -> None:
+    async with machine.started("a") as blobs:
+        (Path(machine.path("b")) / "mirror-of-debian").mkdir(parents=True)
+        with pytest.raises(Rejected, match="not empty"):
+            await blobs.disks.add(machine.path("b"))

@@ -151,6 +151,13 @@ def node_in(place: Path) -> str:
         return ""
 
 
+def other_node_at(own: str, folder: Path) -> str:
+    """The id of another node that has its list in a directory for blobs, or its identity beside it. Empty: none."""
+    record = read(folder / FOLDER / LIST_NAME)
+    found = node_in(folder.parent) if record is None else record.newest.node
+    return "" if found == own else found
+
+
 def packed(record: Record) -> bytes:
     """One line of JSON, and one with its digest."""
     text = msgspec.json.encode(record)

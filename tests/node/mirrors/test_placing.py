@@ -3,9 +3,12 @@
 from dataclasses import replace
 from pathlib import Path
 
+import msgspec
 import pytest
 
-from mys3d.errors import Unavailable
+from mys3d.blobs import identity
+from mys3d.errors import Rejected, Unavailable
+from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.placing import Site, chosen
 from mys3d.registry.commands import ChangeSettings
 from tests.node.box import until
@@ -116,3 +119,19 @@ async def test_a_data_directory_on_its_own_disk_is_filled_again_only_when_it_was
             lambda: {Path(each.path) for each in node.ports.mirrors().each} == current(node) == set(box.places[1:])
         )
         assert await box.get("kept") == b"1"
+
+
+async def test_a_disk_of_another_node_of_the_cluster_is_refused_even_if_the_operator_insists(make_box) -> None:
+    box = make_box(2)
+    async with box.running() as node:
+        record = finding.read(box.places[1] / finding.LIST_NAME)
+        foreign = msgspec.structs.replace(record.newest, node="other")
+        for name in ("d3", "d4"):
+            (box.root / name / "blobs" / "mirror").mkdir(parents=True)
+            identity.claim(box.root / name / "blobs", identity.cluster_of(box.disks[0] / "blobs")).release()
+        listed = finding.packed(msgspec.structs.replace(record, committed=foreign, proposed=None))
+        (box.root / "d3" / "blobs" / "mirror" / finding.LIST_NAME).write_bytes(listed)
+        (box.root / "d4" / "identity").write_text('{"node": "other"}')
+        for name in ("d3", "d4"):
+            with pytest.raises(Rejected, match="belongs to the node other"):
+                await node.ports.disks.add(str(box.root / name), insists=True)
