@@ -208,7 +208,7 @@ class Directory:
             rest = list(blobs)
             while rest:
                 rows = self._append(rest)
-                self._check_present(volume.path_of(self.folder, rows[0][1].volume))
+                self._check_present(self._volumes[rows[0][1].volume].path)
                 self._bury(self.index.add(rows, self._position()))
                 rest = rest[len(rows) :]
 

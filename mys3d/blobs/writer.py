@@ -15,7 +15,7 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs.depot import Depot
-from mys3d.blobs.depots import Depots
+from mys3d.blobs.depots import Depots, Lineup
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.index import Place
 from mys3d.blobs.record import record_bytes
@@ -80,7 +80,7 @@ class Writer:
     def wanted(self, disks_min: int = 1) -> int:
         """On how many disks a blob has to be now."""
         lineup = self._depots.lineup()
-        return max(lineup.copies_count, min(disks_min, lineup.disks_count))
+        return lineup.copies_count if disks_min == 1 else max(lineup.copies_count, min(disks_min, lineup.disks_count))
 
     def patience_seconds(self) -> float:
         """How long a read waits for one disk before it tries another."""
@@ -88,26 +88,29 @@ class Writer:
 
     @contextmanager
     def reserving(self, digests: Sequence[Digest]) -> Iterator[None]:
-        for digest in digests:
-            self.busy[digest] = self.busy.get(digest, 0) + 1
+        self._reserve(digests, 1)
         try:
             yield
         finally:
-            for digest in digests:
-                if (count := self.busy.pop(digest)) > 1:
-                    self.busy[digest] = count - 1
+            self._reserve(digests, -1)
+
+    def _reserve(self, digests: Sequence[Digest], change: int) -> None:
+        for digest in digests:
+            if count := self.busy.pop(digest, 0) + change:
+                self.busy[digest] = count
 
     @contextmanager
     def requesting(self, digests: Sequence[Digest]) -> Iterator[None]:
         """Reserve blobs for a request. Comparisons leave them out meanwhile, so this answers for their copies."""
         suspicions_count, has_failed = self._depots.suspicions_count, True
         self.note_change(digests)
+        self._reserve(digests, 1)
         try:
-            with self.reserving(digests):
-                yield
+            yield
             has_failed = False
         finally:
-            if self.wanted() > 1 and (has_failed or suspicions_count != self._depots.suspicions_count):
+            self._reserve(digests, -1)
+            if (has_failed or suspicions_count != self._depots.suspicions_count) and self.wanted() > 1:
                 for digest in filter(self._may_lack_copies, digests):
                     self._depots.suspect(partition_of(digest), limits.disk_copies_max)
 
@@ -180,8 +183,8 @@ class Writer:
 
     async def write(self, jobs: Sequence[Job]) -> None:
         """Make the lacking copies. Raises Unavailable: some may have been made."""
-        pending = self.unfinished(jobs)
         if len(self._depots.each) == 1 and (alone := self._depots.each[0]).offline is None:
+            pending = self.unfinished(jobs)
             self._touch_joined(alone, pending)
             await alone.write(*[job.blob for job in pending])
             for job in pending:
@@ -222,6 +225,9 @@ class Writer:
         """The writes to begin now. One that has stalled is not counted on, but goes on."""
         lineup = self._depots.lineup()
         stalled = [depot for depot in lineup.serving if depot.is_stalled()]
+        if len(jobs) == 1 and not stalled and (depots := self._first_choice(jobs[0], lineup)):
+            jobs[0].running += depots
+            return {depot: [jobs[0]] for depot in depots}
         counts = {disks_min: self.wanted(disks_min) for disks_min in {job.disks_min for job in jobs}}
         takers = {disks_min: lineup.takers(count) for disks_min, count in counts.items()}
         shares: dict[Depot, list[Job]] = {}
@@ -236,6 +242,13 @@ class Writer:
                 job.running.append(depot)
                 shares.setdefault(depot, []).append(job)
         return shares
+
+    def _first_choice(self, job: Job, lineup: Lineup) -> list[Depot]:
+        """A shortcut for the usual put, whose first disks all take it. Empty: this is not one."""
+        if job.done or job.running or job.refused or job.targets is not None:
+            return []
+        first = lineup.order(job.blob.digest)[: self.wanted(job.disks_min)]
+        return first if disks_count([depot for depot in first if not depot.is_leaving]) == len(first) else []
 
     def _touch_joined(self, depot: Depot, jobs: Sequence[Job]) -> None:
         for job in jobs:
