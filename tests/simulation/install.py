@@ -174,6 +174,7 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         for name, value in LIMITS.items():
             patches.set(limits, name, value)
         patches.set(trio.to_thread, "run_sync", threads.run_sync)
+        patches.set(trio.lowlevel, "current_trio_token", threads.Token)
         patches.set(Index, "forget", _told_of(Index.forget))
         for holder, name, wrap in PROMISING:
             patches.set(holder, name, wrap(getattr(holder, name)))

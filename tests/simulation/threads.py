@@ -6,6 +6,7 @@ crash finds it done or not.
 """
 
 import contextlib
+import contextvars
 import queue
 import threading
 import time
@@ -165,6 +166,24 @@ async def _do_jobs(host: Host, jobs: parking.Jobs) -> None:
     HERE.set(host)
     with trio.CancelScope(shield=True), contextlib.suppress(PowerCut):
         await _run(host, run)
+
+
+class Token:
+    """`trio.lowlevel.TrioToken`: what a thread has handed to the loop is lost with its process."""
+
+    _real = staticmethod(trio.lowlevel.current_trio_token)
+
+    def __init__(self) -> None:
+        self._token, self._context = self._real(), contextvars.copy_context()
+        self._host = HERE.get()
+        self._life = self._host.disk.life
+
+    def run_sync_soon(self, function: Callable[..., None], *arguments: object) -> None:
+        def run() -> None:
+            if self._host.disk.is_on and self._host.disk.life == self._life:
+                self._context.run(function, *arguments)
+
+        self._token.run_sync_soon(run)
 
 
 class SimulatedTime:
