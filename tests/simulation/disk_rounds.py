@@ -257,12 +257,13 @@ class Round:
                 for name, drive in stale.items():
                     drive.recover()
                     system.mount(name, drive)
-                if not await machine.refuses_to_start():
-                    raise self._operator.give_up(f"it starts from the stale disks {' '.join(stale)} alone")
+                is_refused = await machine.refuses_to_start()
                 for name in stale:
                     system.unmount(name)
                 for name, drive in others.items():
                     system.mount(name, drive)
+        if not is_refused:
+            raise self._operator.give_up(f"it starts from the stale disks {' '.join(stale)} alone")
         self._count("stale starts refused")
 
     async def _expect_protection(self, survive: int | None = None) -> None:

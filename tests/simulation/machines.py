@@ -20,7 +20,9 @@ from mys3d.consensus.segments import JournalDamaged
 from mys3d.errors import Unavailable
 from mys3d.model.digest import DIGEST_BYTES, Digest, digest_of
 from mys3d.node import running
-from mys3d.node.mirrors.starting import Unproven
+from mys3d.node.known_directories import doubt_of
+from mys3d.node.mirrors.starting import Unproven, choose
+from mys3d.peers import identity as identities
 from mys3d.placement import copies_per_node, default_survive, mirrors_per_node, replicas_of
 from mys3d.registry import queries
 from tests.simulation.drives import LIST_AREA, Drive, SystemDisk
@@ -113,8 +115,16 @@ class Machine(SimulatedNode):
         return (*self.config.blobs, *added)
 
     async def _start(self) -> None:
+        if self.is_refusal_due:
+            await trio.to_thread.run_sync(self._refuse_beginning)
         await trio.to_thread.run_sync(running._prepare, self.config)
         await super()._run()
+
+    def _refuse_beginning(self) -> None:
+        """What the command checks before it runs a node."""
+        config = choose(self.config).config
+        if not identities.exists(config.data) and (doubt := doubt_of(config)) is not None:
+            raise Unavailable(doubt.why)
 
     async def refuses_to_start(self) -> bool:
         """Try once. The node is down, and no one else starts it."""
