@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.nodes import IDENTITY_NAME, other_node
+from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import echo
 from mys3d.config import (
     ConfigurationInvalid,
@@ -104,9 +104,20 @@ def data_directory(flag: str | None) -> Path:
     named = flag or os.environ.get("MYS3D_DATA")
     if named:
         state = os.environ.get("MYS3D_STATE")
-        return finding.best_place(Path(named).expanduser().absolute(), Path(state) if state else state_directory())
+        return _place_of(Path(named).expanduser().absolute(), Path(state) if state else state_directory())
     config = config_of({})
     return _data_in_image(config) if "MYS3D_DEFAULT_DATA" in os.environ else config.data
+
+
+def _place_of(disk: Path, state: Path | None) -> Path:
+    """A disk that is not mounted, or whose node has no mirrors, leads to its node only through the machine's notes."""
+    place = finding.best_place(disk, state)
+    if state is None or finding.node_in(place) or is_dev_directory(place):
+        return place
+    from mys3d.node.known_directories import owner_of
+
+    owner = owner_of(disk, state)
+    return place if owner is None else finding.best_place(owner, state)
 
 
 def _data_in_image(config: NodeConfig) -> Path:

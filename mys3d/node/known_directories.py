@@ -13,9 +13,11 @@ import msgspec
 import structlog
 
 from mys3d import limits
+from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
 from mys3d.devices import missing_mount, mount_of
-from mys3d.durable import write_aside
+from mys3d.durable import Folder, write_aside
+from mys3d.errors import Unavailable
 from mys3d.node.mirror_lists import finding
 from mys3d.peers import identity as identities
 
@@ -68,6 +70,9 @@ def doubt_of(config: NodeConfig) -> Doubt | None:
     if config.remembered:  # options were given that the command would lack
         otherwise = "to begin a new cluster there all the same, add --new-cluster to this command"
     missing, note = missing_disk(config), _read(_path_of(config.state, data))
+    if note is None and (owner := owner_of(data, config.state)) is not None:
+        why = f"{config.data} is the place of a disk of the node in {owner}"
+        return Doubt(why, f"start that one: mys3d start {_option(owner)}", otherwise)
     if missing is not None:
         why = f"{config.data} holds no node, and nothing is mounted at {missing}, where its disk belongs"
         return Doubt(why, f"mount the disk at {missing} and start again", otherwise)
@@ -91,6 +96,17 @@ def nodes_here(config: NodeConfig) -> list[Path]:
     notes = [] if config.state is None else _notes(config.state)
     places = [finding.best_place(Path(note.data), config.state) for note in notes]
     return [place for place in places if finding.node_in(place)]
+
+
+def owner_of(disk: Path, state: Path) -> Path | None:
+    """The data directory of the node of this machine that keeps blobs at `disk`, mounted or not. None: no node."""
+    for data in (Path(note.data) for note in _notes(state)):
+        try:
+            if Roster(Folder(finding.best_place(data, state))).knows(disk):
+                return data
+        except Unavailable:  # the start of that node reports it
+            continue
+    return None
 
 
 def missing_disk(config: NodeConfig) -> Path | None:

@@ -7,7 +7,10 @@ import pytest
 from structlog.testing import capture_logs
 
 from mys3d import limits
+from mys3d.blobs.roster import Roster
+from mys3d.cli.configuration import data_directory
 from mys3d.config import NodeConfig
+from mys3d.durable import Folder
 from mys3d.node import founding, known_directories
 from mys3d.node.known_directories import Doubt, doubt_of, missing_disk
 from mys3d.node.world import MachineClock, MachineEntropy
@@ -111,3 +114,16 @@ def test_notes_of_nodes_that_are_gone_are_forgotten_first(
     begin(noted("last"))
     names = sorted(note.name for note in known_directories._notes(tmp_path / "state"))
     assert names == ["kept", "last"]
+
+
+def test_the_place_of_a_further_disk_leads_to_its_node_and_founds_no_cluster(
+    noted: Build, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    begin(noted())
+    disk = tmp_path / "disk 2"
+    Roster(Folder(noted().data)).remember({disk / "blobs": b"\x02"}, [])
+    assert doubt(noted("n2", data=disk)).remedy == f"start that one: mys3d start --data {noted().data}"
+    assert doubt_of(noted("n2", data=tmp_path / "disk 3")) is None
+    monkeypatch.setenv("MYS3D_STATE", str(tmp_path / "state"))
+    assert data_directory(str(disk)) == noted().data
+    assert data_directory(str(tmp_path / "disk 3")) == tmp_path / "disk 3"
