@@ -5,6 +5,8 @@ again: it is out of service, and the others continue. Listeners hear of a loss b
 """
 
 import contextlib
+import os
+import shlex
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -31,6 +33,8 @@ from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.ports import DirectoryUsage, DiskUsage
 from mys3d.ports.disks import Suspicion
+
+_ROSTER_UNWRITABLE: Final = "the list of this node's directories cannot be written"
 
 log = structlog.get_logger("mys3d.blobs")
 
@@ -100,11 +104,12 @@ class Depots:
             except (Absent, IndexLost, NoRoom) as error:
                 log.error("blobs.absent", folder=str(folder.path), why=str(error))
                 self.miss(folder.path, str(error))
+        await trio.to_thread.run_sync(self._warn_of_system_disk)
         present = {depot.directory.folder: depot.id for depot in self.each}
         try:
             await trio.to_thread.run_sync(self.roster.remember, present, list(self.absent))
         except OSError as error:
-            raise Unavailable(f"the list of this node's directories cannot be written: {error}") from error
+            raise Unavailable(f"{_ROSTER_UNWRITABLE}: {error}") from error
         left = await trio.to_thread.run_sync(self.roster.folders, configured)
         for path in [path for path in self.absent if all(folder.path != path for folder in left)]:
             del self.absent[path], self.folders[path]  # it was added at this path, and is configured at another now
@@ -112,10 +117,28 @@ class Depots:
 
     def _read_roster(self, configured: Sequence[BlobsFolder], files: Files | None) -> None:
         self.roster = Roster(files)
+        try:
+            kept = self.roster.keep_left_out(configured)
+        except OSError as error:
+            raise Unavailable(f"{_ROSTER_UNWRITABLE}: {error}") from error
+        for path in kept:
+            remedy = f"to stop using it, run `mys3d disk remove {shlex.quote(str(path))}`"
+            log.warning("a directory with blobs is no longer named, and stays in use", folder=str(path), remedy=remedy)
         self.folders.update({folder.path: folder for folder in self.roster.folders(configured)})
         for folder in configured:
             if self.roster.removed_at(folder.path) is not None:
                 log.info("blobs.ignored", folder=str(folder.path), why="it was removed with `mys3d disk remove`")
+
+    def _warn_of_system_disk(self) -> None:
+        """A new directory there, beside others on disks of their own, is probably a typing mistake."""
+        new = [depot for depot in self.each if self.roster.path_of(depot.id) is None]
+        if not new or len({depot.own_disk for depot in self.each}) == 1:
+            return
+        for folder in (str(depot.directory.folder) for depot in new):
+            if devices.mount_of(Path(os.path.realpath(folder))) != Path("/"):
+                continue
+            remedy = f"if the path is wrong or its disk is not mounted, run `mys3d disk remove {shlex.quote(folder)}`"
+            log.warning("a new directory for blobs is on the system disk", folder=folder, remedy=remedy)
 
     def _open_first(self, path: Path, data: Path | None) -> tuple[Directory, str]:
         """Raises Absent if a directory was used before and cannot be used now, Unavailable for a new one."""

@@ -2,7 +2,8 @@
 
 Law: an empty mount point is never filled by mistake: the roster says which identity should be there. Only a directory
 that vanished from inside the data directory may count as wiped. What an operator added or removed counts for more than
-the configuration. A roster without such changes keeps format 1, which older releases read.
+the configuration, and a directory with blobs that the configuration leaves out counts as added. A roster without such
+changes keeps format 1, which older releases read.
 """
 
 import os
@@ -15,6 +16,7 @@ from msgspec.structs import replace
 
 from mys3d import devices, limits
 from mys3d.blobs import identity
+from mys3d.blobs.volume import list_volumes
 from mys3d.config import BlobsFolder
 from mys3d.durable import Files
 from mys3d.errors import Unavailable
@@ -56,8 +58,9 @@ class Roster:
         self._stored = _Stored(1, {}) if files is None else _load(files)
 
     def folders(self, configured: Sequence[BlobsFolder]) -> tuple[BlobsFolder, ...]:
-        """Those that are configured and were not removed, then those that were added."""
+        """Those that are configured and were not removed, then those that were added or left out."""
         added = {Path(path): capacity for path, capacity in self._stored.added.items()}
+        added |= dict.fromkeys(self._left_out(configured))
         found: list[BlobsFolder] = []
         for folder in configured:
             twin = next((path for path in added if is_same_place(path, folder.path)), None)
@@ -67,6 +70,28 @@ class Roster:
             elif self.removed_at(folder.path) is None:
                 found.append(folder)
         return (*found, *(BlobsFolder(path, capacity) for path, capacity in added.items()))
+
+    def keep_left_out(self, configured: Sequence[BlobsFolder]) -> list[Path]:
+        """Save the directories with blobs that are no longer configured as added ones, and return them."""
+        kept = self._left_out(configured)
+        if kept:
+            self._write(replace(self._stored, added=self._stored.added | dict.fromkeys(map(str, kept))))
+        return kept
+
+    def _left_out(self, configured: Sequence[BlobsFolder]) -> list[Path]:
+        named = [*(folder.path for folder in configured), *map(Path, self._stored.added)]
+        unnamed = [path for path in map(Path, self._stored.directories) if path not in named]
+        kept = [path for path in unnamed if identity.directory_of(path) == self.id_at(path)]
+        if not kept:
+            return []
+        twins = {identity.directory_of(path): path for path in named}
+        if any(not is_same_place(path, twins.get(self.id_at(path), path)) for path in kept):
+            return []  # this is a copy of a node, and those are the directories of the original
+        return [path for path in kept if self.id_at(path) not in twins and _has_volumes(path)]
+
+    def knows(self, path: Path) -> bool:
+        """True if `path` names one of the directories, in service or not."""
+        return any(is_same_place(Path(each), path) for each in self._stored.directories)
 
     def removed_at(self, path: Path) -> Path | None:
         """The removed directory that `path` names."""
@@ -168,6 +193,13 @@ def _is_wiped(folder: Path, data: Path) -> bool:
         return False
     around = devices.nearest_existing(folder)
     return not around.parent.is_relative_to(data) or bool(os.listdir(around))
+
+
+def _has_volumes(folder: Path) -> bool:
+    try:
+        return bool(list_volumes(folder))
+    except OSError:
+        return True  # opening it reports the error
 
 
 def _load(files: Files) -> _Stored:

@@ -3,11 +3,13 @@
 import os
 import shutil
 import threading
+from pathlib import Path
 
 import pytest
 import trio
+from structlog.testing import capture_logs
 
-from mys3d import limits
+from mys3d import devices, limits
 from mys3d.blobs.space import reserve_bytes
 from mys3d.duties.filling import room_bytes
 from mys3d.errors import Damaged
@@ -119,3 +121,30 @@ async def test_an_idle_disk_has_to_answer_before_another_one_counts_as_hanging_a
         machine.now += limits.disk_stalled_seconds
         assert (asked.offline, any(map(blobs._depots._hangs_alone, blobs.depots))) == (None, False)
         nursery.cancel_scope.cancel()
+
+
+async def test_a_directory_with_blobs_that_is_left_out_stays_until_it_is_removed(machine: Machine) -> None:
+    async with machine.started("a"):
+        await machine.put(1)
+    with capture_logs() as lines:
+        async with machine.started("b"):
+            assert (machine.states(), machine.holders(1)) == ({"a": "", "b": ""}, ["a"])
+    remedies = [line["remedy"] for line in lines if line["log_level"] == "warning"]
+    assert remedies == [f"to stop using it, run `mys3d disk remove {machine.folder('a')}`"]
+    shutil.rmtree(machine.folder("a"))
+    async with machine.started("b") as blobs:
+        assert "not mounted" in machine.states()["a"]
+        await blobs.disks.remove(machine.path("a"))
+        assert machine.states() == {"b": ""}
+
+
+async def test_a_new_directory_on_the_system_disk_is_named_once_if_others_have_their_own(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(devices, "mount_of", lambda path: path.parent if path == machine.folder("a") else Path("/"))
+    machine.disk_of = lambda path: "a" if path == machine.folder("a") else "system"
+    with capture_logs() as lines:
+        for names in ("b", "abc", "abc"):
+            async with machine.started(names):
+                pass
+    assert [line["folder"] for line in lines if "system disk" in line["event"]] == [str(machine.folder("c"))]

@@ -123,3 +123,26 @@ def test_a_mount_point_of_fstab_within_the_data_directory_is_not_made(
     monkeypatch.setattr(devices, "missing_mount", lambda _: inner)
     with pytest.raises(Absent, match="not mounted"):
         roster.expected(inner, [inner], files.path)
+
+
+def test_a_directory_that_is_left_out_is_kept_only_if_it_is_there_with_volumes(files: Folder, tmp_path: Path) -> None:
+    named, full, empty, gone = (tmp_path / name for name in "abcd")
+    remembered(files, named, full, empty, gone)
+    (full / "00000001.volume").touch()
+    shutil.rmtree(gone)
+    assert folders_of([BlobsFolder(named, None)], files) == (BlobsFolder(named, None), BlobsFolder(full, None))
+
+
+@pytest.mark.parametrize("is_copy", [False, True])
+def test_a_link_hides_no_directory_and_a_copy_takes_none_from_its_original(
+    files: Folder, tmp_path: Path, is_copy: bool
+) -> None:
+    first, second, other = (tmp_path / name for name in "abc")
+    roster = remembered(files, first, second)
+    for folder in (first, second):
+        (folder / "00000001.volume").touch()
+    if is_copy:
+        shutil.copytree(first, other)
+    else:
+        other.symlink_to(first)
+    assert roster.keep_left_out([BlobsFolder(other, None)]) == ([] if is_copy else [second])
