@@ -188,7 +188,7 @@ async def _replacement(ports: Ports, reports: Reports, old: DirectoryUsage, new_
     with _in_words():
         new = await ports.disks.inspect(path, replaced=old.path)
     if is_same:
-        action = f"the disk that is at {old.path} now returns to service, and gets its copies"
+        action = f"the disk that is at {old.path} now is taken into service, and gets its copies"
     elif old.offline:
         action = f"{new.path} takes the place of {old.path}, which has failed, and gets its copies"
     else:

@@ -26,6 +26,7 @@ from mys3d.config import BlobsFolder
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch, Partition
+from mys3d.model.units import size
 from mys3d.placement import usable_bytes
 from mys3d.ports import Misplaced, NewDisk
 from mys3d.ports.disks import Suspicion
@@ -148,7 +149,7 @@ class StoreDisks:
             raise Rejected(Reason.STILL_NEEDED, f"{found}: add a disk first, or lower `mys3d survive`")
         needed = sum(depot.directory.index.held_bytes for depot in lineup.serving) // count
         if (usable := usable_bytes(list(sizes.values()), count)) < needed:
-            found = f"without {folder} there is room for {usable} bytes of blobs, and this node holds {needed}"
+            found = f"without {folder} there is room for {size(usable)} of blobs, and this node holds {size(needed)}"
             raise Rejected(Reason.STILL_NEEDED, f"{found}: add a disk first, or delete data")
 
     async def remove(self, path: str) -> None:

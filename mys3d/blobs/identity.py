@@ -95,7 +95,7 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
     if expected not in (None, identity.directory_id):
         identity.release()
         raise Unavailable(
-            f"{folder} holds the directory {stored.directory_id}, expected {expected.hex()}: is the right disk mounted?"
+            f"{folder} holds the directory {stored.directory_id}, expected {expected.hex()}: it is not the right disk"
         )
     return identity
 
