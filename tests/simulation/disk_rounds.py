@@ -43,13 +43,13 @@ class Round:
         self._operator = DiskOperator(world, machine, dice)
         self._harms: dict[str, Harm] = {}
         self._images: dict[str, Folder] = {}
-        self._raised_survive = 0  # set, and not promised yet
         self._is_alone = len(world.nodes) == 1
 
     async def run(self) -> None:
         """Raises GaveUp."""
         await self._expect_protection()
-        self._machine.unlisted.clear()
+        await self._operator.expect(lambda: "" if self._machine.node.begun.is_set() else "it is not ready")
+        self._machine.unlisted, self._machine.other_survive = set(), 0
         steps = {"failures": self._fail, "add": self._add, "remove": self._remove, "survive": self._change_survive}
         weights = self._world.profile.rounds
         await steps[self._dice.choices(list(weights), list(weights.values()))[0]]()
@@ -101,7 +101,7 @@ class Round:
 
     async def set_survive(self, survive: int) -> None:
         machine = self._machine
-        machine.survive, self._raised_survive = min(machine.survive, survive), survive
+        machine.survive, machine.other_survive = sorted((machine.survive, survive))
         self._aim_power_cut()
         await self._operator.set_survive(survive)
         self._count("changes of survive")
@@ -115,9 +115,7 @@ class Round:
             await self._fail(budget, is_sudden=True)
 
     def _is_spare(self, name: str) -> bool:
-        return name != HOME and len(set(self._machine.blob_disks()) - {name}) > max(
-            1, self._machine.survive, self._raised_survive
-        )
+        return name != HOME and len(set(self._machine.blob_disks()) - {name}) > max(1, self._machine.survive_max)
 
     # --- failures
 

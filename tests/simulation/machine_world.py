@@ -18,6 +18,7 @@ from mys3d.model.digest import Digest
 from mys3d.model.names import NodeId
 from mys3d.placement import write_quorum
 from mys3d.registry import queries
+from mys3d.registry.commands import ChangeSettings
 from tests.simulation.archive import PUSHED_BYTES
 from tests.simulation.checks import Laws
 from tests.simulation.claims import KINDS, READS_CONTINUE, status_of
@@ -106,6 +107,12 @@ class MachineWorld(World):
         return kind(
             name, number, self.network, dice, self.laws, self.profile, hardware, is_witness=zone == WITNESS_ZONE
         )
+
+    async def _found(self) -> None:
+        """Of two machines each must have the disks for `survive`, or status would never say "healthy"."""
+        await super()._found()
+        if len(self._zones[: self.profile.first_count]) > 1:
+            await self.nodes[0].ports.registry.propose(ChangeSettings(survive=max(self._fleet.survives)))
 
     def _begin_weather(self, weather: trio.Nursery) -> None:
         super()._begin_weather(weather)

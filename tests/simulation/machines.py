@@ -47,6 +47,7 @@ class Machine(SimulatedNode):
     unlisted: set[str] = field(default_factory=set)  # new or stale: the node may not have made them current yet
     protected_at: float = math.inf  # since when all its copies have been complete; inf: they are not
     survive: int = 0  # what it has promised: raised once it is protected, lowered before the setting is
+    other_survive: int = 0  # while the setting changes: the higher value, which a start may go by
     is_note_current: bool = False
     is_refusal_due: bool = False  # its next start must be refused
     cut_at_start: tuple[str, int] | None = None  # the area and the number of calls after which the power fails
@@ -80,6 +81,10 @@ class Machine(SimulatedNode):
             cluster={} if survive is None else {"survive": survive},
         )
 
+    @property
+    def survive_max(self) -> int:
+        return max(self.survive, self.other_survive)
+
     def path_of(self, name: str) -> str:
         return f"{self.disk.root}/{name}"
 
@@ -95,7 +100,11 @@ class Machine(SimulatedNode):
         except Unproven as refusal:
             if self.is_refusal_due:
                 raise
-            if self.is_note_current or len(self.working().keys() - self.unlisted) > self.survive or not refusal.number:
+            if (
+                self.is_note_current
+                or len(self.working().keys() - self.unlisted) > self.survive_max
+                or not refusal.number
+            ):
                 self.laws.note(f"{self.id[:4]} does not start without {self.describe_harm()}: {refusal}")
             self.promises.is_journal_harmed = len(self.laws.nodes) > 1  # among other voters it gives up its vote
             self.counts["starts on the operator's word"] += 1

@@ -183,7 +183,8 @@ _pair = partial(
         "slow link": 15.0,
     },
     clusters=("AAW", "ABW"),
-    fleets=(_drives(drives_counts=(0, 0, 2, 3)),),
+    fleets=(_drives(drives_counts=(0, 0, 2, 3), survives=(1,)),) * 2
+    + (_drives(drives_counts=(2, 3), survives=(1, 2)),),
     claims_seconds=5.0,
     is_loyal=True,
     clients_count=3,
@@ -209,11 +210,10 @@ MACHINES = {
     ),
     "witness": _pair(
         "two machines and a witness crash and lose each other; every write needs both machines",
-        settings={"survive": (1, 1, 2)},
     ),
     "single-machine-writes": _pair(
         "the same, and one machine writes alone while the other one is away",
-        settings={"survive": (1, 1, 2), "single_machine_writes": (SingleMachineWrites.ON,)},
+        settings={"single_machine_writes": (SingleMachineWrites.ON,)},
     ),
     "growth": _machine(
         "one disk becomes four, then come a second machine, a witness and a third machine",
