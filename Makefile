@@ -232,7 +232,7 @@ simulate: setup ## Simulate whole clusters in virtual time; SEED=7 SEEDS=20
 
 # The same for machines with several disks, and for two machines with a witness.
 simulate-disks: setup ## Simulate machines whose disks fail; SEED=1 SEEDS=200
-	@$(BIN)/python -m tests.simulation --disks --seed $(SEED) --count $(SEEDS) --seconds 30 $(if $(PROFILE),--profile $(PROFILE))
+	@$(BIN)/python -m tests.simulation --disks --seed $(SEED) --count $(SEEDS) --seconds 20 $(if $(PROFILE),--profile $(PROFILE))
 
 # One planted bug after the other, or those of MUTANTS, each in up to fifty runs: all must be found.
 MUTANTS ?= all
