@@ -141,7 +141,9 @@ class Balance:
         places, touches = self._writer.places(digest), self._depots.touches
         touched = max([touches.epoch_of(digest), *(place.touch for place in places.values())])
         is_old = touch_max is not None and touched <= touch_max and touches.remembers(GcEpoch(touch_max + 1))
-        return self._writer.wanted(1 if is_old else disks_count(list(places)))
+        staying_count = disks_count([depot for depot in places if not depot.is_leaving])
+        kept_count = max(staying_count, min(disks_count(list(places)), limits.single_machine_disks))
+        return self._writer.wanted(1 if is_old else kept_count)
 
     def _drop_others(self, digest: Digest, keepers: Sequence[Depot]) -> None:
         places = self._writer.places(digest)

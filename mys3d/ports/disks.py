@@ -118,7 +118,8 @@ class Disks(Protocol):
 
     async def tidy(self, blobs: Sequence[BlobRef], touch_max: GcEpoch | None) -> None:
         """Move copies to where they belong, and drop the others once those that stay are verified. A blob that was
-        touched after `touch_max` (None: every blob) stays on as many disks as it is.
+        touched after `touch_max` (None: every blob) stays on as many disks as it is; beyond two, those that are
+        leaving do not count.
 
         Raises Unavailable if some could not be moved."""
         ...

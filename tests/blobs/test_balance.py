@@ -66,6 +66,18 @@ async def test_a_surplus_copy_of_a_touched_blob_stays_and_its_touch_is_kept(mach
         assert (machine.holders(0), blobs.touched(name_of(0))) == (machine.preferred(0)[:1], 7)
 
 
+async def test_a_leaving_disk_waits_for_two_copies_of_a_touched_blob_and_not_for_more(machine: Machine) -> None:
+    async with machine.started("abc", 1) as blobs:
+        await machine.put(0, disks_min=3)  # as a move leaves it that was interrupted before its drop
+        await blobs.disks.remove(machine.path("a"))
+        await machine.tidy(1, None)
+        assert machine.holders(0) == ["b", "c"]
+        await blobs.disks.remove(machine.path("b"))
+        with pytest.raises(Unavailable, match="needs 2 disks"):
+            await machine.tidy(1, None)
+        assert machine.holders(0) == ["b", "c"]
+
+
 async def test_no_copy_is_dropped_when_its_new_place_fails(machine: Machine) -> None:
     async with machine.started("abc") as blobs:
         await machine.fill(COUNT)
