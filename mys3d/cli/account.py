@@ -14,7 +14,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.config import NodeConfig
 from mys3d.node import belongings
-from mys3d.node.mirror_lists.finding import LIST_NAME, NOTE_SUFFIX
+from mys3d.node.mirror_lists.finding import NOTE_SUFFIX, find_for
 
 VARIABLE: Final = "MYS3D_ACCOUNT"  # a user id, which is also that of its group; 0: root stays root
 _IDS: Final = Path("/proc/self/uid_map")
@@ -77,7 +77,11 @@ def _give(paths: list[Path], user: int, group: int) -> None:
 
 def _needed(config: NodeConfig) -> list[Path]:
     """The directories without which the node does not start. One with mirrors reports a failed disk by itself."""
-    return [config.data, config.registry_path] if (config.data / LIST_NAME).exists() else belongings.places(config)
+    found = find_for(config)
+    if found is None or not found.records:
+        return belongings.places(config)
+    has_other = any(place != config.data and os.access(place, os.W_OK | os.X_OK) for place in found.usable)
+    return [] if has_other else [config.data, config.registry_path]
 
 
 def _become(user: int, group: int) -> None:

@@ -8,6 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from mys3d.node.mirror_lists import finding
+from mys3d.node.mirror_lists.lists import FORMAT, MirrorList, Record
+
 SETTLE = """
 import os
 from pathlib import Path
@@ -71,3 +74,15 @@ def test_another_account_hears_which_chown_helps(open_place: Path) -> None:
     assert "is not writable for user 1234" in done.stderr
     assert "chown -R 1234:" in done.stderr
     assert done.returncode == 7
+
+
+@needs_root
+def test_a_data_directory_that_cannot_be_written_is_no_obstacle_beside_a_mirror(open_place: Path) -> None:
+    data, mirror = open_place / "d1", open_place / "d2" / "blobs" / "mirror"
+    listed = MirrorList("h", 1, "node", str(data), {"1": str(data), "2": str(mirror)}, ("1", "2"), 1)
+    for disk, place in listed.disks.items():
+        Path(place).mkdir(parents=True)
+        (Path(place) / finding.LIST_NAME).write_bytes(finding.packed(Record(FORMAT, disk, listed)))
+    assert "is not writable for user 1234" in settled(data, "10001", user=1234).stderr
+    os.chown(mirror, 1234, 1234)
+    assert settled(data, "10001", user=1234).stdout.startswith("1234 ")
