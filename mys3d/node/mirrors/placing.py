@@ -149,7 +149,7 @@ class Placing:
             if path not in self._current():
                 await self._fill(path)
         if surplus := [path for path in self._current() if path not in wanted]:
-            await self._give_up(surplus, self._ports.blobs.usage().directories)
+            await self._give_up(surplus, sites, self._ports.blobs.usage().directories)
             await self._describe()  # with a mirror too many, a start needed more disks than `survive` demands
         await self._wipe([path for path in keeper.disks if path not in (*self._current(), *wanted)])
 
@@ -273,12 +273,15 @@ class Placing:
             self._filling = None
         log.info("the metadata is mirrored to another disk", path=str(path))
 
-    async def _give_up(self, paths: Sequence[Path], directories: Sequence[DirectoryUsage]) -> None:
+    async def _give_up(
+        self, paths: Sequence[Path], sites: Sequence[Site], directories: Sequence[DirectoryUsage]
+    ) -> None:
         """Mirrors that are not wanted any more: as many as are too many, and those on a disk that is being removed."""
         leaving = [Path(each.path) / finding.FOLDER for each in directories if each.is_leaving]
+        possible_count = max(1, len(chosen(sites, (), self._home, self._wanted_count)))  # also after a failed filling
         for path in paths:
             must_go = path in leaving or (path == self._home and not self._uses_home)
-            if len(self._current()) > (1 if must_go else self._wanted_count):
+            if len(self._current()) > (possible_count if must_go else self._wanted_count):
                 await self._mirrors.drop(self._keeper.place_of(path), NOT_WANTED)
                 await self._wipe([path])
 

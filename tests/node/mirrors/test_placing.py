@@ -1,5 +1,6 @@
 """Which disks of a running node have its mirrors."""
 
+import errno
 from dataclasses import replace
 from pathlib import Path
 
@@ -7,6 +8,7 @@ import msgspec
 import pytest
 
 from mys3d.blobs import identity
+from mys3d.consensus.mirror_filling import Filling
 from mys3d.errors import Rejected, Unavailable
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.placing import Site, chosen
@@ -135,3 +137,21 @@ async def test_a_disk_of_another_node_of_the_cluster_is_refused_even_if_the_oper
         for name in ("d3", "d4"):
             with pytest.raises(Rejected, match="belongs to the node other"):
                 await node.ports.disks.add(str(box.root / name), insists=True)
+
+
+@pytest.mark.slow
+async def test_a_disk_that_is_being_removed_keeps_its_mirror_until_another_has_one(make_box, monkeypatch) -> None:
+    box, attempts, prepare = make_box(3), [], Filling.prepare
+
+    def failing_twice(filling: Filling) -> None:
+        attempts.append(current(box.nodes[-1]))
+        if len(attempts) <= 2:
+            raise OSError(errno.ENOSPC, "no space left")
+        prepare(filling)
+
+    async with box.running() as node:
+        before = current(node)
+        monkeypatch.setattr(Filling, "prepare", failing_twice)
+        await node.ports.disks.remove(str(box.disks[0]))
+        await until(lambda: current(node) == set(box.places[1:]))
+    assert attempts == [before] * 3
