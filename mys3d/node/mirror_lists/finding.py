@@ -7,6 +7,7 @@ this module, so it imports no driver.
 
 import json
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -57,7 +58,32 @@ class Found:
 
 def find(data: Path, folders: Iterable[Path], state: Path | None) -> Found | None:
     """`data` is the data directory of the node, or any other of its disks. None: it keeps no list of mirrors."""
-    named = [data, data / FOLDER, data / _BLOBS / FOLDER]
+    folders, named = list(folders), _places_in(data)
+    found = _find(data, folders, state)
+    records = {} if found is None else found.records
+    if not records.keys().isdisjoint(named) or node_in(data):
+        return found
+    for listed in (each.newest for each in (*records.values(), *_notes(state))):  # `data` may be a lost disk of theirs
+        if Path(listed.home) != data and not set(map(Path, listed.disks.values())).isdisjoint(named):
+            other = _find(Path(listed.home), folders, state)
+            if other is not None and other.best is not None:
+                return other
+    return found
+
+
+def _places_in(data: Path) -> list[Path]:
+    return [data, data / FOLDER, data / _BLOBS / FOLDER]
+
+
+def _notes(state: Path | None) -> list[Record]:
+    with suppress(OSError):  # the notes are optional
+        if state is not None:
+            return list(filter(None, map(read, sorted(state.glob(f"*{NOTE_SUFFIX}")))))
+    return []
+
+
+def _find(data: Path, folders: Sequence[Path], state: Path | None) -> Found | None:
+    named = _places_in(data)
     near = [*named, *(place for folder in folders for place in _places_near(folder))]
     records = _read_all(near)
     own = next((records[place] for place in named if place in records), None)

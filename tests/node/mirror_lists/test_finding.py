@@ -8,6 +8,8 @@ import pytest
 from mys3d.cli import configuration
 from mys3d.config import BlobsFolder
 from mys3d.node.mirror_lists import finding
+from mys3d.node.world import MachineClock, MachineEntropy
+from mys3d.peers import identity as identities
 
 
 def test_a_node_without_mirrors_is_its_directory(make_box) -> None:
@@ -71,3 +73,20 @@ def test_a_command_gets_the_remembered_settings_from_another_mirror(make_box, fa
         (box.disks[0] / "settings.json").write_bytes(b"{rot")
     config = configuration.config_of({"data": str(box.disks[1])})
     assert (config.named_data, config.s3_bind.port) == (box.disks[0], 9123)
+
+
+@pytest.mark.parametrize("others", [(), (3,)])
+def test_a_lost_disk_that_is_named_first_leads_to_the_node_and_its_note(make_box, others) -> None:
+    box = make_box(3)
+    box.with_lists(2)
+    box.unplug(1, 2)
+    found = finding.find(box.disks[1], [box.disks[number - 1] / "blobs" for number in others], box.config.state)
+    assert (found.home, found.usable, found.evidence.is_proven) == (box.disks[0], [box.places[2]], True)
+
+
+def test_a_disk_of_a_former_node_does_not_lead_to_the_one_that_has_its_data_directory_now(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    box.unplug(1, 2)
+    identities.create_cluster(box.disks[0], MachineEntropy(), MachineClock().now(), "h:1")
+    assert finding.find(box.disks[1], (), box.config.state) is None
