@@ -228,7 +228,15 @@ def test_a_rejoin_that_is_refused_changes_nothing_and_a_member_without_its_keys_
     stranger.serve("start")
     n3.stop()
     n1.wait_until_missed("n3")
-    files = lambda: {path: path.stat().st_mtime_ns for path in n3.data.rglob("*") if path.is_file()}  # noqa: E731
+
+    def files() -> dict[Path, object]:
+        """rocksdict writes its options again whenever a store is opened, even for reading."""
+        found = [path for path in n3.data.rglob("*") if path.is_file()]
+        return {
+            path: path.read_bytes() if path.name == "rocksdict-config.json" else path.stat().st_mtime_ns
+            for path in found
+        }
+
     before, token = files(), stranger.token()
     assert "belongs to cluster" in n3.refused("join", "-", "--rejoin", given=token)
     told = n3.refused("join", "-", "--rejoin", given=n1.token())
