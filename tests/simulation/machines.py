@@ -100,21 +100,21 @@ class Machine(SimulatedNode):
         except Unproven as refusal:
             if self.is_refusal_due:
                 raise
-            if (
-                self.is_note_current
-                or len(self.working().keys() - self.unlisted) > self.survive_max
-                or not refusal.number
-            ):
+            if self.is_note_current or len(self._listed()) > self.survive_max or not refusal.number:
                 self.laws.note(f"{self.id[:4]} does not start without {self.describe_harm()}: {refusal}")
             self.promises.is_journal_harmed = len(self.laws.nodes) > 1  # among other voters it gives up its vote
             self.counts["starts on the operator's word"] += 1
             self.config = replace(self.config, accepted_loss=refusal.number)
             await self._start()
 
+    def _listed(self) -> set[str]:
+        """The working disks that must have the list of mirrors."""
+        return self.working().keys() - self.unlisted - self.leaving
+
     def _named_folders(self) -> tuple[BlobsFolder, ...]:
         """Without the note, and without any disk that the command names, nothing leads to those that were added."""
         named = {path.parts[3] for path in (self.config.data, *(folder.path for folder in self.config.blobs))}
-        at_hand = self.disk.drives.keys() if self.is_refusal_due else self.working().keys() - self.leaving
+        at_hand = self.disk.drives.keys() if self.is_refusal_due else self._listed()
         if self.is_note_current or not named.isdisjoint(at_hand):
             return self.config.blobs
         self.counts["commands that had to name added disks"] += 1
