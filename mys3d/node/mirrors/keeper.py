@@ -234,6 +234,7 @@ class Keeper:
         path = finding.note_path(state, self.config.named_data)
         try:
             state.mkdir(mode=0o700, parents=True, exist_ok=True)
+            sync_folder(state.parent)
             write_aside(path, finding.packed(record))
         except OSError as error:
             log.warning("this machine's note of the disks cannot be written", why=str(error))
