@@ -378,6 +378,8 @@ class Round:
     async def _mend_one(self, name: str) -> None:
         """A disk with rot is always replaced: what no one has read there may still be rotten."""
         machine, operator, luck = self._machine, self._operator, self._dice.random()
+        if self._is(name, *ROT):  # a start on the operator's word keeps one mirror at first, perhaps this one
+            await operator.expect(lambda: "" if machine.mirrors() else "no other disk has the metadata")
         if self._is(name, Harm.ROLLED_BACK):
             await operator.expect(str)
             del machine.harmed[name]
