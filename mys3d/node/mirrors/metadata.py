@@ -13,7 +13,7 @@ import structlog
 from mys3d.config import NodeConfig
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirrors import MirrorDamaged, MirrorSet
-from mys3d.node import rebirth
+from mys3d.node import founding, rebirth
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.keeper import NOT_WANTED, Keeper
@@ -90,6 +90,8 @@ class Metadata:
 def _give_up_vote(config: NodeConfig, identity: Identity) -> None:
     """A journal that may be old has forgotten votes and acknowledgements: other voters must not rely on it."""
     log.error("this node starts from disks that may be out of date, as its operator has asked", data=str(config.data))
+    if founding.is_founder(identity):
+        return
     store = GenerationStore(config.registry_path)
     try:
         is_alone = rebirth.is_alone(identity, store.reader())

@@ -56,7 +56,11 @@ def choose(config: NodeConfig) -> Start:
         raise _no_mirror(config, found)
     if config.accepted_loss != found.evidence.newest.number:
         raise _doubt(found)
-    return forced(config, found, found.best)
+    mirrors = _sound(found.usable) if len(found.usable) > 1 else ()
+    if len(mirrors) > 1 and founding.is_founder(identities.load(mirrors[0])):
+        # It has no vote to give up, and no other node to heal from: one of them may turn out to be damaged.
+        return Start(finding.located(config, mirrors[0]), mirrors, found, is_forced=True)
+    return forced(config, found, mirrors[0] if mirrors else found.best)
 
 
 def forced(config: NodeConfig, found: Found, place: Path) -> Start:

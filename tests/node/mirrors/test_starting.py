@@ -51,6 +51,14 @@ def test_the_word_of_the_operator_counts_once(make_box) -> None:
     assert finding.find_for(box.config).evidence.newest.number != number
 
 
+def test_a_single_node_keeps_all_current_mirrors_when_its_start_is_forced(make_box) -> None:
+    box = make_box(3)
+    box.with_lists(2)
+    box.unplug(3), box.lose_note()
+    assert box.keeper(accepted_loss=refusal_of(box).number).current == tuple(box.places[:2])
+    assert choose(box.config).mirrors == tuple(box.places[:2])
+
+
 def test_a_crash_before_a_forced_list_has_reached_all_disks_leaves_a_mirror(make_box, monkeypatch) -> None:
     box = make_box(4)
     box.with_lists(1)
