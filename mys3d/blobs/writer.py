@@ -200,13 +200,15 @@ class Writer:
         writes = _Writes()
         try:
             while pending := self.unfinished(jobs):
-                errors_count = len(writes.errors)
+                errors_count, lineup = len(writes.errors), self._depots.lineup()
                 for depot, share in self._shares(pending).items():
                     self._touch_joined(depot, share)
                     writes.begin(depot, share)
                 if len(writes.errors) > errors_count:  # refused at once
                     continue
                 if not any(depot.offline is None for job in pending for depot in job.running):
+                    if self._depots.lineup() is not lineup:  # a disk that was counted on has just failed in its thread
+                        continue
                     whys = [*map(str, writes.errors), *filter(None, (depot.offline for depot in self._depots.each))]
                     raise Unavailable("; ".join(dict.fromkeys(whys)) or "this node has no data directory in service")
                 with trio.move_on_after(limits.disk_stalled_look_seconds):

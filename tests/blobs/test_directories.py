@@ -15,6 +15,7 @@ from mys3d import durable, limits
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
+from mys3d.blobs.writer import Writer
 from mys3d.errors import Damaged, Unavailable
 from mys3d.limits import GIB, MIB
 from mys3d.model.digest import Digest
@@ -431,3 +432,21 @@ async def test_a_wiped_directory_is_created_again_even_if_the_first_start_is_int
     assert folder.path.exists() and not any(folder.path.iterdir())
     async with store() as blobs:
         assert [each.offline for each in blobs.usage().directories] == [""]
+
+
+async def test_a_directory_that_fails_just_after_it_was_chosen_is_replaced(
+    tmp_path: Path, disks: Disks, blob: Build, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shares_of = Writer._shares
+
+    def fail_the_first(writer: Writer, jobs: list) -> dict:
+        monkeypatch.undo()
+        (depot,) = shares_of(writer, jobs)
+        depot.directory.take_offline("it failed in its thread")
+        return {}  # as if its write had begun in an earlier round
+
+    async with BlobStore([Folder(tmp_path / name) for name in "ab"], CLUSTER, space=disks.space) as blobs:
+        monkeypatch.setattr(Writer, "_shares", fail_the_first)
+        digest, data = blob_of(blob, 1)
+        await blobs.put(digest, data, EPOCH)
+        assert blobs.holds(digest)

@@ -42,7 +42,7 @@ def test_a_step_that_fails_is_repeated_and_no_node_starts_meanwhile(
     refounding.finish(config, identity)
     assert not refounding.is_begun(config.data)
     assert identities.load(config.data, b"c" * 16).node == identity.node
-    assert [sentence for sentence in examine(config) if "blobs/index" not in sentence] == []  # there are none yet
+    assert [sentence for sentence in examine(config) if "holds no blobs" not in sentence] == []  # there are none yet
 
 
 # What another cluster takes over. What it makes for itself (nodes, layout, log, its own keys) is refounding._OWN.
