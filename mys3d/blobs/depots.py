@@ -94,10 +94,12 @@ class Depots:
         self._revived: Final[set[bytes]] = set()  # ids of directories whose index was rebuilt since the start
         self._waiting: Final[dict[Path, bytes]] = {}  # absent ones that are opened once file descriptors are free
 
-    async def open(self, configured: Sequence[BlobsFolder], files: Files | None, data: Path | None) -> None:
+    async def open(
+        self, configured: Sequence[BlobsFolder], files: Files | None, data: Path | None, *, keeps_left_out: bool
+    ) -> None:
         """Raises Unavailable if a directory is in use by another process, or is new and foreign or unusable."""
         self._token = trio.lowlevel.current_trio_token()
-        await trio.to_thread.run_sync(self._read_roster, configured, files)
+        await trio.to_thread.run_sync(self._read_roster, configured, files, keeps_left_out)
         for folder in self.folders.values():
             try:
                 self.each.append(self._depot(await trio.to_thread.run_sync(self._open_first, folder.path, data)))
@@ -115,10 +117,10 @@ class Depots:
             del self.absent[path], self.folders[path]  # it was added at this path, and is configured at another now
         self.rearrange()
 
-    def _read_roster(self, configured: Sequence[BlobsFolder], files: Files | None) -> None:
+    def _read_roster(self, configured: Sequence[BlobsFolder], files: Files | None, keeps_left_out: bool) -> None:
         self.roster = Roster(files)
         try:
-            kept = self.roster.keep_left_out(configured)
+            kept = self.roster.keep_left_out(configured) if keeps_left_out else []
         except OSError as error:
             raise Unavailable(f"{_ROSTER_UNWRITABLE}: {error}") from error
         for path in kept:

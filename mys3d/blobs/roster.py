@@ -2,8 +2,7 @@
 
 Law: an empty mount point is never filled by mistake: the roster says which identity should be there. Only a directory
 that vanished from inside the data directory may count as wiped. What an operator added or removed counts for more than
-the configuration, and a directory with blobs that the configuration leaves out counts as added. A roster without such
-changes keeps format 1, which older releases read.
+the configuration. A roster without such changes keeps format 1, which older releases read.
 """
 
 import os
@@ -58,9 +57,8 @@ class Roster:
         self._stored = _Stored(1, {}) if files is None else _load(files)
 
     def folders(self, configured: Sequence[BlobsFolder]) -> tuple[BlobsFolder, ...]:
-        """Those that are configured and were not removed, then those that were added or left out."""
+        """Those that are configured and were not removed, then those that were added."""
         added = {Path(path): capacity for path, capacity in self._stored.added.items()}
-        added |= dict.fromkeys(self._left_out(configured))
         found: list[BlobsFolder] = []
         for folder in configured:
             twin = next((path for path in added if is_same_place(path, folder.path)), None)

@@ -51,6 +51,7 @@ class BlobStore:
         *,
         roster: Files | None = None,
         data: Path | None = None,
+        keeps_left_out: bool = False,  # a directory with blobs stays in use although `folders` no longer names it
         copies_count: int = 1,
         mirrors_count: int = 1,
         calls: DiskCalls | None = None,
@@ -77,6 +78,7 @@ class BlobStore:
             capacity_bytes,
         )
         self._folders, self._roster, self._data = tuple(folders), roster, data
+        self._keeps_left_out = keeps_left_out
         self._depots = Depots(cluster_id, hardware, copies_count, mirrors_count)
         self._touches = self._depots.touches
         self._writer = Writer(self._depots)
@@ -95,7 +97,7 @@ class BlobStore:
         Raises Unavailable if a directory is in use by another process, or is new and foreign or unusable.
         """
         try:
-            await self._depots.open(self._folders, self._roster, self._data)
+            await self._depots.open(self._folders, self._roster, self._data, keeps_left_out=self._keeps_left_out)
         except BaseException:
             await self._depots.close()
             raise

@@ -140,6 +140,7 @@ def _blobs_of(metadata: Metadata) -> BlobStore:
         metadata.identity.cluster_id,
         roster=metadata.keeper,
         data=config.data if listed is None else None,  # with mirrors, the data directory may be an empty mount point
+        keeps_left_out=listed is not None or founding.is_founder(metadata.identity),  # no other node may have its blobs
         copies_count=1 if listed is None else listed.copies_count,
         mirrors_count=1 if listed is None else len(listed.mirrors),
         space=measure_beside([config.data, config.registry_path]),

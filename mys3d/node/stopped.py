@@ -27,7 +27,14 @@ _TOUCH = GcEpoch(0)
 def store_of(config: NodeConfig, identity: Identity) -> BlobStore:
     """The blobs of this node; to be entered in a Trio loop. Raises Unavailable then."""
     space = measure_beside([config.data, config.registry_path])
-    return BlobStore(config.blobs, identity.cluster_id, roster=Folder(config.data), data=config.data, space=space)
+    return BlobStore(
+        config.blobs,
+        identity.cluster_id,
+        roster=Folder(config.data),
+        data=config.data,
+        keeps_left_out=True,
+        space=space,
+    )
 
 
 async def keep(blobs: BlobStore, found: Iterable[tuple[BlobRef, bytes]]) -> None:

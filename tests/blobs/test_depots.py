@@ -127,9 +127,9 @@ async def test_a_directory_with_blobs_that_is_left_out_stays_until_it_is_removed
     async with machine.started("a"):
         await machine.put(1)
     with capture_logs() as lines:
-        async with machine.started("b"):
+        async with machine.started("b", keeps_left_out=True):
             assert (machine.states(), machine.holders(1)) == ({"a": "", "b": ""}, ["a"])
-    remedies = [line["remedy"] for line in lines if line["log_level"] == "warning"]
+    remedies = [line["remedy"] for line in lines if "no longer named" in line["event"]]
     assert remedies == [f"to stop using it, run `mys3d disk remove {machine.folder('a')}`"]
     shutil.rmtree(machine.folder("a"))
     async with machine.started("b") as blobs:

@@ -127,9 +127,10 @@ def test_a_mount_point_of_fstab_within_the_data_directory_is_not_made(
 
 def test_a_directory_that_is_left_out_is_kept_only_if_it_is_there_with_volumes(files: Folder, tmp_path: Path) -> None:
     named, full, empty, gone = (tmp_path / name for name in "abcd")
-    remembered(files, named, full, empty, gone)
+    roster = remembered(files, named, full, empty, gone)
     (full / "00000001.volume").touch()
     shutil.rmtree(gone)
+    roster.keep_left_out([BlobsFolder(named, None)])
     assert folders_of([BlobsFolder(named, None)], files) == (BlobsFolder(named, None), BlobsFolder(full, None))
 
 

@@ -155,3 +155,14 @@ async def test_a_disk_that_is_being_removed_keeps_its_mirror_until_another_has_o
         await node.ports.disks.remove(str(box.disks[0]))
         await until(lambda: current(node) == set(box.places[1:]))
     assert attempts == [before] * 3
+
+
+@pytest.mark.slow
+async def test_a_single_machine_keeps_a_disk_that_its_command_leaves_out(make_box) -> None:
+    box = make_box(2)
+    box.config = replace(box.config, cluster={"survive": 0})
+    async with box.running():
+        for number in range(12):
+            await box.put(f"k{number}", LARGE + bytes([number]))
+    async with box.running(blobs=box.config.blobs[:1]):
+        assert [await box.get(f"k{number}") for number in range(12)] == [LARGE + bytes([n]) for n in range(12)]
