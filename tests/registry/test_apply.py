@@ -134,7 +134,15 @@ def test_a_repeated_change_of_voters_is_applied_once(machine, votes):
     assert queries.voters(machine.rows) == (("n1", "n2") if votes else ("n1",))
 
 
-SHARED = (keys.BUCKETS, keys.BUCKET_NAMES, keys.COUNTERS, keys.LAYOUT, keys.GC_EPOCH, keys.NOW)  # kept in memory
+SHARED = (
+    keys.SINGLE_MACHINE,
+    keys.BUCKETS,
+    keys.BUCKET_NAMES,
+    keys.COUNTERS,
+    keys.LAYOUT,
+    keys.GC_EPOCH,
+    keys.NOW,
+)  # kept in memory
 
 
 class Counting(MemoryRows):
