@@ -16,6 +16,7 @@ from tests.free_ports import free_port_run
 
 DISK_BYTES = 2 << 30  # sparse
 NOTICE_SECONDS = 60.0
+COMMAND_SECONDS = 600.0  # some wait for a rebalance, which yields to requests
 
 
 def place_on(name: str, folder: Path, count: int, logs: Path) -> Place:
@@ -43,7 +44,7 @@ class Machine:
 
     def command(self, *words: str) -> subprocess.CompletedProcess[str]:
         software = self.cluster.nodes[self.name].software
-        return software.run(*words, data=self.place.data, timeout=HEAL_SECONDS, **self.place.settings)
+        return software.run(*words, data=self.place.data, timeout=COMMAND_SECONDS, **self.place.settings)
 
     def say(self, *words: str) -> str:
         """What a command prints that has to succeed."""
