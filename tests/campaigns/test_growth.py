@@ -25,20 +25,27 @@ ASK_SECONDS = 0.2
 Claims = dict[str, int]
 
 
+def look(machine: Machine) -> tuple[Claims, str]:
+    """The claims of status, and what it says beside them."""
+    status = eventually(machine.status, HEAL_SECONDS, "status answers")
+    claims = {figure: count for figure, count in status["tolerance"].items() if figure != "zones"}  # one for each node
+    nodes = [f"{node['name']} {node['role']}{'' if node['serving'] else ', not serving'}" for node in status["nodes"]]
+    return claims, "; ".join([*nodes, *(problem["text"] for problem in status["problems"])])
+
+
 def claims_of(machine: Machine) -> Claims:
-    claims: Claims = eventually(machine.status, HEAL_SECONDS, "status answers")["tolerance"]
-    return {figure: count for figure, count in claims.items() if figure != "zones"}  # each machine is a zone
+    return look(machine)[0]
 
 
 @contextmanager
 def step(trial: Trial, name: str, expected: Claims) -> Iterator[set[str]]:
     """Watch the claims of status until they are as expected. The step adds the figures whose fall was announced."""
     machine, announced, done = trial.machine, set[str](), Event()
-    seen = [claims_of(machine)]
+    seen = [look(machine)]
 
     def watch() -> None:
         while not done.wait(ASK_SECONDS):
-            seen.append(claims_of(machine))
+            seen.append(look(machine))
 
     def is_settled() -> bool:
         status = machine.status()
@@ -53,13 +60,13 @@ def step(trial: Trial, name: str, expected: Claims) -> Iterator[set[str]]:
         finally:
             done.set()
         watching.result()
-    seen.append(claims_of(machine))
-    trial.verdict.figures[name] = ", ".join(f"{figure} {count}" for figure, count in seen[-1].items() if count)
-    for figure, before in seen[0].items():
-        low = [claims[figure] for claims in seen if claims[figure] < before]
+    seen.append(look(machine))
+    trial.verdict.figures[name] = ", ".join(f"{figure} {count}" for figure, count in seen[-1][0].items() if count)
+    for figure, before in seen[0][0].items():
+        low = [why for claims, why in seen if claims[figure] < before]
         if low and figure not in announced:
-            said = f"{figure} fell from {before} to {min(low)} without notice, in {len(low)} of {len(seen)} answers"
-            trial.verdict.problems.append(f"{name}: {said}")
+            said = f"{figure} fell below {before} without notice, in {len(low)} of {len(seen)} answers"
+            trial.verdict.problems.append(f"{name}: {said}: {sorted(set(low))}")
     trial.check(name)
 
 
