@@ -162,10 +162,11 @@ class Membership:
         if layout is not None:
             self._see_to_report(layout)
             await self._see_to_leaving(layout)
+        late = await self._late_joiners()
         is_leader = self._ports.registry.status().is_leader
         if not is_leader:
             self._silent_since.clear()
-        cluster = self._look() if is_leader else None
+        cluster = self._look(late) if is_leader else None
         step = next_step(cluster) if cluster is not None else None
         self._is_settled = step is None and layout is not None and _is_settled(layout, cluster)
         if step is not None:
@@ -187,13 +188,30 @@ class Membership:
                 await self._ports.registry.propose(UpdateMember(own.id, state=MemberState.LEAVING))
                 log.warning("this node has left the cluster and holds nothing that is needed: stop it")
 
-    def _look(self) -> Cluster | None:
+    async def _late_joiners(self) -> frozenset[NodeId]:
+        """Those that have the log and are still applying it, while a witness votes. Such a machine would take the vote
+        of the witness before it serves, and no node could be lost until it does."""
+        registry = self._ports.registry
+        if not registry.status().is_leader:
+            return frozenset()
+        members, voters = queries.members(registry.view()), queries.voters(registry.view())
+        if not any(each.is_witness and each.id in voters for each in members):
+            return frozenset()
+        joiners = [each.id for each in members if each.state is MemberState.JOINING and each.id not in voters]
+        late = set(joiners)
+        for node in filter(registry.caught_up, joiners):
+            wanted_index = registry.status().commit_index - limits.joiner_lag_entries_max
+            with contextlib.suppress(Unavailable):  # it is asked again at the next step
+                if (await self._ports.peers.status(node)).raft.applied_index >= wanted_index:
+                    late.remove(node)
+        return frozenset(late)
+
+    def _look(self, late: frozenset[NodeId]) -> Cluster | None:
         view = self._ports.registry.view()
         layout = queries.layout(view)
         if layout is None:
             return None
         members = queries.members(view)
-        caught_up = self._ports.registry.caught_up
         self._listen(members)
         self._absences.wake_if_needed(members)
         dead_after = queries.settings(view).dead_after_ms / 1000
@@ -201,7 +219,7 @@ class Membership:
             members,
             queries.voters(view),
             layout,
-            caught_up,
+            lambda node: node not in late and self._ports.registry.caught_up(node),
             self._may_seal(layout, members),
             leader=self._ports.node,
             incarnation=self._ports.registry.incarnation_of,

@@ -159,6 +159,7 @@ moved_bytes_per_second: Final = 50_000_000  # a node that gets partitions, for e
 duty_pace_seconds: Final = 0.25  # a duty that failed waits for at least this long ...
 duty_again_seconds: Final = 10.0  # ... and for at most this long
 duty_trouble_seconds: Final = 60.0  # one that fails for this long is logged; an election is over sooner
+joiner_lag_entries_max: Final = 64  # not yet applied by a machine that takes the vote of a witness
 membership_tick_seconds: Final = 0.25  # between two checks while nodes join or leave
 membership_rest_seconds: Final = 1.0  # ... and else: for peers that are silent, or back
 absence_look_seconds: Final = 2.0  # between two rounds of questions by the leader, while a member is away or returns

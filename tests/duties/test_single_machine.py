@@ -1,6 +1,7 @@
 """Two machines and a witness: who writes alone, when, and how the other machine catches up."""
 
 from contextlib import asynccontextmanager
+from dataclasses import replace
 
 import pytest
 import trio
@@ -195,3 +196,24 @@ async def test_a_machine_with_the_only_copies_is_removed_only_by_force_and_they_
         assert queries.voters(town.door().view()) == (town.grid.ids[B],)
         with pytest.raises(Rejected, match="only storage machine"):
             await town.remove(B)
+
+
+async def test_the_witness_keeps_its_vote_until_a_third_machine_has_applied_the_log(
+    make_pair, monkeypatch, autojump_clock
+):
+    async with make_pair() as town:
+        old, peers = set(town.grid.ids), town.grid[A].ports.peers
+        ask = peers.status
+
+        async def lagging(node):
+            status = await ask(node)
+            return status if node in old else replace(status, raft=replace(status.raft, applied_index=0))
+
+        monkeypatch.setattr(limits, "joiner_lag_entries_max", 0)
+        with monkeypatch.context() as patch:
+            patch.setattr(peers, "status", lagging)
+            await town.join()
+            await trio.sleep(3.0)
+            assert set(queries.voters(town.door().view())) == old
+        await trio.sleep(3.0)
+        assert set(queries.voters(town.door().view())) == set(town.grid.ids) - {town.grid.ids[W]}
