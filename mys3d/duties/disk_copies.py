@@ -221,11 +221,13 @@ class DiskCopying:
         fewest = min((each.disks_count for each in lacking), default=0)
         blobs = [each.blob for each in lacking if each.disks_count == fewest]
         await self._work(self._ports.disks.copy, blobs, limits.disk_copy_rest_factor)
+        overtaken = self._stale.intersection(partitions)  # what is left there may be new, and is no failure
         after = await self._compare(partitions)
+        overtaken |= self._stale
         left = {each.blob for each in after if each.lacking_count and each.disks_count <= fewest}
         COPIED_BYTES.add(sum(blob.length for blob in blobs if blob not in left))
-        for blob in left.intersection(blobs):
-            self._known[partition_of(blob.digest)].may_copy = False
+        for partition in sorted({partition_of(blob.digest) for blob in left.intersection(blobs)} - overtaken):
+            self._known[partition].may_copy = False
             self._retry_later()
 
     async def _tidy_all(self) -> None:
@@ -247,10 +249,12 @@ class DiskCopying:
             await self._ports.disks.tidy(blobs, touch_max)
 
         blobs = [each.blob for each in await self._compare(partitions) if not each.lacking_count]
+        await self._work(tidy, blobs, limits.disk_move_rest_factor)
+        overtaken = self._stale.intersection(partitions)  # what is left there may be new, and is no failure
         if blobs:
-            await self._work(tidy, blobs, limits.disk_move_rest_factor)
             await self._compare(partitions)
-        self._postpone([p for p in partitions if self._known[p].is_untidy and p not in self._stale])
+        overtaken |= self._stale
+        self._postpone([p for p in partitions if self._known[p].is_untidy and p not in overtaken])
 
     def _postpone(self, partitions: Collection[Partition]) -> None:
         for partition in partitions:

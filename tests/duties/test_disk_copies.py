@@ -96,6 +96,36 @@ async def test_a_loss_lowers_the_count_at_once_until_the_copies_are_back(make_gr
         assert counts(machine) == {2}
 
 
+@pytest.mark.parametrize("step", ["copy", "tidy"])
+async def test_work_that_a_change_of_disks_brings_during_a_round_does_not_wait_as_if_it_had_failed(
+    step: str, make_grid: MakeGrid, machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "disk_retry_seconds_min", 3600.0)
+    grid = await make_grid(1)
+    await survive(grid, 1)
+    async with machine.started("abcd") as blobs, running(grid, machine) as ports:
+        await machine.fill(4 * COUNT)
+        await until(lambda: ports.copies == DiskCopies(2, 2))
+        names, work = ["a", "b"] if step == "copy" else ["e", "f"], getattr(blobs.disks, step)
+
+        async def change() -> None:
+            path = machine.path(names.pop())
+            if step == "copy":
+                blobs.disks.fail(path, "for the test")
+            else:
+                await blobs.disks.add(path)
+
+        async def work_and_change(*arguments: Any) -> None:
+            await work(*arguments)
+            if names:
+                await change()
+
+        monkeypatch.setattr(limits, "disk_copy_blobs_max", 4 * COUNT)
+        monkeypatch.setattr(blobs.disks, step, work_and_change)
+        await change()
+        await until(lambda: not names and ports.copies == DiskCopies(2, 2))
+
+
 async def test_a_removal_waits_for_the_blobs_and_the_mirror(make_grid: MakeGrid, machine: Machine) -> None:
     grid, mirrors = await make_grid(1), [Mirror(machine.path("a"), ("a",), True)]
     await survive(grid, 1)
