@@ -83,22 +83,26 @@ class Depot:
         directory.on_offline = world.on_offline
         self._committer.start()
 
-    async def close(self) -> None:
-        """Wait for the calls under way, then close. Later reads find nothing. Files stay open if their disk hangs."""
+    def is_busy(self) -> bool:
+        return bool(self._users_count or self._threads.borrowed_tokens or self._began)
+
+    async def close(self) -> bool:
+        """Wait for the calls under way, then close. Later reads find nothing. False: it hangs, and files stay open."""
         self._is_closed = True
         with trio.CancelScope(shield=True):
             began = self._world.monotonic()
-            while self._users_count or self._threads.borrowed_tokens or self._began:
+            while self.is_busy():
                 is_hung = self.offline is not None and self.is_stalled()
                 if is_hung or self._world.monotonic() - began >= limits.disk_hung_seconds:
                     self.directory.stop_serving("its disk does not answer")
                     self._abandon_calls()
                     log.error("blobs.left_open", folder=str(self.directory.folder), why=self.directory.failure)
-                    return
+                    return False
                 with trio.move_on_after(limits.disk_idle_look_seconds):
                     await self._unused.park()
             await self._committer.stop()
             await trio.to_thread.run_sync(self.directory.close)
+        return True
 
     def stalled_seconds(self) -> float:
         """For how long the oldest read, write or probe has been waiting for the disk."""

@@ -91,6 +91,7 @@ class Depots:
             cluster_id, hardware.calls, self._space, hardware.monotonic, self._on_offline, self._notify, self._on_damage
         )
         self._lineup = Lineup((), 0, 1, ())
+        self._left_open: Final[list[Depot]] = []  # closed once their disks answer, so that these can be unmounted
         self._revived: Final[set[bytes]] = set()  # ids of directories whose index was rebuilt since the start
         self._waiting: Final[dict[Path, bytes]] = {}  # absent ones that are opened once file descriptors are free
 
@@ -197,7 +198,11 @@ class Depots:
         )
         self.each = [each for each in self.each if each is not depot]
         self.lineup()
-        await depot.close()
+        await self._close(depot)
+
+    async def _close(self, depot: Depot) -> None:
+        if not await depot.close():
+            self._left_open.append(depot)
 
     def drop(self, path: Path) -> None:
         """Forget an absent directory."""
@@ -315,6 +320,9 @@ class Depots:
                         depot.abandon_stalled_calls()
                     elif not depot.is_probed:
                         nursery.start_soon(depot.probe, reads)
+                for depot in [each for each in self._left_open if not each.is_busy()]:
+                    self._left_open.remove(depot)
+                    nursery.start_soon(self._close, depot)
 
     def _hangs_alone(self, depot: Depot) -> bool:
         others = (each for each in self.lineup().serving if each.disk != depot.disk)

@@ -1,5 +1,6 @@
 """Directories that are gone, wrong or hang, at the start and later."""
 
+import fcntl
 import os
 import shutil
 import threading
@@ -10,6 +11,7 @@ import trio
 from structlog.testing import capture_logs
 
 from mys3d import devices, limits
+from mys3d.blobs import identity
 from mys3d.blobs.space import reserve_bytes
 from mys3d.duties.filling import room_bytes
 from mys3d.errors import Damaged
@@ -73,6 +75,33 @@ async def test_a_disk_that_hangs_alone_goes_out_of_service(
                 assert not any(map(blobs._depots._hangs_alone, blobs.depots))
                 machine.hanging["b"].set()
         assert (machine.holders(1), "did not answer" in machine.states()["a"]) == (["b"], True)
+        nursery.cancel_scope.cancel()
+
+
+async def test_the_files_of_a_hung_disk_are_closed_once_it_answers(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "disk_hung_seconds", 0.01)
+    async with machine.started("ab") as blobs, trio.open_nursery() as nursery:
+        machine.hanging, lock = {"a": threading.Event()}, machine.folder("a") / identity.FILE
+
+        def is_locked() -> bool:
+            with lock.open() as file:
+                try:
+                    fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                except BlockingIOError:
+                    return True
+            return False
+
+        async with trio.open_nursery() as putting:
+            putting.start_soon(machine.put, 1)
+            await until(lambda: machine.waiting and machine.holders(1))
+            machine.now += limits.disk_stalled_seconds
+            nursery.start_soon(blobs.maintain)
+        await blobs.disks.release_failed()
+        assert is_locked()
+        machine.hanging["a"].set()
+        await until(lambda: not is_locked())
         nursery.cancel_scope.cancel()
 
 
