@@ -125,12 +125,14 @@ def test_two_targets_are_measured_in_turns_and_left_as_they_were(store) -> None:
     assert measured[1].figures.pace_against_first is not None
 
 
+@pytest.mark.slow
 def test_every_size_meets_every_concurrency(store) -> None:
     settings = quick("get", sizes=(100, 200), concurrency=(1, 3), duration=0.1)
     rows = list(run_all([store.target()], settings, Notes()))
     assert [(row.size_bytes, row.concurrency) for row in rows] == [(100, 1), (100, 3), (200, 1), (200, 3)]
 
 
+@pytest.mark.slow
 def test_operations_without_a_size_have_none(store) -> None:
     rows = list(run_all([store.target()], quick("list", "small_files", duration=0.1), Notes()))
     assert {row.size_bytes for row in rows} == {0}

@@ -230,6 +230,7 @@ def answer_two_checks(port: int, is_up: Any) -> None:
             client.sendall(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
 
 
+@pytest.mark.slow
 def test_what_a_node_computes_holds_it_and_what_it_waits_for_does_not() -> None:
     port, is_up = free_port_run(1), processes.Event()
     process = processes.Process(target=answer_two_checks, args=(port, is_up), daemon=True)

@@ -216,6 +216,7 @@ FINDERS = {
     PLANTS,
     ids=lambda plant: plant.__name__,
 )
+@pytest.mark.slow
 def test_a_planted_bug_is_found(hand, monkeypatch, plant):
     plant(monkeypatch)
     for seed in dict.fromkeys([FINDERS.get(plant, 0), *range(SEEDS_MAX)]):

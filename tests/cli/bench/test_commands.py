@@ -35,6 +35,7 @@ def place(store: TinyStore, name: str = "tiny") -> list[str]:
     return ["--target", f"{name}=http://{store.endpoint}", "--keys", f"{name}=A:S"]
 
 
+@pytest.mark.slow
 def test_two_targets_are_measured_in_one_run(store: TinyStore, tmp_path: Path, mys3d: Any) -> None:
     with tiny_store() as other:
         words = [*place(store, "one"), *place(other, "two"), *QUICK, "--out", str(tmp_path / "out")]
@@ -96,6 +97,7 @@ def test_a_run_is_compared_with_an_earlier_one(store: TinyStore, tmp_path: Path,
     assert mys3d(*words[:2], *place(store, "new"), *words[6:]).exit_code == 1  # nothing in common
 
 
+@pytest.mark.slow
 def test_what_was_known_when_a_target_went_away_is_reported(store: TinyStore, tmp_path: Path, mys3d: Any) -> None:
     def gone(method: str, path: str, status: int, body: bytes) -> tuple[int, bytes]:
         return (503 if "/get/" in path else status, body)
@@ -176,6 +178,7 @@ def test_on_a_terminal_a_bar_counts_the_slices(
     assert "2/2" in shown
 
 
+@pytest.mark.slow
 def test_a_suite_measures_only_the_chosen_loads(store: TinyStore, mys3d: Any) -> None:
     result = mys3d("bench", "suite", *place(store), *QUICK, "--duration", "0.1", "--only", "put:2K,head,put:3K")
     loads = [line.split(" | ")[:2] for line in result.stdout.splitlines() if "| tiny |" in line]
