@@ -19,7 +19,7 @@ from mys3d.backup.lock import Lock, locked, wait_for_removal
 from mys3d.backup.packs import Packing, packs_in
 from mys3d.backup.places import Place
 from mys3d.errors import Unavailable
-from mys3d.model.body import BlobRef
+from mys3d.model.body import BlobRef, batches
 from mys3d.node import refounding
 from mys3d.registry import keys, queries, references
 from mys3d.registry.levels import LEVEL
@@ -141,7 +141,7 @@ def copy_blobs(source: Source, blobs: Iterable[BlobRef], place: Place, going: Go
     """Copy these; return the digests of blobs that no node could read. Raises Unavailable."""
     copying = _Copying(source, place, going)
     try:
-        for some in _batches(blobs):
+        for some in batches(blobs, limits.backup_read_blobs_max, limits.backup_read_bytes_max):
             copying.add(some)
             tell(copying.packing.blobs_count, copying.packing.bytes)
         copying.packing.write_pack()
@@ -176,20 +176,6 @@ class _Copying:
         if len(data) != wanted:
             raise Unavailable(f"expected {wanted} bytes of {len(blobs)} blobs, received {len(data)}")
         self.packing.add(blobs, data)
-
-
-def _batches(blobs: Iterable[BlobRef]) -> Iterator[list[BlobRef]]:
-    """As many as one answer holds."""
-    batch: list[BlobRef] = []
-    size = 0
-    for blob in blobs:
-        if batch and (size + blob.length > limits.backup_read_bytes_max or len(batch) >= limits.backup_read_blobs_max):
-            yield batch
-            batch, size = [], 0
-        batch.append(blob)
-        size += blob.length
-    if batch:
-        yield batch
 
 
 def write_down(

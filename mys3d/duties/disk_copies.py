@@ -6,7 +6,7 @@ machines, a surplus copy may be the second one of a write that reached this mach
 machine lacks nothing. Source: docs/decisions/0057-disks-are-failure-domains.md.
 """
 
-from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import PurePath
@@ -21,7 +21,7 @@ from mys3d.duties.repair import MissingCopies
 from mys3d.engine.homes import is_witness, present_layout
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
-from mys3d.model.body import BlobRef
+from mys3d.model.body import BlobRef, batches
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch, LogIndex, NodeId, Partition
 from mys3d.placement import copies_per_node, mirrors_per_node, replicas_of
@@ -264,7 +264,7 @@ class DiskCopying:
     async def _work(
         self, step: Callable[[Sequence[BlobRef]], Awaitable[None]], blobs: Sequence[BlobRef], rest_factor: int
     ) -> None:
-        for batch in _batches(blobs):
+        for batch in batches(blobs, limits.disk_copy_blobs_max, limits.disk_copy_bytes_max):
             try:
                 await self._paced(step, batch, rest_factor)
             except Unavailable as error:
@@ -356,16 +356,3 @@ class DiskCopying:
             report.obstacle = f"{report.wanted_count} disks are needed, and {self._possible_count} in service"
         compared = 1 - len(self._stale) / len(every) if report.is_checking else None
         self.duty.work.share = 1 - left_bytes / self._bytes_most if left_bytes and compared is None else compared
-
-
-def _batches(blobs: Sequence[BlobRef]) -> Iterator[list[BlobRef]]:
-    batch: list[BlobRef] = []
-    size = 0
-    for blob in blobs:
-        if len(batch) == limits.disk_copy_blobs_max or size >= limits.disk_copy_bytes_max:
-            yield batch
-            batch, size = [], 0
-        batch.append(blob)
-        size += blob.length
-    if batch:
-        yield batch

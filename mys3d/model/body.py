@@ -4,6 +4,7 @@ Law: a body is an ordered list of blobs, each of at most 4 MiB and named by its 
 The union is tagged, so that later kinds (bytes kept in the row itself) join without touching stored rows.
 """
 
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 import msgspec
@@ -49,3 +50,17 @@ class PartsBody(msgspec.Struct, frozen=True, array_like=True, tag="p"):
 
 SimpleBody = InlineBlobs | StagedBody  # what one PUT, or one part, may have
 Body = InlineBlobs | StagedBody | PartsBody
+
+
+def batches(blobs: Iterable[BlobRef], count_max: int, bytes_max: int) -> Iterator[list[BlobRef]]:
+    """Runs of blobs within both limits. A blob above `bytes_max` is a run of its own."""
+    batch: list[BlobRef] = []
+    size = 0
+    for blob in blobs:
+        if batch and (size + blob.length > bytes_max or len(batch) >= count_max):
+            yield batch
+            batch, size = [], 0
+        batch.append(blob)
+        size += blob.length
+    if batch:
+        yield batch
