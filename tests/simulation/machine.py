@@ -37,7 +37,10 @@ def disk_of(path: object) -> Disk | None:
     text = os.fspath(path)
     if not isinstance(text, str) or not text.startswith(ROOT):
         return None
-    return DISKS[text[len(ROOT) :].split("/", 1)[0]].at(text)
+    disk = DISKS.get(text[len(ROOT) :].split("/", 1)[0])
+    if disk is None:  # a path from a rotten file
+        raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), text)
+    return disk.at(text)
 
 
 class _SimulatedOsPath:

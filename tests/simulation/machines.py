@@ -15,7 +15,7 @@ import trio
 from mys3d.api.services import Services
 from mys3d.blobs import record
 from mys3d.config.record import BlobsFolder, NodeConfig
-from mys3d.consensus.disk import FileDisk
+from mys3d.consensus.disk import BASE, FileDisk
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.errors import Unavailable
 from mys3d.model.digest import DIGEST_BYTES, Digest, digest_of
@@ -221,7 +221,7 @@ class Machine(SimulatedNode):
             self.laws.note(f"{self.id[:4]} answered for blob {digest.hex()[:8]} with {count} of {owed} copies")
 
     def mirrors(self) -> list[str]:
-        """The working disks with the identity, the rows and a sound journal that has all it promised."""
+        """The working disks with the identity, and a sound journal that continues their rows and lacks no write."""
         return [name for name in self.working() if any(map(self._is_whole, self.places_on(name)))]
 
     def places_on(self, name: str) -> list[SimulatedPath]:
@@ -238,7 +238,10 @@ class Machine(SimulatedNode):
             found = FileDisk(place / "journal", self.node.identity.cluster_id).examine()
         except JournalDamaged:
             return False
-        return (found.entries[-1][2], found.entries[-1][1]) >= self.promises.end
+        folders = [each for each in look(drive, place / "registry").entries.values() if isinstance(each, Folder)]
+        flushed = [queries.applied(each.entries["LIVE"].durable)[0] for each in folders if "LIVE" in each.entries]
+        is_continued = found.entries[0][1] <= max([BASE[1], *flushed])
+        return is_continued and (found.entries[-1][2], found.entries[-1][1]) >= self.promises.end
 
     def shortfall(self, count: int = 0) -> str:
         """What is on fewer disks than `count`, or than its working disks could have. Empty: nothing. The node is up."""

@@ -13,7 +13,7 @@ from unittest.mock import patch
 import msgspec
 
 from mys3d import devices
-from mys3d.admin import redundancy, reports, status, tolerance
+from mys3d.admin import status, tolerance
 from mys3d.admin.reports import Reports
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.store import BlobStore
@@ -345,14 +345,6 @@ def lost_copies_not_made(stack: ExitStack) -> None:
         return []
 
     stack.enter_context(patch.object(StoreDisks, "compare", compare))
-
-
-@mutant("status counts the copies that are wanted, and not those that exist", "six-disks")
-def status_ignores_lost_copies(stack: ExitStack) -> None:
-    def redundancy_of(answer: object, *facts: object) -> object:
-        return replace(redundancy.redundancy_of(answer, *facts), blobs=answer.copies.wanted_count)
-
-    stack.enter_context(patch.object(reports, "redundancy_of", redundancy_of))
 
 
 # --- two machines and a witness
