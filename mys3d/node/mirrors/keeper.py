@@ -136,7 +136,9 @@ class Keeper:
         """Make these the disks of the list, beside its mirrors. The first call begins a list. Raises OSError."""
         with self._lock:
             before = self.listed or self._first_list()
-            wanted = self._with_disks(before, [*self.current, *disks])
+            # One that has failed since the caller looked would count as new, and its empty mount point be written to.
+            sound = [path for path in disks if path in self.disks or path not in self.troubles]
+            wanted = self._with_disks(before, [*self.current, *sound])
             wanted = replace(wanted, survive=survive, copies_count=copies_count, uses_home=uses_home)
             if _bounded(wanted) != self.listed:
                 self._commit(wanted)

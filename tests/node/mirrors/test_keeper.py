@@ -130,3 +130,12 @@ def test_a_full_system_disk_does_not_make_the_loss_of_a_disk_fatal(make_box, mon
     box.unplug(1)
     keeper.write("credentials", b"new")
     assert keeper.current == (box.places[1],)
+
+
+def test_a_disk_that_failed_since_it_was_looked_at_is_not_listed_as_new(make_box) -> None:
+    box = make_box(3)
+    keeper = box.with_lists(2)
+    box.unplug(1)
+    keeper.write("scrub.json", b"{}")
+    keeper.describe(box.places, 2, 3, uses_home=True)
+    assert list(box.disks[0].iterdir()) == []
