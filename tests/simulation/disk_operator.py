@@ -85,7 +85,7 @@ class DiskOperator:
         else:
             self._swap(name)
         request = calls.ReplaceDisk(machine.path_of(name), dry_run=False)
-        await self._call(request, None if name == HOME else lambda: self._is_in_service(name))
+        await self._call(request, lambda: self._is_in_service(name))
         await self._remove_twin(name)
         del machine.harmed[name]
 
@@ -173,6 +173,8 @@ class DiskOperator:
         return self._directory(place) is None and node.begun.is_set() and not is_listed
 
     def _is_in_service(self, name: str) -> bool:
+        if name == HOME:
+            return "mirrors.json" in self._machine.disk.drives[name].top.entries
         directory = self._directory(name)
         return (
             directory is not None and not directory.offline and "blobs" in self._machine.disk.drives[name].top.entries
