@@ -28,6 +28,7 @@ from mys3d.consensus.segments import JournalDamaged, SegmentHeader
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.durable import sync_file, sync_folder, write_aside
 from mys3d.errors import Unavailable
+from mys3d.model.digest import digest_of
 
 T = TypeVar("T")
 
@@ -60,6 +61,7 @@ class Filling:
         self._files: Final = GenerationFiles(mirror.place.registry)
         self._incoming: Final = mirror.place.registry / f"{INCOMING_PREFIX}1"
         self._tables: dict[str, int] = {}  # the files of the registry that were copied, and their lengths
+        self._ends: dict[str, tuple[int, bytes]] = {}  # what tells the files of rows among them from others
         self._segments: Final[dict[str, int]] = {}  # the same of the journal
 
     def prepare(self) -> None:
@@ -111,9 +113,13 @@ class Filling:
             self._mirrors.admit(self._mirror)
 
     def _copy_checkpoint(self, checkpoint: Checkpoint) -> None:
-        """RocksDB never changes a file of rows, so one that was copied before stays."""
+        """RocksDB never changes a file of rows, so one that was copied before stays.
+
+        A copy of a damaged store is a new store, whose files may have the same names and lengths, but other ends.
+        """
         lengths = {file.name: file.length for file in checkpoint.files}
-        kept = {name for name, length in self._tables.items() if name.endswith(".sst") and lengths.get(name) == length}
+        ends = self._on_source(partial(_ends_of, checkpoint))
+        kept = {name for name in self._tables if name in ends and ends[name] == self._ends[name]}
         for name in self._tables:
             if name not in kept:
                 self._on_target((self._incoming / name).unlink)
@@ -123,7 +129,7 @@ class Filling:
                 stop = min(start + limits.mirror_piece_bytes, file.length)
                 data = self._on_source(partial(checkpoint.read, number, start, stop))
                 self._on_target(partial(_write, self._incoming / file.name, data, start, is_last=stop == file.length))
-        self._tables = lengths
+        self._tables, self._ends = lengths, ends
 
     def _check_room(self, rows_bytes: int) -> None:
         place, journal_bytes = self._mirror.place, sum(each.length for each in list(self._source.disk.segments))
@@ -174,6 +180,17 @@ class Filling:
             if is_fault_of_disk(error):
                 self._mirrors.lose(self._source, str(error))
             raise
+
+
+def _ends_of(checkpoint: Checkpoint) -> dict[str, tuple[int, bytes]]:
+    """By name, the length of each file of rows and the digest of both its ends. The last block names its store."""
+    found: dict[str, tuple[int, bytes]] = {}
+    for number, file in enumerate(checkpoint.files):
+        if file.name.endswith(".sst"):
+            size = min(file.length, limits.mirror_compared_bytes)
+            ends = checkpoint.read(number, 0, size) + checkpoint.read(number, file.length - size, file.length)
+            found[file.name] = file.length, digest_of(ends)
+    return found
 
 
 def _make_folder(folder: Path) -> None:

@@ -71,6 +71,7 @@ mirror_backlog_bytes_max: Final = 32 * MIB  # of rows that wait for one mirror; 
 mirror_batches_at_once: Final = 4  # of a backlog, written with each new batch ...
 mirror_merged_batches_max: Final = 128  # ... or in one write of a thread, for which the loop may have to wait
 mirror_store_threads: Final = 8  # to flush, and as many to compact; each registry or index on a hung disk keeps one
+mirror_compared_bytes: Final = 16 * KIB  # of each end of a file of rows, to see that it is the one copied before
 mirror_piece_bytes: Final = 4 * MIB  # copied at once to a new mirror
 mirror_proved_bytes_per_second: Final = 256 * KIB  # a new mirror whose rows are read back more slowly hangs
 row_key_bytes_max: Final = 4 * key_bytes_max  # a NUL of an object key is two bytes in a row key; ids stand around it

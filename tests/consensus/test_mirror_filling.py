@@ -10,6 +10,7 @@ import trio
 from mys3d import limits
 from mys3d.consensus import generations, mirror_filling
 from mys3d.consensus.generation_files import GenerationFiles
+from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirror_filling import Filling
 from mys3d.errors import Unavailable
 from tests.consensus.mirrored import failing, rows_at, rows_of
@@ -159,3 +160,15 @@ async def test_a_list_that_may_name_the_new_mirror_is_corrected_before_the_next_
     assert one.listed == (one.a, one.b) and not is_empty(one.b)
     one.append()
     one.assert_whole(one.a)
+
+
+def test_files_of_rows_with_one_name_and_length_are_told_apart(tmp_path) -> None:
+    """Two stores number their files alike."""
+    found = []
+    for name in "ab":
+        store = GenerationStore(tmp_path / name)
+        store.write([(b"key", name.encode())])
+        found += [mirror_filling._ends_of(store.export()), mirror_filling._ends_of(store.export())]
+        store.close()
+    assert found[0].keys() == found[2].keys() != set()
+    assert found[0] == found[1] != found[2]
