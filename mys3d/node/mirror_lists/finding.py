@@ -129,7 +129,8 @@ def _sorted_out(home: Path, records: Records, note: Record | None) -> Found | No
     forks, ours, rivals = dict(latest.forks), dict[Path, Record](), []
     for place, record in sorted(records.items(), key=lambda item: -item[1].newest.number):
         if record.newest.history != latest.history:
-            is_later = record.newest.number > forks.get(record.newest.history, 0)
+            # No write follows a list that was only proposed.
+            is_later = record.committed is not None and record.committed.number > forks.get(record.newest.history, 0)
             rivals += [place] if is_later and record.is_mirror else []
         elif all(record.disk != other.disk for other in ours.values()):
             ours[place] = record

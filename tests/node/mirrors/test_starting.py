@@ -2,6 +2,7 @@
 
 import shutil
 
+import msgspec
 import pytest
 
 from mys3d.node.mirror_lists import finding
@@ -122,3 +123,16 @@ def test_the_note_of_a_former_node_does_not_hinder_a_new_one(make_box) -> None:
         shutil.rmtree(disk)
     assert box.with_lists(1).current == tuple(box.places)
     assert not choose(box.config).is_forced
+
+
+def test_a_returning_disk_whose_later_list_was_only_proposed_is_just_stale(make_box) -> None:
+    box = make_box(2)
+    box.with_lists(1)
+    path = box.places[1] / finding.LIST_NAME
+    record = finding.read(path)
+    proposed = msgspec.structs.replace(record.committed, number=record.committed.number + 1)
+    path.write_bytes(finding.packed(msgspec.structs.replace(record, proposed=proposed)))
+    box.unplug(2), box.lose_note()
+    box.keeper(accepted_loss=refusal_of(box).number)
+    box.plug(2)
+    assert choose(box.config).mirrors == (box.places[0],)
