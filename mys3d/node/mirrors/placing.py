@@ -187,9 +187,7 @@ class Placing:
         for each in sorted(serving, key=lambda each: Path(each.path) / finding.FOLDER not in known):
             if all(site.disks[0] != each.disk for site in sites):
                 folder = Path(each.path)
-                sites.append(
-                    Site(folder / finding.FOLDER, (each.disk,), devices.is_rotational(folder), each.free_bytes)
-                )
+                sites.append(Site(folder / finding.FOLDER, (each.disk,), _is_slow(folder), each.free_bytes))
         self._disks = self._disks | {site.path: site.disks for site in sites}
         return sites
 
@@ -296,6 +294,13 @@ class Placing:
                 except OSError as error:
                     log.warning("an old mirror of the metadata is not removed", path=str(path), why=str(error))
                 self._wiped.add(path)
+
+
+def _is_slow(folder: Path) -> bool:
+    try:
+        return devices.is_rotational(folder)
+    except OSError:  # it has just failed: the blob store reports that, and until then it comes last
+        return True
 
 
 async def _in_time(works: Sequence[Callable[[], T]]) -> list[T | OSError]:

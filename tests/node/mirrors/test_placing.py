@@ -7,6 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from mys3d import devices
 from mys3d.blobs import identity
 from mys3d.consensus.mirror_filling import Filling
 from mys3d.errors import Rejected, Unavailable
@@ -166,3 +167,13 @@ async def test_a_single_machine_keeps_a_disk_that_its_command_leaves_out(make_bo
             await box.put(f"k{number}", LARGE + bytes([number]))
     async with box.running(blobs=box.config.blobs[:1]):
         assert [await box.get(f"k{number}") for number in range(12)] == [LARGE + bytes([n]) for n in range(12)]
+
+
+async def test_a_disk_that_fails_while_it_is_examined_does_not_end_the_node(make_box, monkeypatch) -> None:
+    def fail(_: Path) -> bool:
+        raise OSError(errno.EIO, "broken")
+
+    box = make_box(2)
+    monkeypatch.setattr(devices, "is_rotational", fail)
+    async with box.running() as node:
+        await until(lambda: current(node) == set(box.places))
