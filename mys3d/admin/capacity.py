@@ -1,7 +1,7 @@
 """The capacity that a node announces after its disks have changed.        Floor: admin. Called by: disk_changes.
 
-Law: partitions follow the new capacity only while all homes answer, no other change runs, and the objects fit with room
-to spare. With up to three machines each holds everything, so nothing moves between them.
+Law: partitions are rebalanced only while all storage nodes are reachable, no other layout change runs, and there is
+enough free space. With up to three machines each holds everything, so nothing moves between them.
 """
 
 from collections.abc import Mapping

@@ -1,8 +1,8 @@
 """Listing, adding, replacing and removing disks.        Floor: admin. Called by: the calls.
 
-Law: a plan writes nothing. Only root may name a path of the server, also for a plan. A disk is known by every name that
-leads to it: its mount point, its folder for blobs, a link to either. The driver decides what is safe, and the duties
-move copies and mirrors afterwards. A majority is needed only to tell the other nodes of the new capacity.
+Law: a dry run writes nothing. Only root may pass a server path, even in a dry run. A disk can be identified by its
+mount point, its blob directory, or a symlink to either. The driver decides what is safe, and the duties move
+copies and mirrors afterwards. A majority is needed only to tell the other nodes of the new capacity.
 """
 
 import os

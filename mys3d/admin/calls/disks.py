@@ -1,4 +1,4 @@
-"""Calls about disks, and the failures that they survive.        Floor: admin (pure).
+"""Admin calls that manage disks and fault tolerance.        Floor: admin (pure).
 
 A disk may get the keys of the cluster, so the calls that choose one grant access, and their plans look at the files of
 the server. Only root may make them.
