@@ -19,9 +19,9 @@ from typing import Any, Final
 
 import trio
 
+from mys3d.auth.decisions import decide_at_once
 from mys3d.consensus.memory import MemoryCluster
 from mys3d.consensus.store import RocksStore
-from mys3d.engine.decisions import decide_at_once
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.members import Addresses
 from mys3d.model.names import AccessKey, BucketName, NodeId, UserId

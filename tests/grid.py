@@ -9,6 +9,8 @@ import pytest
 import trio
 
 from mys3d import limits
+from mys3d.auth.keychain import Keychain
+from mys3d.auth.vault import Vault
 from mys3d.blobs.memory import MemoryBlobs
 from mys3d.consensus.memory import MemoryCluster
 from mys3d.duties.layouts import begin
@@ -16,9 +18,7 @@ from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import Service
 from mys3d.engine import hashing
-from mys3d.engine.keychain import Keychain
 from mys3d.engine.put import StoredBody
-from mys3d.engine.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.model.access import Authority
 from mys3d.model.body import BlobRef

@@ -16,10 +16,10 @@ from typing import Any, Final, TypedDict
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.rights import NONE, checked_buckets, checked_policy, find_user, name_of, names_of
+from mys3d.auth.decisions import decide_at_once
+from mys3d.auth.identities import acting_as
+from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.rotation import check_software
-from mys3d.engine.decisions import decide_at_once
-from mys3d.engine.identities import acting_as
-from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.access import ROOT_ACCOUNT, Credential, ReadyMade, User, account_number, is_scoped
 from mys3d.model.names import AccessKey, BucketName, Instant, UserId

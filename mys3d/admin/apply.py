@@ -22,8 +22,8 @@ from mys3d.admin.access import KeyName, add_user, create_key
 from mys3d.admin.declared import Bucket, Fault, Group, Key, Policy, State, Thing, User, read_state
 from mys3d.admin.differences import Difference, access_text, differences, found
 from mys3d.admin.rights import change_rights, create_group, put_policy
-from mys3d.engine.principals import EXPECTED, named_in, unknown_among
-from mys3d.engine.vault import Vault
+from mys3d.auth.principals import EXPECTED, named_in, unknown_among
+from mys3d.auth.vault import Vault
 from mys3d.errors import Reason, Rejected
 from mys3d.model.access import ROOT_ACCOUNT, ReadyMade
 from mys3d.model.buckets import BucketConfiguration, Versioning

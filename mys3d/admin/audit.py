@@ -12,8 +12,8 @@ import msgspec
 import trio
 
 from mys3d.admin import calls
-from mys3d.engine.decisions import decide_now
-from mys3d.engine.identities import acting_as, principal_of
+from mys3d.auth.decisions import decide_now
+from mys3d.auth.identities import acting_as, principal_of
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.access import account_number, scoped
 from mys3d.model.audit import Answer, Question, Removed

@@ -11,12 +11,12 @@ import msgspec
 from mys3d.admin import calls
 from mys3d.admin.growth import joining_notes
 from mys3d.admin.survive import refuse_without_plan
+from mys3d.auth.admission import create_token, refuse_if_reached, replaceable
+from mys3d.auth.keychain import Keychain
 from mys3d.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
 from mys3d.duties.scrub import Scrub
-from mys3d.engine.admission import create_token, refuse_if_reached, replaceable
-from mys3d.engine.keychain import Keychain
 from mys3d.model.access import Authority
 from mys3d.ports import Ports
 from mys3d.registry import queries

@@ -17,10 +17,10 @@ from blake3 import blake3
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.rights import find_user, name_of
+from mys3d.auth import authors, needs
+from mys3d.auth.needs import Need
 from mys3d.duties.trends import Trend
 from mys3d.duties.usage import Usage
-from mys3d.engine import authors, needs
-from mys3d.engine.needs import Need
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket, BucketConfiguration

@@ -9,7 +9,7 @@ from typing import Final, TypedDict
 
 from mys3d.admin.declared import PUBLIC, Bucket, Group, Key, Policy, Thing, User
 from mys3d.admin.rights import name_of
-from mys3d.engine.vault import Vault
+from mys3d.auth.vault import Vault
 from mys3d.model.access import Rights
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import AccessKey, UserId

@@ -6,9 +6,9 @@ Law: a key is made here and is never shown, to no one.
 from typing import TypedDict
 
 from mys3d.admin import calls
+from mys3d.auth import data_keys
+from mys3d.auth.vault import Vault
 from mys3d.duties.rotation import check_software
-from mys3d.engine import encryption
-from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected
 from mys3d.model.encryption import EncryptionKey
 from mys3d.ports import Ports
@@ -28,7 +28,7 @@ async def add(ports: Ports, vault: Vault, request: calls.AddEncryptionKey) -> Sh
     await _check(ports)
     if queries.newest_key(ports.registry.view(), request.name) is not None:
         raise Rejected(Reason.NAME_TAKEN, request.name)
-    return _shown(await encryption.add_key(ports, vault, request.name, 1))
+    return _shown(await data_keys.add_key(ports, vault, request.name, 1))
 
 
 async def rotate(ports: Ports, vault: Vault, request: calls.RotateEncryptionKey) -> Shown:
@@ -37,7 +37,7 @@ async def rotate(ports: Ports, vault: Vault, request: calls.RotateEncryptionKey)
     found = queries.newest_key(ports.registry.view(), request.name)
     if found is None:
         raise Rejected(Reason.INVALID_COMMAND, f"there is no encryption key {request.name}")
-    return _shown(await encryption.add_key(ports, vault, request.name, found.number + 1))
+    return _shown(await data_keys.add_key(ports, vault, request.name, found.number + 1))
 
 
 async def list_all(ports: Ports, request: calls.ListEncryptionKeys) -> list[Shown]:

@@ -16,7 +16,7 @@ from mys3d.admin import calls
 from mys3d.admin.access import NewKey, add_user, check_user, create_key, new_access_key
 from mys3d.admin.contents import add_bucket, bucket_of
 from mys3d.admin.rights import change_rights, find_user
-from mys3d.engine.vault import Vault
+from mys3d.auth.vault import Vault
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.access import ReadyMade, User
 from mys3d.model.names import BucketName

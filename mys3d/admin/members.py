@@ -20,11 +20,7 @@ from mys3d.admin.plans import stored_of
 from mys3d.admin.reports import Reports, collect_reports
 from mys3d.admin.tolerance import Nodes, losses_survived, obstacles
 from mys3d.admin.troubles import Trouble
-from mys3d.duties.layouts import begin, gains_of, nodes_of
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.rotation import renew
-from mys3d.duties.scrub import Scrub
-from mys3d.engine.admission import (
+from mys3d.auth.admission import (
     how_to_give_up,
     how_to_replace,
     is_up,
@@ -34,7 +30,11 @@ from mys3d.engine.admission import (
     refuse_loss_of_single_copies,
     word_for,
 )
-from mys3d.engine.keychain import Keychain
+from mys3d.auth.keychain import Keychain
+from mys3d.duties.layouts import begin, gains_of, nodes_of
+from mys3d.duties.repair import MissingCopies
+from mys3d.duties.rotation import renew
+from mys3d.duties.scrub import Scrub
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.access import Authority
 from mys3d.model.members import Intent, Layout, Member, MemberState, SingleCopies

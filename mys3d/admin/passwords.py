@@ -6,7 +6,7 @@ Law: another password ends the sessions that the one before began, on every node
 from typing import TypedDict
 
 from mys3d.admin import calls
-from mys3d.engine.passwords import SALT_BYTES, digest_of
+from mys3d.auth.passwords import SALT_BYTES, digest_of
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import UserId
 from mys3d.ports import Ports

@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.replication import route_to
+from mys3d.auth.vault import Vault
 from mys3d.duties import probing
 from mys3d.duties.replica_comparison import Kind, compare, compare_bytes
 from mys3d.duties.route import Route, has_customer_key
-from mys3d.engine.vault import Vault
 from mys3d.errors import Damaged, Reason, Rejected, Unavailable
 from mys3d.model.names import ObjectKey, VersionId
 from mys3d.ports import Ports

@@ -9,14 +9,14 @@ from typing import Final, TypedDict
 
 from mys3d.admin import calls
 from mys3d.admin.targets import target_of
+from mys3d.auth import authors
+from mys3d.auth.targets import secret_of
+from mys3d.auth.vault import Vault
 from mys3d.duties import probing
 from mys3d.duties.copying import needs_of, with_authors
 from mys3d.duties.remote_bucket import RemoteBucket
 from mys3d.duties.rotation import check_software
 from mys3d.duties.route import Route
-from mys3d.engine import authors
-from mys3d.engine.targets import secret_of
-from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket, Versioning

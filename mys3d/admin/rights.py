@@ -10,7 +10,7 @@ from typing import Final, TypedDict
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.policy_sizes import propose_within_limit
-from mys3d.engine.identities import acting_as, identified
+from mys3d.auth.identities import acting_as, identified
 from mys3d.errors import Reason, Rejected
 from mys3d.model.access import Rights, User, bare
 from mys3d.model.names import UserId, parse_bucket_name

@@ -12,9 +12,9 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.backup_status import BackupState, backup_states, state_of
 from mys3d.admin.targets import mistake_in_authority
+from mys3d.auth.schedules import seal
+from mys3d.auth.vault import Vault
 from mys3d.duties.warnings import own_name
-from mys3d.engine.schedules import seal
-from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.alerts import plain
 from mys3d.model.schedules import Attempt, Report, Result, Schedule, Task, first_time, is_bucket, is_url, mistake

@@ -14,14 +14,14 @@ from mys3d.admin.calls import CALLS, Call, Request
 from mys3d.admin.capacity import Configured
 from mys3d.admin.console import Links
 from mys3d.admin.disk_changes import UseData
+from mys3d.auth.keychain import Keychain
+from mys3d.auth.vault import Vault
 from mys3d.duties.history import History
 from mys3d.duties.recent import Recent
 from mys3d.duties.reclaim import Reclaimer
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.usage import Usage
-from mys3d.engine.keychain import Keychain
-from mys3d.engine.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.model.access import Authority
 from mys3d.model.authors import Author

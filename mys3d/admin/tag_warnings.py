@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from itertools import islice
 
 from mys3d import limits
-from mys3d.engine.decisions import policy_of
-from mys3d.engine.identities import named_policy
+from mys3d.auth.decisions import policy_of
+from mys3d.auth.identities import named_policy
 from mys3d.model.names import UserId
 from mys3d.policy.language import Policy
 from mys3d.policy.stored import stored

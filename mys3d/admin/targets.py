@@ -8,9 +8,9 @@ from contextlib import aclosing, suppress
 from typing import TypedDict
 
 from mys3d.admin import calls
+from mys3d.auth.targets import seal, secret_of
+from mys3d.auth.vault import Vault
 from mys3d.duties.events import discard_oldest, publisher_for
-from mys3d.engine.targets import seal, secret_of
-from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.changes import Dropped, Stream

@@ -16,8 +16,8 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.contents import bucket_of
 from mys3d.admin.usage import Used, used_by
-from mys3d.engine import authors, needs
-from mys3d.engine.needs import Need
+from mys3d.auth import authors, needs
+from mys3d.auth.needs import Need
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket

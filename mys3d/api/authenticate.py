@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from mys3d.api import public_host
 from mys3d.api.services import Services
-from mys3d.engine import sessions
-from mys3d.engine.identities import principal_of
+from mys3d.auth import sessions
+from mys3d.auth.identities import principal_of
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.access import Credential
 from mys3d.model.names import AccessKey, BucketName, Instant

@@ -12,8 +12,8 @@ from typing import Final, Generic, NamedTuple, TypeVar
 from mys3d import limits
 from mys3d.api.restrictions import Granted, Unspecified, restrictions_of
 from mys3d.api.services import Services
-from mys3d.engine.decisions import decide_now
-from mys3d.engine.sessions import is_valid
+from mys3d.auth.decisions import decide_now
+from mys3d.auth.sessions import is_valid
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.declarations import Declaration, Impact, without_secrets
 from mys3d.policy.decide import Resource

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final, NamedTuple, assert_never
 
-from mys3d.engine.decisions import in_slices
-from mys3d.engine.identities import limits_of_credential, named_policy
+from mys3d.auth.decisions import in_slices
+from mys3d.auth.identities import limits_of_credential, named_policy
 from mys3d.errors import S3Error
 from mys3d.model.access import bare
 from mys3d.policy.coverage import Access, allows_everything, uncovered, whole_bucket

@@ -7,13 +7,13 @@ from dataclasses import dataclass, field
 
 from mys3d import limits
 from mys3d.api.public_host import Mismatches
+from mys3d.auth.attempts import Attempts
+from mys3d.auth.issuers import Issuers
+from mys3d.auth.vault import Vault
 from mys3d.duties.access_logs import AccessLogs
 from mys3d.duties.key_uses import KeyUses
-from mys3d.engine.attempts import Attempts
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.issuers import Issuers
 from mys3d.engine.listeners import Listeners
-from mys3d.engine.vault import Vault
 from mys3d.model.cors import ConsolePlace, CorsRule
 from mys3d.ports import Ports
 from mys3d.s3.sigv4 import SigningKeys

@@ -9,14 +9,14 @@ from itertools import chain
 from typing import Final
 
 from mys3d.admin.access import new_secret
+from mys3d.auth.data_keys import taken_over
+from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.backup.catalog import Catalog
 from mys3d.backup.contents import Contents
 from mys3d.backup.files import Progress
 from mys3d.backup.format import Row
 from mys3d.config import Credentials, NodeConfig, write_credentials
 from mys3d.config.credentials import CREDENTIALS_NAME
-from mys3d.engine.encryption import taken_over
-from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.model.access import Credential
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest

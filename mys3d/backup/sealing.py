@@ -9,9 +9,9 @@ import os
 from collections.abc import Sequence
 from typing import Final
 
+from mys3d.auth import cluster_keys
+from mys3d.auth.cluster_keys import WrongKey
 from mys3d.backup.format import Secrets
-from mys3d.engine import cluster_keys
-from mys3d.engine.cluster_keys import WrongKey
 
 _PURPOSE: Final = b"what opens the secrets of a backup"
 _SALT_BYTES: Final = 16

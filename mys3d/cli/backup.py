@@ -17,6 +17,7 @@ import click
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.auth.keychain import openers_of
 from mys3d.backup import files, retention, sealing, taking
 from mys3d.backup.format import HEAD, Manifest, manifest_file
 from mys3d.backup.manifests import has_intact_marker
@@ -34,7 +35,6 @@ from mys3d.cli.output import echo
 from mys3d.cli.schedule import record_manual, schedule
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.verify import verify
-from mys3d.engine.keychain import openers_of
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.units import counted, size

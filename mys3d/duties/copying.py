@@ -14,12 +14,12 @@ import msgspec
 import structlog
 from msgspec.structs import replace
 
+from mys3d.auth import authors, needs
+from mys3d.auth.needs import Need
 from mys3d.duties.remote_bucket import ENCRYPTION, encryption_headers, version_in
 from mys3d.duties.replica_comparison import compare
 from mys3d.duties.route import Blocked, Route, Unsupported, has_customer_key, is_given_up, is_there
 from mys3d.duties.uploading import Upload, has_uneven_parts, retained_until
-from mys3d.engine import authors, needs
-from mys3d.engine.needs import Need
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket

@@ -8,12 +8,12 @@ from collections.abc import AsyncIterator, Iterable
 
 from msgspec.structs import replace
 
+from mys3d.auth.data_keys import KeyRefused, etag_of, new_key
+from mys3d.auth.decisions import policy_of
+from mys3d.auth.needs import Need
+from mys3d.auth.vault import Vault
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.decisions import policy_of
-from mys3d.engine.encryption import KeyRefused, etag_of, new_key
-from mys3d.engine.needs import Need
 from mys3d.engine.put import StoredBody, put_object
-from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected
 from mys3d.model.acl import Acl, Grants, Ownership, private_to
 from mys3d.model.authors import Author

@@ -14,8 +14,8 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.engine import authors, needs
-from mys3d.engine.needs import Need
+from mys3d.auth import authors, needs
+from mys3d.auth.needs import Need
 from mys3d.errors import S3Error
 from mys3d.model.buckets import Bucket
 from mys3d.model.changes import Noted

@@ -19,12 +19,12 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.auth import authors, needs
+from mys3d.auth.needs import Need
+from mys3d.auth.vault import Vault
 from mys3d.duties.delivery import deliver, each, needs_to_deliver, origin_of, target_now
 from mys3d.duties.duty import Duty
-from mys3d.engine import authors, needs
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.needs import Need
-from mys3d.engine.vault import Vault
 from mys3d.errors import Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket

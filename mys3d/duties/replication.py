@@ -18,14 +18,14 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.auth import authors
+from mys3d.auth.targets import secret_of
+from mys3d.auth.vault import Vault
 from mys3d.duties import backoff, probing
 from mys3d.duties.copying import Copying
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.remote_bucket import RemoteBucket
 from mys3d.duties.route import Blocked, Route
-from mys3d.engine import authors
-from mys3d.engine.targets import secret_of
-from mys3d.engine.vault import Vault
 from mys3d.errors import Damaged, OutcomeUnknown, Rejected, S3Error, Unavailable
 from mys3d.meters import Counter, Gauge
 from mys3d.model.names import BucketId, Instant, ObjectKey

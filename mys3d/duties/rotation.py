@@ -13,13 +13,13 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.auth import cluster_keys
+from mys3d.auth import schedules as schedule_secrets
+from mys3d.auth import targets as target_secrets
+from mys3d.auth.data_keys import sealed_as
+from mys3d.auth.keychain import AUTHORITY, FORMER, Keychain
+from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.duty import Duty
-from mys3d.engine import cluster_keys
-from mys3d.engine import schedules as schedule_secrets
-from mys3d.engine import targets as target_secrets
-from mys3d.engine.encryption import sealed_as
-from mys3d.engine.keychain import AUTHORITY, FORMER, Keychain
-from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.access import Authority, Credential, Envelope, Keyring
 from mys3d.model.members import Member, MemberState

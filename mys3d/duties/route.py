@@ -11,11 +11,11 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
+from mys3d.auth import data_keys
+from mys3d.auth.vault import Vault
 from mys3d.duties import probing
 from mys3d.duties.remote_bucket import RemoteBucket
-from mys3d.engine import encryption
 from mys3d.engine.sealing import DataKey
-from mys3d.engine.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.model.capabilities import Capabilities, Feature, Support
 from mys3d.model.encryption import Method
@@ -103,7 +103,7 @@ class Route(msgspec.Struct, frozen=True):
         """None: its bytes are sent as they are stored."""
         if version.sealing is None or has_customer_key(version):
             return None
-        return await encryption.open_key(self.ports, self.vault, version.sealing)
+        return await data_keys.open_key(self.ports, self.vault, version.sealing)
 
     def neighbours(self, key: ObjectKey, version: int, *, older: bool) -> Iterator[tuple[VersionId, Copy]]:
         return replication.neighbours(self.ports.registry.view(), self.link.id, key, version, older=older)

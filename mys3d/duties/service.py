@@ -11,9 +11,9 @@ from typing import Final
 import msgspec
 
 from mys3d import __version__, limits
+from mys3d.auth.admission import admit
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
-from mys3d.engine.admission import admit
 from mys3d.engine.get import read_here
 from mys3d.engine.hashing import names
 from mys3d.engine.homes import disks_min, is_witness

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from mys3d import limits
+from mys3d.auth.issuers import Issuers, Outage
+from mys3d.auth.logins import AddressRefused, LoginPostponed, LoginRefused, NoMajority, RoleLocked
 from mys3d.duties.duty import NEVER, Duty
-from mys3d.engine.issuers import Issuers, Outage
-from mys3d.engine.logins import AddressRefused, LoginPostponed, LoginRefused, NoMajority, RoleLocked
 from mys3d.errors import Unavailable
 from mys3d.meters import Gauge
 from mys3d.model.encryption import OWN_KEY

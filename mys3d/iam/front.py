@@ -18,8 +18,8 @@ from mys3d.api import pipeline
 from mys3d.api.authenticate import verify_claim
 from mys3d.api.restrictions import Granted, ToAccount
 from mys3d.api.services import Services
+from mys3d.auth.issuers import Claims
 from mys3d.engine.budget import Reservation
-from mys3d.engine.issuers import Claims
 from mys3d.errors import Rejected, S3Error
 from mys3d.iam import (
     attached,

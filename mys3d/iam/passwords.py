@@ -12,10 +12,10 @@ from msgspec import Meta
 from mys3d.admin.access import new_secret
 from mys3d.admin.passwords import put_password
 from mys3d.api.services import Services
-from mys3d.engine.decisions import decide_now
-from mys3d.engine.identities import acting_as, identified
-from mys3d.engine.passwords import is_right
-from mys3d.engine.sessions import mark_of, new_access_key
+from mys3d.auth.decisions import decide_now
+from mys3d.auth.identities import acting_as, identified
+from mys3d.auth.passwords import is_right
+from mys3d.auth.sessions import mark_of, new_access_key
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.iam.actions import IAM, action
 from mys3d.iam.entities import Name

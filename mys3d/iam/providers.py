@@ -1,6 +1,6 @@
 """OpenID Connect providers, whose users may assume roles of an account.        Floor: iam. Called by: front.
 
-Law: nothing is fetched from a provider here: `engine.issuers` does it when someone shows a token.
+Law: nothing is fetched from a provider here: `auth.issuers` does it when someone shows a token.
 """
 
 import re

@@ -7,7 +7,7 @@ from typing import Annotated
 
 from msgspec import UNSET, Meta, UnsetType
 
-from mys3d.engine.principals import EXPECTED, named_in, unknown_among
+from mys3d.auth.principals import EXPECTED, named_in, unknown_among
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, everyone, find
 from mys3d.iam.actions import IAM, action

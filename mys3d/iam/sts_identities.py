@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 from msgspec import Meta
 
 from mys3d import limits
-from mys3d.engine.issuers import Claims, invalid, issuer_of
+from mys3d.auth.issuers import Claims, invalid, issuer_of
 from mys3d.iam.actions import STS, action
 from mys3d.iam.sts_roles import OfSession, SessionName, issue_for
 from mys3d.iam.sts_tags import Marks

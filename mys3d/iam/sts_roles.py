@@ -10,7 +10,7 @@ from typing import Annotated, Final
 from msgspec import Meta
 
 from mys3d.api.restrictions import Granted, ToRole
-from mys3d.engine.sessions import principal_of
+from mys3d.auth.sessions import principal_of
 from mys3d.errors import S3Error
 from mys3d.iam.actions import STS, action
 from mys3d.iam.entities import Tag, tagged

@@ -11,8 +11,8 @@ from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.access import new_secret
-from mys3d.engine.sessions import mark_of, new_access_key, seal
-from mys3d.engine.vault import NONCE_BYTES
+from mys3d.auth.sessions import mark_of, new_access_key, seal
+from mys3d.auth.vault import NONCE_BYTES
 from mys3d.errors import S3Error, Unavailable
 from mys3d.iam.attached import checked, stored_policy
 from mys3d.iam.wire import Parameters

@@ -12,8 +12,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from mys3d.engine.decisions import in_slices, is_name_foreign
-from mys3d.engine.identities import without_policies
+from mys3d.auth.decisions import in_slices, is_name_foreign
+from mys3d.auth.identities import without_policies
 from mys3d.errors import S3Error
 from mys3d.model.access import ROOT_ACCOUNT, Rights, account_number, bare, scoped
 from mys3d.model.names import AccessKey, UserId

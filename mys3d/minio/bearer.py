@@ -15,7 +15,7 @@ import msgspec
 
 from mys3d.api.authenticate import verify_caller
 from mys3d.api.services import Services
-from mys3d.engine.decisions import decide_now
+from mys3d.auth.decisions import decide_now
 from mys3d.errors import S3Error
 from mys3d.minio.calls import PLACE
 from mys3d.model.access import ROOT_ACCOUNT

@@ -13,9 +13,9 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.auth.keychain import Keychain
 from mys3d.consensus.consensus import Consensus
 from mys3d.duties.duty import NEVER, Duty
-from mys3d.engine.keychain import Keychain
 from mys3d.errors import Unavailable
 from mys3d.model.members import Member, MemberState
 from mys3d.model.names import NodeId

@@ -15,13 +15,13 @@ import structlog
 import trio
 
 from mys3d import devices, limits
+from mys3d.auth.admission import Description, announce
+from mys3d.auth.keychain import Keychain
+from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.config import Credentials, NodeConfig, generate_credentials, read_credentials, write_credentials
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.consensus.consensus import Consensus
 from mys3d.duties.rotation import write_down
-from mys3d.engine.admission import Description, announce
-from mys3d.engine.keychain import Keychain
-from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name

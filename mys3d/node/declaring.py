@@ -19,10 +19,10 @@ from mys3d.admin.apply import add_missing
 from mys3d.admin.declared import Bucket, Fault, Key, State, read_state
 from mys3d.admin.declared_file import DeclaredFile, read_declared
 from mys3d.admin.targets import ensure_webhook
+from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig
 from mys3d.config.record import Webhook
 from mys3d.durable import write_aside
-from mys3d.engine.vault import Vault
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.names import AccessKey
 from mys3d.ports import Ports

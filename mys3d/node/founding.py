@@ -11,11 +11,11 @@ from typing import Final
 
 import structlog
 
+from mys3d.auth.admission import Description
 from mys3d.blobs import roster
 from mys3d.blobs.identity import cluster_of
 from mys3d.config import NodeConfig, write_remembered
 from mys3d.devices import nearest_existing
-from mys3d.engine.admission import Description
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses
 from mys3d.node import belongings, known_directories

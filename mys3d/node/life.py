@@ -25,6 +25,11 @@ from mys3d.admin.live import own_part
 from mys3d.admin.services import Services as AdminServices
 from mys3d.api.services import Services
 from mys3d.audit.log import AuditLog
+from mys3d.auth.admission import announce_machine
+from mys3d.auth.keychain import Keychain
+from mys3d.auth.logins import SharedLogins
+from mys3d.auth.transit import Transit
+from mys3d.auth.vault import Vault
 from mys3d.blobs.store import BlobStore
 from mys3d.brokers.publisher import BrokerPublisher
 from mys3d.buffers import Buffers
@@ -61,13 +66,8 @@ from mys3d.duties.trash import emptying_trash
 from mys3d.duties.usage import Usage
 from mys3d.duties.warnings import KeyServerProbe, Served, certificates, identity_providers
 from mys3d.duties.watchlist import Watchlist
-from mys3d.engine.admission import announce_machine
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.keychain import Keychain
 from mys3d.engine.listeners import Listeners
-from mys3d.engine.logins import SharedLogins
-from mys3d.engine.transit import Transit
-from mys3d.engine.vault import Vault
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.iam.front import serve
 from mys3d.minio.bearer import scraper

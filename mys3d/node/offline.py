@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from mys3d.auth.vault import opener_of
 from mys3d.blobs import identity as blob_identity
 from mys3d.blobs import record, scan, volume
 from mys3d.blobs.roster import BLOBS, Roster
@@ -23,7 +24,6 @@ from mys3d.config import NodeConfig
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.store import RocksStore
 from mys3d.durable import Folder
-from mys3d.engine.vault import opener_of
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.names import Instant, LogIndex, NodeId, Term

@@ -11,6 +11,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from mys3d import limits
+from mys3d.auth.data_keys import taken_over
+from mys3d.auth.keychain import Keychain, openers_of
+from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.config import NodeConfig
 from mys3d.consensus import membership
 from mys3d.consensus.disk import FileDisk
@@ -18,9 +21,6 @@ from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.machine import MACHINE
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import RocksStore
-from mys3d.engine.encryption import taken_over
-from mys3d.engine.keychain import Keychain, openers_of
-from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import Unavailable
 from mys3d.model.access import Credential
 from mys3d.model.members import Member

@@ -15,16 +15,16 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
+from mys3d.auth import cluster_keys
+from mys3d.auth import schedules as schedule_secrets
+from mys3d.auth.keychain import AUTHORITY
+from mys3d.auth.targets import take_over
+from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig, write_remembered
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.store import RocksStore
 from mys3d.durable import sync_folder, write_aside
-from mys3d.engine import cluster_keys
-from mys3d.engine import schedules as schedule_secrets
-from mys3d.engine.keychain import AUTHORITY
-from mys3d.engine.targets import take_over
-from mys3d.engine.vault import Vault
 from mys3d.errors import Rejected
 from mys3d.model.access import Authority, Credential
 from mys3d.model.encryption import EncryptionKey

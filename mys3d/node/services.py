@@ -9,10 +9,10 @@ import msgspec
 
 from mys3d.api.public_host import Mismatches
 from mys3d.api.services import Services
+from mys3d.auth.issuers import Issuers
+from mys3d.auth.vault import Vault
 from mys3d.config import Address, NodeConfig
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.issuers import Issuers
-from mys3d.engine.vault import Vault
 from mys3d.model.cors import ConsolePlace
 from mys3d.ports import Clock, Ports
 from mys3d.s3 import cors

@@ -14,10 +14,10 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.api.services import Services
+from mys3d.auth.identities import without_policies
+from mys3d.auth.needs import ANY
 from mys3d.duties.access_logs import BY_EVENT, LOGGING, LogTarget, needs_of
 from mys3d.duties.delivery import origin_of, target_now
-from mys3d.engine.identities import without_policies
-from mys3d.engine.needs import ANY
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.access import account_number
 from mys3d.model.acl import Grants

@@ -6,8 +6,8 @@ Law: a configuration is stored only when its work would be allowed now.
 
 from collections.abc import Iterable
 
-from mys3d.engine import authors
-from mys3d.engine.needs import Need
+from mys3d.auth import authors
+from mys3d.auth.needs import Need
 from mys3d.model.authors import Author
 from mys3d.operations.call import Call
 

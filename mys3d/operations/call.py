@@ -19,9 +19,9 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.api.services import Services
-from mys3d.engine.decisions import decide_now, policy_of
-from mys3d.engine.identities import identified_briefly
-from mys3d.engine.sessions import is_alive
+from mys3d.auth.decisions import decide_now, policy_of
+from mys3d.auth.identities import identified_briefly
+from mys3d.auth.sessions import is_alive
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.names import BucketName, ObjectKey, VersionId, parse_bucket_name

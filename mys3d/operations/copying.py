@@ -11,9 +11,10 @@ from typing import Annotated, Final
 import msgspec
 from msgspec.structs import replace
 
-from mys3d.engine import copy, needs, put
+from mys3d.auth import needs
+from mys3d.auth.needs import Need
+from mys3d.engine import copy, put
 from mys3d.engine.copy import Again, Description, Known, Place, Reread, hash_body, store_range
-from mys3d.engine.needs import Need
 from mys3d.engine.put import StoredBody
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.buckets import Bucket

@@ -20,8 +20,8 @@ from typing import Final, Protocol
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.engine import encryption
-from mys3d.engine.encryption import KeyRefused, NoSuchKey, WrongCustomerKey
+from mys3d.auth import data_keys
+from mys3d.auth.data_keys import KeyRefused, NoSuchKey, WrongCustomerKey
 from mys3d.engine.get import read_body
 from mys3d.engine.sealing import KEY_BYTES, SALT_BYTES, DataKey, SealedBody, read_sealed
 from mys3d.errors import S3Error
@@ -90,7 +90,7 @@ class Encrypted:
     headers: Headers  # of each answer about it
 
     def etag(self, md5: bytes) -> str:
-        return encryption.etag_of(self.sealing, self.key, md5)
+        return data_keys.etag_of(self.sealing, self.key, md5)
 
 
 def shown(encrypted: Encrypted | None) -> Headers:
@@ -189,11 +189,11 @@ async def encryption_of(call: Call, bucket: Bucket, request: Encrypting) -> Encr
             raise _invalid(_METHOD, request.encryption or "", _NOT_BOTH)
         if Method.CUSTOMER in (rule.blocked or ()):
             raise S3Error("AccessDenied", "The bucket refuses Server Side Encryption with Customer provided keys.")
-        return _of_customer(*encryption.new_for_customer(call.services.ports, customer.key), customer)
+        return _of_customer(*data_keys.new_for_customer(call.services.ports, customer.key), customer)
     if wanted is None:
         return None
     with using_key(wanted):
-        sealing, key = await encryption.new_key(call.services.ports, call.services.vault, wanted)
+        sealing, key = await data_keys.new_key(call.services.ports, call.services.vault, wanted)
     context = [header(_CONTEXT, sealing.context)] if sealing.context else []
     return Encrypted(sealing, key, headers_of(sealing) + context)
 
@@ -270,7 +270,7 @@ async def opened(call: Call, request: WithKey, sealing: Sealing | None, given: s
     if customer_key_of(call, request) is not None:
         raise S3Error("InvalidRequest", _NOT_APPLICABLE)
     with using_key(sealing):
-        key = await encryption.open_key(call.services.ports, call.services.vault, sealing)
+        key = await data_keys.open_key(call.services.ports, call.services.vault, sealing)
     return Encrypted(sealing, key, headers_of(sealing))
 
 
@@ -284,7 +284,7 @@ def _by_customer(call: Call, request: WithKey, sealing: Sealing | None) -> Encry
     if customer is None:
         raise S3Error("InvalidRequest", _NOT_GIVEN)
     try:
-        return _of_customer(sealing, encryption.open_for_customer(sealing, customer.key), customer)
+        return _of_customer(sealing, data_keys.open_for_customer(sealing, customer.key), customer)
     except WrongCustomerKey as error:
         raise S3Error("InvalidRequest", _NOT_ITS_OWN) from error
 
@@ -329,7 +329,7 @@ def has_same_key(source: Encrypted | None, target: Encrypted | None) -> bool:
     before, after = (replace(each.sealing, data_key=b"", length=0) for each in (source, target))
     if before.method == Method.CUSTOMER:
         return source.headers == target.headers  # they have the MD5 of the key
-    return before == after and encryption.wrapped_by(source.sealing) == encryption.wrapped_by(target.sealing)
+    return before == after and data_keys.wrapped_by(source.sealing) == data_keys.wrapped_by(target.sealing)
 
 
 def again_by(target: Encrypted | None) -> tuple[DataKey | None, Sealing | None, Callable[[bytes], str]]:

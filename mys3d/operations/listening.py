@@ -13,8 +13,8 @@ import msgspec
 import structlog
 import trio
 
+from mys3d.auth.sessions import is_valid
 from mys3d.engine.listeners import Listener
-from mys3d.engine.sessions import is_valid
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.buckets import Bucket
 from mys3d.model.changes import Change, Happened, Noted, sequencer_of

@@ -11,8 +11,8 @@ import msgspec
 
 from mys3d import limits
 from mys3d.api.restrictions import Granted
-from mys3d.engine.decisions import in_slices, policy_of
-from mys3d.engine.principals import EXPECTED, named_in, unknown_among
+from mys3d.auth.decisions import in_slices, policy_of
+from mys3d.auth.principals import EXPECTED, named_in, unknown_among
 from mys3d.errors import S3Error
 from mys3d.model.acl import is_public
 from mys3d.model.buckets import Bucket

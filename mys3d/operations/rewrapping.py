@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.engine.encryption import rewrap
+from mys3d.auth.data_keys import rewrap
 from mys3d.errors import S3Error
 from mys3d.model.encryption import Method
 from mys3d.operations.call import Call, object_for_write, propose_for

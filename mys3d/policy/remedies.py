@@ -14,7 +14,7 @@ from mys3d.model.buckets import Bucket
 from mys3d.policy.decide import Verdict
 from mys3d.policy.language import VERSIONS
 
-# Where a policy is from, in the words of `engine.identities`.
+# Where a policy is from, in the words of `auth.identities`.
 _ATTACHED: Final = re.compile(r"the policy (\S+) of the (?:user|group (\S+))")
 _BOUNDARY: Final = re.compile(r"the boundary \S+")
 _OF_KEYS: Final = {

@@ -58,7 +58,7 @@ class WrappingKey:
 
 
 class KeyServer(Protocol):
-    """Keeps named keys outside the cluster. Both methods raise Unavailable, or `engine.encryption.KeyRefused`."""
+    """Keeps named keys outside the cluster. Both methods raise Unavailable, or `auth.data_keys.KeyRefused`."""
 
     async def wrapping_key(self, name: str) -> WrappingKey:
         """A key for new objects."""

@@ -16,8 +16,8 @@ import msgspec
 import trio
 
 from mys3d import limits
+from mys3d.auth.issuers import Page
 from mys3d.config.record import Kubernetes
-from mys3d.engine.issuers import Page
 from mys3d.errors import Unavailable
 from mys3d.ports import HttpRequest
 from mys3d.web.client import HttpClient

@@ -17,8 +17,8 @@ from mys3d.admin.access import (
     root_key,
     rotate_secrets,
 )
+from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.rotation import write_down
-from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.members import MemberState
 from mys3d.model.names import AccessKey, Instant

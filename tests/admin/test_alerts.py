@@ -10,9 +10,9 @@ import mys3d.node.life  # declares all problems
 from mys3d import limits
 from mys3d.admin import alerts, calls
 from mys3d.admin import targets as admin_targets
+from mys3d.auth.vault import Vault
 from mys3d.duties import rotation
 from mys3d.duties.warnings import KEY_SERVER_FAILS
-from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.problems import Kind
 from mys3d.model.targets import ALERTS

@@ -13,8 +13,8 @@ from mys3d.admin import calls
 from mys3d.admin.access import create_key, create_user, delete_user
 from mys3d.admin.apply import add_missing, apply_document
 from mys3d.admin.declared import Key, read_state
+from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.rotation import write_down
-from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import AccessKey, BucketId, BucketName

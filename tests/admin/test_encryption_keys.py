@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from mys3d.admin import calls, encryption_keys
-from mys3d.engine.vault import Vault
+from mys3d.auth.vault import Vault
 from mys3d.errors import Reason, Rejected
 
 MakeGrid = Callable[[int], Awaitable[Any]]

@@ -9,7 +9,7 @@ from trio.testing import MockClock
 from mys3d.admin import calls
 from mys3d.admin.access import add_user, create_user, list_users
 from mys3d.admin.handover import hand_over
-from mys3d.engine.vault import Vault
+from mys3d.auth.vault import Vault
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.registry import queries
 from mys3d.registry.commands import CreateBucket, CreateKey, CreateUser, DeleteBucket

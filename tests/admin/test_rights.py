@@ -18,7 +18,7 @@ from mys3d.admin.rights import (
     list_policies,
     put_policy,
 )
-from mys3d.engine.vault import Vault
+from mys3d.auth.vault import Vault
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.access import ReadyMade, account_number, scoped
 from mys3d.model.buckets import BucketConfiguration

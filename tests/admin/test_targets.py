@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from mys3d.admin import calls
 from mys3d.admin.targets import add, ensure_webhook, list_all, remove, skip, try_out
-from mys3d.engine.targets import secret_of
-from mys3d.engine.vault import Vault, opener_of
+from mys3d.auth.targets import secret_of
+from mys3d.auth.vault import Vault, opener_of
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.targets import Kind

@@ -8,8 +8,8 @@ import pytest
 from mys3d.admin import calls
 from mys3d.admin.access import create_key, delete_key
 from mys3d.admin.rights import change_rights, put_policy
-from mys3d.engine.authors import author_of, check
-from mys3d.engine.sessions import principal_of, unseal
+from mys3d.auth.authors import author_of, check
+from mys3d.auth.sessions import principal_of, unseal
 from mys3d.errors import S3Error
 from mys3d.model.declarations import Impact
 from mys3d.policy.facts import Context

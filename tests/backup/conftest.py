@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.access import create_key, create_user
+from mys3d.auth.keychain import openers_of
 from mys3d.backup import sealing, taking
 from mys3d.backup.format import COPIES, Manifest, Secrets, manifest_file, write_manifest
 from mys3d.backup.manifests import backups_in
@@ -20,7 +21,6 @@ from mys3d.backup.repairing import Repair
 from mys3d.backup.verifying import Report, Verification
 from mys3d.duties.rotation import write_down
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.keychain import openers_of
 from mys3d.engine.put import put_object
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef

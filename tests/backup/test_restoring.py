@@ -8,6 +8,7 @@ from unittest.mock import patch
 import pytest
 
 from mys3d.admin.tag_warnings import all_policies
+from mys3d.auth.vault import Vault
 from mys3d.backup import restoring, sealing
 from mys3d.backup.catalog import Catalog
 from mys3d.backup.contents import Contents
@@ -16,7 +17,6 @@ from mys3d.backup.packs import Packing, packs_in
 from mys3d.backup.places import Folder
 from mys3d.config import NodeConfig
 from mys3d.consensus.generations import GenerationStore
-from mys3d.engine.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest

@@ -3,9 +3,9 @@
 import msgspec
 import pytest
 
+from mys3d.auth.keychain import openers_of
+from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.backup import sealing
-from mys3d.engine.keychain import openers_of
-from mys3d.engine.vault import NONCE_BYTES, Vault
 from mys3d.errors import Unavailable
 from mys3d.model.names import AccessKey
 from mys3d.registry import queries

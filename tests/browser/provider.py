@@ -11,7 +11,7 @@ from urllib.parse import parse_qs, urlencode, urlsplit
 
 import jwt
 
-from tests.engine.test_issuers import jwk, private_key
+from tests.auth.test_issuers import jwk, private_key
 
 ROLE = "arn:aws:iam::000000000000:role/staff"
 

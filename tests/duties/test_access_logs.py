@@ -7,10 +7,10 @@ import pytest
 import trio
 
 from mys3d import limits
+from mys3d.auth.vault import Vault
 from mys3d.duties.access_logs import LOST, AccessLogs, LogTarget
 from mys3d.duties.duty import run_duties
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.model.acl import LOG_DELIVERY, Grant, Permission
 from mys3d.model.names import BucketName, Instant, UserId

@@ -12,10 +12,10 @@ import trio
 
 from mys3d.admin import alerts as admin
 from mys3d.admin import calls
+from mys3d.auth.vault import Vault
 from mys3d.duties.alerts import Alerts, Survey
 from mys3d.duties.duty import run_duties
 from mys3d.duties.service import Service
-from mys3d.engine.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.model.problems import Problem
 from mys3d.ports import HttpAnswer, HttpRequest

@@ -3,7 +3,7 @@
 import pytest
 
 import tests.sites
-from mys3d.engine.encryption import add_key
+from mys3d.auth.data_keys import add_key
 from mys3d.ports import HttpAnswer
 from tests.sites import ENCRYPTED, SSE, configuration, refusal, without_encryption
 

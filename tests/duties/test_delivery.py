@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from mys3d.auth.vault import Vault
 from mys3d.duties.delivery import deliver, each, target_now
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.vault import Vault
 from mys3d.errors import Reason, Rejected
 from mys3d.model.acl import ALL_USERS, Grant, Ownership, Permission
 from mys3d.model.names import BucketName, ObjectKey, UserId

@@ -7,10 +7,10 @@ import pytest
 import trio
 
 from mys3d import limits
+from mys3d.auth.vault import Vault
 from mys3d.duties.duty import run_duties
 from mys3d.duties.inventories import INVENTORIES, RUNS, Run, inventories, make_due
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.registry import keys
 from mys3d.s3.inventory import (

@@ -10,13 +10,13 @@ import trio
 from trio.testing import MockClock
 
 from mys3d.admin import calls, targets
+from mys3d.auth import data_keys
+from mys3d.auth import schedules as schedule_secrets
+from mys3d.auth.keychain import Keychain
+from mys3d.auth.targets import secret_of
+from mys3d.auth.vault import NONCE_BYTES
 from mys3d.duties import rotation
 from mys3d.duties.rotation import renew, rotate, write_down
-from mys3d.engine import encryption
-from mys3d.engine import schedules as schedule_secrets
-from mys3d.engine.keychain import Keychain
-from mys3d.engine.targets import secret_of
-from mys3d.engine.vault import NONCE_BYTES
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.access import Authority
 from mys3d.model.members import MemberState
@@ -269,14 +269,14 @@ async def test_a_cluster_of_the_first_release_rotates_once_all_certificates_are_
 
 async def test_the_keys_of_encrypted_objects_are_sealed_again_too(nodes: Trio, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("mys3d.limits.secrets_replaced_max", 2)
-    made = [await encryption.add_key(nodes.ports[0], nodes.keys[0].vault, f"key{number}", 1) for number in range(5)]
-    secrets = [encryption.secret_of(nodes.keys[0].vault, key) for key in made]
+    made = [await data_keys.add_key(nodes.ports[0], nodes.keys[0].vault, f"key{number}", 1) for number in range(5)]
+    secrets = [data_keys.secret_of(nodes.keys[0].vault, key) for key in made]
     await nodes.registry.propose(AddEncryptionKey("broken", 1, b"of no cluster", nodes.keys[0].vault.generation))
     await rotate(nodes.ports[0], nodes.keys[0], lambda: NEXT)
     found = queries.encryption_keys(nodes.registry.view())
     sound = [key for key in found if key.name != "broken"]
     vault = nodes.keys[2].vault
-    assert all(vault.is_present(encryption.sealed_as(key.name, 1), key.sealed) for key in sound)
-    assert [encryption.secret_of(vault, key) for key in sound] == secrets
+    assert all(vault.is_present(data_keys.sealed_as(key.name, 1), key.sealed) for key in sound)
+    assert [data_keys.secret_of(vault, key) for key in sound] == secrets
     keyring = queries.keyring(nodes.registry.view())
     assert keyring is not None and not keyring.former  # one that does not open is in no one's way

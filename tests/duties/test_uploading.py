@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 import tests.sites
-from mys3d.engine.encryption import add_key
+from mys3d.auth.data_keys import add_key
 from tests.sites import SSE, configuration, refusal
 
 sites = tests.sites.sites

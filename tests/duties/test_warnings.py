@@ -7,14 +7,14 @@ import pytest
 import trio
 
 from mys3d import limits
+from mys3d.auth.issuers import Issuers
+from mys3d.auth.transit import Transit
 from mys3d.config.record import Kms
 from mys3d.duties.duty import run_duties
 from mys3d.duties.warnings import EXPIRY, KeyServerProbe, Served, certificates, identity_providers
-from mys3d.engine.issuers import Issuers
-from mys3d.engine.transit import Transit
 from mys3d.errors import Unavailable
-from tests.engine.test_issuers import ISSUER, Provider, Watch
-from tests.engine.test_transit import URL, WITH_ROLE, MemoryVault
+from tests.auth.test_issuers import ISSUER, Provider, Watch
+from tests.auth.test_transit import URL, WITH_ROLE, MemoryVault
 
 
 @pytest.fixture

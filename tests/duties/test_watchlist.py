@@ -10,11 +10,11 @@ import tests.duties.test_events
 import tests.sites
 from mys3d import limits
 from mys3d.admin.warnings import cluster_warnings
+from mys3d.auth.vault import Vault
 from mys3d.duties.duty import run_duties
 from mys3d.duties.inventories import INVENTORIES, make_due
 from mys3d.duties.watchlist import Watchlist
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.vault import Vault
 from mys3d.model.names import AccessKey, UserId
 from mys3d.ports import HttpAnswer
 from mys3d.registry.commands import ChangeKey, CreateKey, CreateUser, NoteKeyUses

@@ -8,8 +8,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from mys3d import limits
-from mys3d.engine.passwords import SALT_BYTES, digest_of
-from mys3d.engine.sessions import seal
+from mys3d.auth.passwords import SALT_BYTES, digest_of
+from mys3d.auth.sessions import seal
 from mys3d.errors import Rejected
 from mys3d.iam.passwords import begin_by_password, check_login, choose_password, may_choose
 from mys3d.policy.facts import Context

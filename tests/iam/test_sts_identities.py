@@ -11,12 +11,12 @@ from urllib.parse import urlencode
 import pytest
 from botocore.exceptions import ClientError
 
-from mys3d.engine.issuers import Issuers
+from mys3d.auth.issuers import Issuers
 from mys3d.policy.ready_made import text_of
 from mys3d.registry import members, queries
 from mys3d.registry.rights import of_role
-from tests.engine.test_issuers import ISSUER, Provider
-from tests.engine.test_issuers import signed as signed_then
+from tests.auth.test_issuers import ISSUER, Provider
+from tests.auth.test_issuers import signed as signed_then
 from tests.iam.conftest import Caller, caller_within, refused, within
 from tests.operations.conftest import NOW, Client
 from tests.operations.test_audit_events import Heard

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from mys3d.engine.sessions import mark_of, unseal
+from mys3d.auth.sessions import mark_of, unseal
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.registry.commands import CreateKey
 from tests.iam.conftest import Caller, caller_within, refused

@@ -9,10 +9,10 @@ import pytest
 import trio
 from structlog.testing import capture_logs
 
+from mys3d.auth.keychain import Keychain
+from mys3d.auth.vault import Vault
 from mys3d.consensus.memory import MemoryCluster
 from mys3d.duties.rotation import rotate, write_down
-from mys3d.engine.keychain import Keychain
-from mys3d.engine.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.meters import Work
 from mys3d.model.members import Addresses, Member, MemberState

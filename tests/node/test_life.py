@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.vault import Vault
 from mys3d.model.names import NodeId
 from mys3d.node.services import services_of, settings_of
 from mys3d.ports import Ports

@@ -7,10 +7,10 @@ import pytest
 import trio
 
 from mys3d.admin.backup_status import backup_warnings
+from mys3d.auth.schedules import seal, secret_of
+from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig
 from mys3d.consensus.generations import GenerationStore
-from mys3d.engine.schedules import seal, secret_of
-from mys3d.engine.vault import Vault
 from mys3d.model.names import AccessKey
 from mys3d.model.schedules import Run, Runs, Schedule, Task
 from mys3d.node import recovering

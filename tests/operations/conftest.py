@@ -16,12 +16,12 @@ from botocore.credentials import Credentials
 
 from mys3d import limits
 from mys3d.api.services import Services
+from mys3d.auth import sessions
+from mys3d.auth.issuers import Issuers, Page
+from mys3d.auth.vault import Vault
 from mys3d.blobs.memory import MemoryBlobs
 from mys3d.consensus.memory import MemoryCluster
-from mys3d.engine import sessions
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.issuers import Issuers, Page
-from mys3d.engine.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses
 from mys3d.model.names import AccessKey, Instant, NodeId, UserId

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 from xml.etree import ElementTree
 
-from mys3d.engine.encryption import add_key
+from mys3d.auth.data_keys import add_key
 from mys3d.s3.checksums import ALGORITHMS
 from mys3d.s3.router import route
 from mys3d.s3.uri import query_pairs, query_texts, split_path

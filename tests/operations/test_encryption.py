@@ -9,11 +9,11 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin import calls, contents
-from mys3d.engine.transit import Transit
+from mys3d.auth.transit import Transit
 from mys3d.errors import Unavailable
 from mys3d.model.sealing import sealed_length
 from mys3d.registry import usage
-from tests.engine.test_transit import WITH_TOKEN, MemoryVault
+from tests.auth.test_transit import WITH_TOKEN, MemoryVault
 
 AES = {"x-amz-server-side-encryption": "AES256"}
 DEFAULT = b"""<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from mys3d.engine.decisions import decide_now
-from mys3d.engine.identities import acting_as
+from mys3d.auth.decisions import decide_now
+from mys3d.auth.identities import acting_as
 from mys3d.model.access import account_number, scoped
 from mys3d.model.names import BucketName, UserId
 from mys3d.policy.decide import Resource

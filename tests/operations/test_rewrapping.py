@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from mys3d.engine.transit import Transit
-from tests.engine.test_transit import WITH_TOKEN, MemoryVault
+from mys3d.auth.transit import Transit
+from tests.auth.test_transit import WITH_TOKEN, MemoryVault
 from tests.operations.test_encryption import AES, LONG, customer, stored
 
 ARN = "arn:aws:kms:us-east-1:000000000000:key/team"

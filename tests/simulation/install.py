@@ -27,6 +27,7 @@ from trio._core import _run
 
 import mys3d
 from mys3d import devices, limits
+from mys3d.auth import cluster_keys
 from mys3d.blobs import volume
 from mys3d.blobs.committer import Committer
 from mys3d.blobs.footprint import Holes
@@ -38,7 +39,6 @@ from mys3d.consensus.mirror_threads import Worker
 from mys3d.consensus.mirrored_journal import MirroredJournal
 from mys3d.consensus.ticker import in_thread
 from mys3d.consensus.writer import own_thread
-from mys3d.engine import cluster_keys
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from mys3d.node import life, rebirth, running

@@ -6,7 +6,7 @@ node, and an envelope opens with the key that belongs to it, and with no other.
 
 from typing import Final
 
-from mys3d.engine.cluster_keys import KEY_BYTES, WrongKey
+from mys3d.auth.cluster_keys import KEY_BYTES, WrongKey
 from mys3d.model.access import Authority
 from mys3d.model.names import NodeId
 
@@ -43,4 +43,4 @@ PKI: Final = {  # in the place of functions of peers/pki.py
     "ders_of": _lines,
     "node_of": _node_of,
 }
-ENVELOPES: Final = {"enclose": _enclose, "disclose": _disclose}  # the same of engine/cluster_keys.py
+ENVELOPES: Final = {"enclose": _enclose, "disclose": _disclose}  # the same of auth/cluster_keys.py

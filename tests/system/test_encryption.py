@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from mys3d.engine import encryption
-from mys3d.engine.vault import Vault
+from mys3d.auth import data_keys
+from mys3d.auth.vault import Vault
 from mys3d.node import stopped
 from mys3d.registry import queries
 from tests.system.conftest import DevCluster, clean_environment, eventually, free_port_run, start_dev
@@ -66,12 +66,12 @@ def keys_in(node: Path) -> list[bytes]:
     vault = Vault((node / "cluster.key").read_bytes())
     (generation,) = (node / "registry").glob("g-*")
     with stopped.opened(generation) as rows:
-        ring = {(key.name, key.number): encryption.secret_of(vault, key) for key in queries.encryption_keys(rows)}
+        ring = {(key.name, key.number): data_keys.secret_of(vault, key) for key in queries.encryption_keys(rows)}
         found, bucket = list(ring.values()), queries.bucket(rows, "demo")
         for way, by in (("default", ring["SSE-S3", 1]), ("named", ring["team", 1]), ("customer", CUSTOMER_KEY)):
             for size in BODIES:
                 wrapped = queries.live(rows, bucket.id, f"{way}/{size}").sealing.data_key
-                found.append(encryption._unwrapped(by, wrapped[-64:], ""))
+                found.append(data_keys._unwrapped(by, wrapped[-64:], ""))
     return found
 
 

@@ -12,12 +12,12 @@ import pytest
 import trio
 from botocore.exceptions import ClientError
 
+from mys3d.auth import cluster_keys
+from mys3d.auth.keychain import AUTHORITY
 from mys3d.cli import admin_client
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import RunningNode, read_node
 from mys3d.consensus.generations import GenerationStore
-from mys3d.engine import cluster_keys
-from mys3d.engine.keychain import AUTHORITY
 from mys3d.model.access import Authority
 from mys3d.model.names import NodeId
 from mys3d.peers import channel, frames, handshake, identity, messages, pki

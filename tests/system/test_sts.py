@@ -16,7 +16,7 @@ import jwt
 import pytest
 from botocore.exceptions import ClientError
 
-from tests.engine.test_issuers import jwk, private_key
+from tests.auth.test_issuers import jwk, private_key
 
 ACCOUNT = "arn:aws:iam::000000000000"
 

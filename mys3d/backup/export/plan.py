@@ -11,12 +11,12 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
+from mys3d.auth.data_keys import needs_key_ring
 from mys3d.backup.export import names
 from mys3d.backup.export.inventory import Inventory, Location
 from mys3d.backup.export.names import Names, Rules
 from mys3d.backup.export.reading import NO_COPY, READ_ERRORS, ObjectReader
 from mys3d.backup.export.records import Failure, Item, Record, describes
-from mys3d.engine.encryption import needs_key_ring
 from mys3d.errors import S3Error
 from mys3d.model.names import BucketId, ObjectKey
 from mys3d.registry import buckets, keys, versions

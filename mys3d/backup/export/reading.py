@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from typing import Final
 
 from mys3d import limits
+from mys3d.auth import data_keys
+from mys3d.auth.vault import Vault
 from mys3d.backup.export.inventory import Inventory, Location
 from mys3d.backup.export.sources import ReadRange
-from mys3d.engine import encryption
 from mys3d.engine.get import BodySlices, Stretch, cut_body
 from mys3d.engine.sealing import DataKey, SealedBody, decrypt_body
-from mys3d.engine.vault import Vault
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRef, Body
 from mys3d.model.digest import digest_of
@@ -39,7 +39,7 @@ class Keys:
 
 
 class ObjectReader:
-    """Implements engine.encryption.HasKeys."""
+    """Implements auth.data_keys.HasKeys."""
 
     def __init__(self, inventory: Inventory, read: ReadRange, keys: Keys) -> None:
         self.registry: Final = _Registry(inventory)
@@ -59,7 +59,7 @@ class ObjectReader:
         """Why an encrypted object cannot be decrypted, as far as that is known without asking a key server."""
         if sealing.method == Method.CUSTOMER:
             return "" if self._customer_data_key(sealing) else "it needs the client's key (SSE-C): add --sse-c-key FILE"
-        if encryption.needs_key_ring(sealing):
+        if data_keys.needs_key_ring(sealing):
             return "it needs root's secret key, to open the key ring" if self._keys.openers is None else ""
         return "it needs the key server: configure kms.url" if self.key_server is None else ""
 
@@ -76,7 +76,7 @@ class ObjectReader:
         assert version.body is not None, "a delete marker has no contents"
         if version.sealing is None:
             return self._stored(version.body, 0, version.size)
-        key = self._customer_data_key(version.sealing) or await encryption.open_key(self, self._vault, version.sealing)
+        key = self._customer_data_key(version.sealing) or await data_keys.open_key(self, self._vault, version.sealing)
         return decrypt_body(self, self._stored, SealedBody(version.body, version.length, key), 0, version.length)
 
     def read_blob(self, blob: BlobRef) -> Bytes:
@@ -109,8 +109,8 @@ class ObjectReader:
     def _customer_data_key(self, sealing: Sealing) -> DataKey | None:
         for key in self._keys.customer_keys if sealing.method == Method.CUSTOMER else ():
             try:
-                return encryption.open_for_customer(sealing, key)
-            except encryption.WrongCustomerKey:
+                return data_keys.open_for_customer(sealing, key)
+            except data_keys.WrongCustomerKey:
                 continue
         return None
 

@@ -10,7 +10,7 @@ from itertools import islice
 from typing import Final
 
 from mys3d import limits
-from mys3d.engine.vault import ClusterKeys, Vault
+from mys3d.auth.vault import ClusterKeys, Vault
 from mys3d.errors import Unavailable
 from mys3d.node.gateways.calls import Page, Rows, Update
 from mys3d.registry import keys

@@ -22,7 +22,7 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.engine.encryption import KeyRefused, NoSuchKey
+from mys3d.auth.data_keys import KeyRefused, NoSuchKey
 from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.node.gateways.arena import Arena, watched
 from mys3d.ports import Buffer, Bytes

@@ -17,9 +17,9 @@ import trio
 
 from mys3d import limits, meters
 from mys3d.audit.log import ForwardedAudit
+from mys3d.auth.vault import Vault
 from mys3d.blobs.outside import Location
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest
 from mys3d.node.gateways import machine, remote

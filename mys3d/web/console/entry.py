@@ -16,9 +16,9 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin.access import new_secret
-from mys3d.engine import sessions
-from mys3d.engine.identities import principal_of
-from mys3d.engine.vault import NONCE_BYTES
+from mys3d.auth import sessions
+from mys3d.auth.identities import principal_of
+from mys3d.auth.vault import NONCE_BYTES
 from mys3d.errors import S3Error
 from mys3d.iam.passwords import Login, begin_by_password
 from mys3d.model.access import Credential

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from mys3d.engine.decisions import decide_at_once, policy_of
+from mys3d.auth.decisions import decide_at_once, policy_of
 from mys3d.model.acl import ALL_USERS, PUBLIC, Ownership, Permission
 from mys3d.model.buckets import Bucket
 from mys3d.policy.decide import ANONYMOUS, Resource

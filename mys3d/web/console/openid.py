@@ -21,9 +21,9 @@ from cryptography.exceptions import InvalidTag
 from quart import Response, request
 
 from mys3d import limits
+from mys3d.auth.issuers import Claims, Description, invalid
+from mys3d.auth.vault import NONCE_BYTES
 from mys3d.config import OpenId
-from mys3d.engine.issuers import Claims, Description, invalid
-from mys3d.engine.vault import NONCE_BYTES
 from mys3d.errors import S3Error, Unavailable
 from mys3d.iam.actions import STS
 from mys3d.iam.front import serve_sign_in

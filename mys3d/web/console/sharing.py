@@ -11,7 +11,7 @@ from typing import Final
 import segno
 from quart import Response
 
-from mys3d.engine.sessions import mark_of
+from mys3d.auth.sessions import mark_of
 from mys3d.errors import S3Error
 from mys3d.model.names import Instant
 from mys3d.registry import queries

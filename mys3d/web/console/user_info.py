@@ -11,7 +11,7 @@ import msgspec
 import structlog
 
 from mys3d import limits
-from mys3d.engine.issuers import Claims, Description, Issuers, check_scheme
+from mys3d.auth.issuers import Claims, Description, Issuers, check_scheme
 from mys3d.errors import S3Error, Unavailable
 from mys3d.web.fetching import fetch_user_info
 

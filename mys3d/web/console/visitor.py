@@ -19,8 +19,8 @@ from mys3d.admin.calls import call_of, right_to
 from mys3d.admin.exchange import AdminExchange
 from mys3d.admin.fields import refusal
 from mys3d.api.pipeline import Demand, serve
-from mys3d.engine.authors import author_of
-from mys3d.engine.decisions import decide_at_once, decide_now
+from mys3d.auth.authors import author_of
+from mys3d.auth.decisions import decide_at_once, decide_now
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.access import bare
 from mys3d.model.buckets import Bucket

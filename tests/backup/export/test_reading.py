@@ -5,10 +5,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from mys3d.auth import data_keys
+from mys3d.auth.vault import Vault, opener_of
 from mys3d.backup.export.reading import Keys, ObjectReader
-from mys3d.engine import encryption
 from mys3d.engine.sealing import DataKey, SealedHashes
-from mys3d.engine.vault import Vault, opener_of
 from mys3d.errors import Unavailable
 from mys3d.model.encryption import Method
 from mys3d.model.objects import Sealing, Version
@@ -44,7 +44,7 @@ async def test_another_copy_is_used_if_one_is_damaged_or_missing(stored: Stored)
 
 async def test_the_key_ring_is_opened_with_the_openers(stored: Stored, make_grid: Any) -> None:
     ports = (await make_grid(1))[0].ports
-    sealing, key = await encryption.new_key(ports, Vault(b"k" * 32), Sealing(Method.CLUSTER, "", b""))
+    sealing, key = await data_keys.new_key(ports, Vault(b"k" * 32), Sealing(Method.CLUSTER, "", b""))
     stored.rows |= ports.registry.view().scan(*keys.stretch(keys.ENCRYPTION_KEYS))
     version = await encrypted(stored, sealing, key)
     assert await read(stored, version, Keys([bytes(32), opener_of(b"k" * 32)])) == TEXT
@@ -54,7 +54,7 @@ async def test_the_key_ring_is_opened_with_the_openers(stored: Stored, make_grid
 
 
 async def test_each_key_of_a_customer_is_tried(stored: Stored, make_grid: Any) -> None:
-    sealing, key = encryption.new_for_customer((await make_grid(1))[0].ports, b"c" * 32)
+    sealing, key = data_keys.new_for_customer((await make_grid(1))[0].ports, b"c" * 32)
     assert await read(stored, await encrypted(stored, sealing, key), Keys(customer_keys=[bytes(32), b"c" * 32])) == TEXT
     assert "SSE-C" in ObjectReader(stored.inventory(), stored.read, Keys(customer_keys=[bytes(32)])).missing_key(
         sealing

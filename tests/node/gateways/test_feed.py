@@ -3,7 +3,7 @@
 import pytest
 
 from mys3d import limits
-from mys3d.engine.vault import Vault
+from mys3d.auth.vault import Vault
 from mys3d.errors import Unavailable
 from mys3d.node.gateways.feed import Feed, followed
 from mys3d.registry import keys

@@ -8,7 +8,7 @@ import trio
 import trio.testing
 
 from mys3d import limits
-from mys3d.engine.encryption import NoSuchKey
+from mys3d.auth.data_keys import NoSuchKey
 from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.node.gateways.line import Answer, Broken, Bulk, Gone, Line
 

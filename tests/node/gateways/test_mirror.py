@@ -5,7 +5,7 @@ import random
 import pytest
 
 from mys3d import limits
-from mys3d.engine.vault import Vault
+from mys3d.auth.vault import Vault
 from mys3d.node.gateways.feed import Feed, followed
 from mys3d.node.gateways.mirror import Mirror
 from mys3d.registry import keys

@@ -12,7 +12,7 @@ from botocore.exceptions import ClientError
 
 from mys3d import limits
 from mys3d.ports import HttpAnswer, HttpRequest
-from tests.engine.test_transit import MemoryVault
+from tests.auth.test_transit import MemoryVault
 from tests.node.gateways.running import Running, running
 from tests.system.conftest import eventually
 

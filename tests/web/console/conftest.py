@@ -17,13 +17,13 @@ from mys3d.admin.console import Links
 from mys3d.admin.services import Services as Calls
 from mys3d.api.services import Services
 from mys3d.audit.log import AuditLog
+from mys3d.auth.issuers import Issuers
 from mys3d.duties.duty import run_duties
 from mys3d.duties.history import History
 from mys3d.duties.recent import Recent
 from mys3d.duties.rotation import write_down
 from mys3d.duties.usage import Usage
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.issuers import Issuers
 from mys3d.iam.front import serve
 from mys3d.registry.commands import PutCredential
 from mys3d.web.console import entry

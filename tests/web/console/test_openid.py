@@ -15,8 +15,8 @@ import trio
 from quart_trio import QuartTrio
 
 from mys3d import limits
+from mys3d.auth.issuers import Issuers
 from mys3d.config import OpenId
-from mys3d.engine.issuers import Issuers
 from mys3d.model.access import IdentityProvider
 from mys3d.policy.ready_made import text_of
 from mys3d.registry.accounts import PROVIDERS
@@ -25,7 +25,7 @@ from mys3d.registry.rights import of_role
 from mys3d.web.console.openid import begin, finish
 from mys3d.web.console.pages import console_routes
 from mys3d.web.fetching import fetch
-from tests.engine.test_issuers import jwk, signed
+from tests.auth.test_issuers import jwk, signed
 from tests.operations.conftest import ACCESS_KEY, NOW
 from tests.operations.test_audit_events import Heard
 from tests.web.console.conftest import ORIGIN, Reader

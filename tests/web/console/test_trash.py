@@ -10,8 +10,8 @@ import pytest
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import CreateUser
-from mys3d.engine.authors import author_of
-from mys3d.engine.sessions import principal_of
+from mys3d.auth.authors import author_of
+from mys3d.auth.sessions import principal_of
 from mys3d.errors import S3Error
 from mys3d.model.targets import Kind
 from mys3d.policy.facts import Context

@@ -1,0 +1,318 @@
+"""Admits new members, and updates a member's own row.        Floor: auth. Called by: service, node, admin API.
+
+Law: a token is single-use, expires, and is known to the registry by its digest only. A join is one command: the token
+is consumed and the member added, or neither. A join removes a member only with a token that was made to replace that
+member, and only while no member reaches it.
+"""
+
+import contextlib
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+import msgspec
+import trio
+
+from mys3d import limits
+from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.model.digest import digest_of
+from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions, Member, MemberState, SingleCopies
+from mys3d.model.names import Instant, NodeId
+from mys3d.ports import JoinAdmission, Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import CreateToken, JoinMember, UpdateMember
+from mys3d.registry.levels import LEVEL, obstacle
+from mys3d.registry.members import UNIQUE_NAMES, lowest_level, obstacle_to_witness
+from mys3d.registry.transaction import Reader
+
+TOKEN_SECRET_BYTES = 16
+
+
+@dataclass(frozen=True, slots=True)
+class Description:
+    """What a node reads of itself from its configuration and disk."""
+
+    incarnation: bytes
+    addresses: Addresses
+    zone: str | None  # None: not configured, so it stays as registered
+    capacity_bytes: int
+    name: str | None = None  # the same
+
+
+async def create_token(
+    ports: Ports, lifetime_seconds: int = limits.token_lifetime_seconds, replaces: NodeId | None = None
+) -> tuple[bytes, Instant]:
+    """Make a join token. Returns its secret, which is not stored, and when it expires.
+
+    `replaces`: the token is good only for a node that replaces this member.
+    """
+    secret = ports.entropy.token(TOKEN_SECRET_BYTES)
+    expires_at = Instant(ports.clock.now() + lifetime_seconds * 1000)
+    await ports.registry.propose(CreateToken(_bound(digest_of(secret), replaces), expires_at))
+    return secret, expires_at
+
+
+async def admit(ports: Ports, command: JoinMember, options: JoinOptions = PLAIN_JOIN) -> JoinAdmission:
+    """Add a node that presented a token. Raises Rejected (TOKEN_INVALID, MEMBER_EXISTS, ...), Unavailable.
+
+    Anyone can send this, so an invalid token adds no entry to the log, and learns nothing about the members.
+    """
+    if options != PLAIN_JOIN or not queries.has_token(ports.registry.view(), command.secret_digest):
+        await ports.registry.barrier()  # it may have been made through another node a moment ago
+    predecessor = _replaced_by_token(ports.registry.view(), command.secret_digest)
+    _refuse_other_purpose(ports, predecessor, options)
+    if options.is_witness or (predecessor is not None and predecessor.is_witness):
+        command = _as_witness(ports.registry.view(), command, options, predecessor)
+    if predecessor is None:
+        await _add(ports, command)
+    else:
+        await refuse_if_reached(ports, predecessor)
+        await _replace(ports, predecessor, command, options)
+    view = ports.registry.view()
+    cluster = queries.cluster(view)
+    assert cluster is not None, "a cluster that consumed a token has an id"
+    return JoinAdmission(cluster.cluster_id, queries.members(view), queries.keyring(view) is not None)
+
+
+def member_called(members: tuple[Member, ...], name: str) -> Member:
+    """The member with this name or id. Raises Rejected."""
+    found = [member for member in members if name in (member.id, member.name)]
+    if len(found) != 1:
+        known = ", ".join(f"{member.name} {member.id}" for member in members)
+        count = f"{len(found)} members are" if found else "no member is"
+        raise Rejected(Reason.NO_SUCH_MEMBER, f"{count} called {name}; there are {known}")
+    return found[0]
+
+
+def replaceable(ports: Ports, name: str) -> Member:
+    """The member with this name or id, if a new node may take its place. Raises Rejected: unknown, or it answers."""
+    member = member_called(queries.members(ports.registry.view()), name)
+    if is_up(ports, member):
+        raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers, and only a node that is down can be replaced")
+    view = ports.registry.view()
+    refuse_loss_of_single_copies(queries.members(view), queries.single_copies(view), member)
+    return member
+
+
+async def refuse_if_reached(ports: Ports, member: Member) -> None:
+    """Raise Rejected if another member reaches this one: it runs, and only its link to this node is broken."""
+    refuse_if_running(member, await reachers_of(ports, member))
+
+
+async def reachers_of(ports: Ports, member: Member) -> list[str]:
+    """The names of the other members that say that they reach this one."""
+    reachers: list[str] = []
+
+    async def ask(other: Member) -> None:
+        with contextlib.suppress(Unavailable):  # it cannot tell
+            if member.id in ((await ports.peers.status(other.id)).reaches or ()):
+                reachers.append(other.name)
+
+    with trio.move_on_after(limits.status_deadline_seconds):
+        async with trio.open_nursery() as nursery:
+            for other in queries.members(ports.registry.view()):
+                if other.id not in (ports.node, member.id) and ports.peers.reachable(other.id):
+                    nursery.start_soon(ask, other)
+    return reachers
+
+
+def refuse_if_running(member: Member, reachers: Sequence[str]) -> None:
+    if reachers:
+        found = f"{member.name} is running: {min(reachers)} reaches it, and this node does not"
+        raise Rejected(Reason.STILL_NEEDED, f"{found}: repair the link, or stop {member.name} first")
+
+
+def refuse_loss_of_single_copies(
+    members: Sequence[Member], single_copies: Sequence[SingleCopies], member: Member
+) -> None:
+    """Raise Rejected if this member has acknowledged writes alone that no other machine has fetched."""
+    count = sum(each.blobs_count for each in single_copies if each.node == member.id)
+    if count:
+        found = f"{member.name} holds the only copy of {count} blob{'s' * (count > 1)}, which it acknowledged alone"
+        raise Rejected(Reason.STILL_NEEDED, f"{found}: {how_to_give_up(members, member)}")
+
+
+def how_to_give_up(members: Sequence[Member], member: Member) -> str:
+    """For a member that is down with the only copy of some writes."""
+    forced = f"mys3d remove {word_for(members, member)} --force --force"
+    return f"start it; if it is lost for good, accept the loss of its last writes: {forced}"
+
+
+def is_up(ports: Ports, member: Member) -> bool:
+    return member.id == ports.node or ports.peers.reachable(member.id)
+
+
+def name_or_id(members: Sequence[Member], member: Member) -> str:
+    """How a suggested command names a member: by its name, or by its id where 0.1 let two have the same."""
+    return member.id if any(other.name == member.name and other.id != member.id for other in members) else member.name
+
+
+def word_for(members: Sequence[Member], member: Member) -> str:
+    return shlex.quote(name_or_id(members, member))
+
+
+def how_to_replace(members: Sequence[Member], member: Member) -> str:
+    word = word_for(members, member)
+    return f"run `mys3d token --replace {word}` on a member, and `mys3d join - --replace {word}` on the new machine"
+
+
+def _bound(secret_digest: bytes, replaces: NodeId | None) -> bytes:
+    """The digest under which the registry knows a token. Rows and commands are the same for both kinds, so a member
+    that died with older software can be replaced."""
+    return secret_digest if replaces is None else digest_of(secret_digest + replaces.encode())
+
+
+def _replaced_by_token(view: Reader, secret_digest: bytes) -> Member | None:
+    """The member that a token was made to replace. None: it is an ordinary token. Raises Rejected: there is none."""
+    if queries.has_token(view, secret_digest):
+        return None
+    for member in queries.members(view):
+        if queries.has_token(view, _bound(secret_digest, member.id)):
+            return member
+    raise Rejected(Reason.TOKEN_INVALID)
+
+
+def _refuse_other_purpose(ports: Ports, predecessor: Member | None, options: JoinOptions) -> None:
+    """Raise Rejected unless the token and the joining node agree on who is replaced. The token stays good."""
+    view = ports.registry.view()
+    wanted = replaceable(ports, options.replaces) if options.replaces else None
+    if predecessor is not None and wanted != predecessor:
+        command = f"mys3d join - --replace {word_for(queries.members(view), predecessor)}"
+        raise Rejected(Reason.STILL_NEEDED, f"this token was made to replace {predecessor.name}: {command}")
+    if wanted is not None and predecessor is None:
+        raise Rejected(
+            Reason.STILL_NEEDED, f"this token only adds a node: {how_to_replace(queries.members(view), wanted)}"
+        )
+    former = queries.member(view, NodeId(options.former_id)) if options.former_id else None
+    if former is not None and former != predecessor and former.state is not MemberState.LEAVING:
+        raise Rejected(Reason.MEMBER_EXISTS, f"{former.name} is still a member of this cluster")
+
+
+def _as_witness(view: Reader, command: JoinMember, options: JoinOptions, predecessor: Member | None) -> JoinMember:
+    """Raises Rejected where a witness makes no sense. The token stays good."""
+    if predecessor is not None and not predecessor.is_witness:
+        raise Rejected(
+            Reason.STILL_NEEDED, f"{predecessor.name} stores objects, and a witness does not: join without --witness"
+        )
+    replaces = None if predecessor is None else predecessor.id
+    if found := obstacle_to_witness(view, replaces):
+        raise Rejected(Reason.STILL_NEEDED, found)
+    return msgspec.structs.replace(
+        command,
+        capacity_bytes=0,
+        is_witness=True,
+        replaces=replaces,
+        single_machine_writes=options.single_machine_writes,
+    )
+
+
+async def _add(ports: Ports, command: JoinMember) -> None:
+    """While a member runs the first release, the row has no certificate: the node adds it later."""
+    if obstacle(ports.registry.view(), command):
+        command = msgspec.structs.replace(command, certificate=b"")
+    try:
+        await ports.registry.propose(command)
+    except OutcomeUnknown as error:
+        if queries.member(ports.registry.view(), command.node) is None:
+            raise Unavailable(f"the join of node {command.node} is not settled yet") from error
+    except Rejected as error:
+        view = ports.registry.view()
+        holder = next((member for member in queries.members(view) if member.name == command.name), None)
+        if error.reason is not Reason.NAME_TAKEN or holder is None or is_up(ports, holder):
+            raise
+        advice = f"to take its place, {how_to_replace(queries.members(view), holder)}"
+        raise Rejected(Reason.NAME_TAKEN, f"{holder.name} is a member that does not answer: {advice}") from error
+
+
+async def _replace(ports: Ports, predecessor: Member, command: JoinMember, options: JoinOptions) -> None:
+    """Add the new member, then mark its predecessor as leaving, which makes a rotation of the keys due.
+
+    The join comes first, because its rule checks and consumes the token. Names are unique, so the new member has a
+    provisional one until the old one has given up its own.
+    """
+    name = predecessor.name if options.takes_name else command.name
+    is_contested = name == predecessor.name and lowest_level(ports.registry.view()) >= UNIQUE_NAMES
+    joining = msgspec.structs.replace(
+        command,
+        secret_digest=_bound(command.secret_digest, predecessor.id),
+        name=_marked(name, "joining", command.node) if is_contested else name,
+        zone=predecessor.zone if options.takes_zone else command.zone,
+    )
+    await _add(ports, joining)
+    former_name = _marked(name, "replaced", predecessor.id) if is_contested else None
+    try:
+        await _insist(ports, UpdateMember(predecessor.id, state=MemberState.LEAVING, name=former_name))
+    except Rejected as error:
+        if error.reason is not Reason.NO_SUCH_MEMBER:  # else it was removed meanwhile
+            raise
+    if is_contested:
+        await _insist(ports, UpdateMember(command.node, name=name))
+
+
+def _marked(name: str, mark: str, node: NodeId) -> str:
+    ending = f"-{mark}-{node[:8]}"
+    return name[: limits.node_name_chars_max - len(ending)] + ending
+
+
+async def _insist(ports: Ports, change: UpdateMember) -> None:
+    """Repeat a change across an election; twice does the same as once. Raises Rejected, Unavailable."""
+    with trio.move_on_after(limits.join_deadline_seconds):
+        while True:
+            with contextlib.suppress(Unavailable, OutcomeUnknown):
+                await ports.registry.propose(change)
+                return
+            await trio.sleep(limits.membership_tick_seconds)
+    raise Unavailable("the replacement was begun and not finished: mys3d status")
+
+
+async def announce(ports: Ports, description: Description) -> str:
+    """Bring this node's member row up to date with its configuration; repeats it until the cluster answers.
+
+    Returns why the node keeps its old name; empty: it has the one that it should have.
+    """
+    wanted, refused = description, ""
+    while True:
+        try:
+            await ports.registry.barrier()
+            change = _difference(ports, wanted)
+            if change is not None and change.name is not None:
+                refused = obstacle(ports.registry.view(), change)
+                if refused:
+                    wanted = replace(wanted, name=None)
+                    continue
+            if change is not None:
+                await ports.registry.propose(change)
+            return refused
+        except Rejected as error:
+            if error.reason is not Reason.NAME_TAKEN:
+                raise
+            wanted, refused = replace(wanted, name=None), f"another node is called {wanted.name}"
+        except (Unavailable, OutcomeUnknown):
+            await trio.sleep(limits.membership_tick_seconds)  # no majority yet, as at every start of a whole cluster
+
+
+async def announce_machine(ports: Ports, machine: str) -> None:
+    """Write into this node's row which machine it runs on. That waits until every member knows the field."""
+    change = UpdateMember(ports.node, machine=machine)
+    while (member := queries.member(ports.registry.view(), ports.node)) is not None and member.machine != machine:
+        if not obstacle(ports.registry.view(), change):
+            with contextlib.suppress(Rejected, Unavailable, OutcomeUnknown):  # the row says whether to try again
+                await ports.registry.propose(change)
+                return
+        await trio.sleep(limits.membership_tick_seconds)
+
+
+def _difference(ports: Ports, description: Description) -> UpdateMember | None:
+    member = queries.member(ports.registry.view(), ports.node)
+    if member is None:
+        return None  # not admitted yet: the row is written by the join itself
+    capacity_bytes = 0 if member.is_witness else description.capacity_bytes
+    change = UpdateMember(
+        ports.node,
+        addresses=None if member.addresses == description.addresses else description.addresses,
+        zone=None if member.zone == description.zone else description.zone,
+        name=None if member.name == description.name else description.name,
+        capacity_bytes=None if member.capacity_bytes == capacity_bytes else capacity_bytes,
+        level=None if member.level >= LEVEL else LEVEL,
+    )
+    return None if change == UpdateMember(ports.node) else change

@@ -1,0 +1,227 @@
+"""Data keys: made, wrapped for the registry, and unwrapped again.        Floor: auth. Called by: operations.
+
+Law: a data key leaves this module wrapped, or inside a `DataKey`, which never reveals it. It is wrapped by the
+customer's key, which is not stored, by a version of a key in the ring, or by a key from the key server. The encryption
+context is authenticated with it: with another one nothing opens.
+Source: NIST SP 800-38F, for the use of an authenticated mode to wrap keys; BLAKE3 paper, keyed hashing.
+"""
+
+import shlex
+from collections.abc import Callable, Sequence
+from typing import Final, Protocol
+
+import msgspec
+from blake3 import blake3
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from msgspec.structs import replace
+
+from mys3d import limits
+from mys3d.auth.vault import NONCE_BYTES, Vault
+from mys3d.engine.get import HasRegistry
+from mys3d.engine.sealing import KEY_BYTES, SALT_BYTES, DataKey
+from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.model.encryption import OWN_KEY, EncryptionKey, Method
+from mys3d.model.names import AccessKey
+from mys3d.model.objects import Sealing
+from mys3d.ports import Entropy, KeyServer, Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import AddEncryptionKey
+
+_NONCE: Final = bytes(NONCE_BYTES)  # each key that wraps is made for one data key
+_NUMBER_BYTES: Final = 4  # of the version of a key in the ring, before what it wraps
+_OUTSIDE: Final = bytes(_NUMBER_BYTES)  # in place of that number: an `_Outside` follows
+
+
+class _Outside(msgspec.Struct, frozen=True, array_like=True):
+    """A data key that opens only with the help of the key server."""
+
+    name: str  # of the key in the server
+    wrapping_key: str  # wrapped by that key: `vault:v1:...`
+    data_key: bytes  # wrapped by the wrapping key
+
+
+class HasKeys(HasRegistry, Protocol):
+    """The part of a node's ports that unwrapping needs."""
+
+    @property
+    def key_server(self) -> KeyServer | None: ...
+
+
+class KeyRefused(Unavailable):
+    """A key cannot be used until an operator changes something. The text is meant for clients."""
+
+
+class NoSuchKey(KeyRefused):
+    """There is no key of this name."""
+
+
+class WrongCustomerKey(Exception):
+    """This is not the key with which the object was encrypted."""
+
+
+def new_for_customer(ports: Ports, customer_key: bytes) -> tuple[Sealing, DataKey]:
+    """A new data key, for the client who has this key."""
+    key = ports.entropy.token(KEY_BYTES)
+    return Sealing(Method.CUSTOMER, "", _wrapped(ports, customer_key, key, "")), DataKey(key)
+
+
+def open_for_customer(sealing: Sealing, customer_key: bytes) -> DataKey:
+    """Raises WrongCustomerKey."""
+    try:
+        return DataKey(_unwrapped(customer_key, sealing.data_key, ""))
+    except InvalidTag as error:
+        raise WrongCustomerKey from error
+
+
+async def new_key(ports: Ports, vault: Vault, wanted: Sealing) -> tuple[Sealing, DataKey]:
+    """A new data key for AES256 or aws:kms. `wanted` has all but the data key. Raises KeyRefused, Unavailable."""
+    key = ports.entropy.token(KEY_BYTES)
+    return await _wrap(ports, vault, wanted, key), DataKey(key)
+
+
+async def open_key(ports: HasKeys, vault: Vault, sealing: Sealing) -> DataKey:
+    """The data key of an object with AES256 or aws:kms. Raises KeyRefused, Unavailable."""
+    return DataKey(await _unwrap(ports, vault, sealing))
+
+
+async def rewrap(ports: Ports, vault: Vault, before: Sealing, wanted: Sealing) -> Sealing:
+    """The same data key under another key. Raises KeyRefused, Unavailable."""
+    return await _wrap(ports, vault, wanted, await _unwrap(ports, vault, before))
+
+
+def etag_of(sealing: Sealing | None, key: DataKey | None, md5: bytes) -> str:
+    """S3 API, "Object": the entity tag is the MD5 of the data without encryption and with AES256 only."""
+    return md5.hex() if sealing is None or key is None or sealing.method == Method.CLUSTER else key.etag(md5)
+
+
+def wrapped_by(sealing: Sealing) -> str:
+    """Which version of which key an object with AES256 or aws:kms depends on."""
+    outside = _outside(sealing)
+    if outside is None:
+        return f"{name_of(sealing)} {_number(sealing)}"
+    return f"{outside.name} {outside.wrapping_key.rpartition(':')[0]}"
+
+
+def needs_key_ring(sealing: Sealing) -> bool:
+    """True if a key of the ring wraps the data key, and not the key server or the customer's key."""
+    return sealing.method != Method.CUSTOMER and _outside(sealing) is None
+
+
+async def _wrap(ports: Ports, vault: Vault, wanted: Sealing, key: bytes) -> Sealing:
+    if ports.key_server is not None:
+        by = await ports.key_server.wrapping_key(name_of(wanted))
+        outside = _Outside(by.name, by.wrapped, _wrapped(ports, by.secret, key, wanted.context))
+        return replace(wanted, data_key=_OUTSIDE + msgspec.msgpack.encode(outside))
+    found = await _newest(ports, vault, name_of(wanted))
+    wrapped = _wrapped(ports, secret_of(vault, found), key, wanted.context)
+    return replace(wanted, data_key=found.number.to_bytes(_NUMBER_BYTES, "big") + wrapped)
+
+
+async def _newest(ports: Ports, vault: Vault, name: str) -> EncryptionKey:
+    """The version of a key in the ring for new objects. The key for AES256 is created when it is first needed."""
+    found = queries.newest_key(ports.registry.view(), name)
+    if found is None:
+        await ports.registry.barrier()
+        found = queries.newest_key(ports.registry.view(), name)
+    if found is None and name != OWN_KEY:
+        command = f"mys3d admin encryption-key-add --name {shlex.quote(name)}"
+        raise NoSuchKey(f"There is no encryption key {name}. To create it use: {command}")
+    return found or await add_key(ports, vault, name, 1)
+
+
+async def _unwrap(ports: HasKeys, vault: Vault, sealing: Sealing) -> bytes:
+    name, outside = name_of(sealing), _outside(sealing)
+    if outside is None:
+        found = queries.encryption_key(ports.registry.view(), name, _number(sealing))
+        if found is None:
+            raise Unavailable(f"version {_number(sealing)} of the encryption key {name} is not in the ring")
+        by, wrapped = secret_of(vault, found), sealing.data_key[_NUMBER_BYTES:]
+    elif ports.key_server is None:
+        raise Unavailable(f"the encryption key {outside.name} is in a key server, but this node has no kms.url")
+    else:
+        by, wrapped = (await ports.key_server.unwrap(outside.name, outside.wrapping_key)).secret, outside.data_key
+    try:
+        return _unwrapped(by, wrapped, sealing.context)
+    except InvalidTag as error:
+        raise Unavailable(f"a data key does not open under the encryption key {name}") from error
+
+
+def _number(sealing: Sealing) -> int:
+    return int.from_bytes(sealing.data_key[:_NUMBER_BYTES], "big")
+
+
+def _outside(sealing: Sealing) -> _Outside | None:
+    """None: a key of the ring wraps the data key."""
+    return None if _number(sealing) else msgspec.msgpack.decode(sealing.data_key[_NUMBER_BYTES:], type=_Outside)
+
+
+async def add_key(ports: Ports, vault: Vault, name: str, number: int) -> EncryptionKey:
+    """Put a new key into the ring, or another version of one. If another node was faster, return what is there.
+
+    Raises Rejected (TOO_LARGE), Unavailable, OutcomeUnknown.
+    """
+    secret = ports.entropy.token(KEY_BYTES).hex()
+    for _ in range(limits.commit_retries_max + 1):
+        sealed = vault.seal(sealed_as(name, number), secret, ports.entropy.token(NONCE_BYTES))
+        try:
+            await ports.registry.propose(AddEncryptionKey(name, number, sealed, vault.generation))
+        except Rejected as refusal:
+            if refusal.reason not in (Reason.NAME_TAKEN, Reason.KEYS_ROTATED):
+                raise
+        found = queries.encryption_key(ports.registry.view(), name, number)
+        if found is not None:
+            return found
+    raise Unavailable("the cluster's own keys are being rotated: try again")
+
+
+def secret_of(vault: Vault, key: EncryptionKey) -> bytes:
+    """Raises Unavailable: it was sealed under another cluster's key."""
+    try:
+        return bytes.fromhex(vault.open(sealed_as(key.name, key.number), key.sealed))
+    except Unavailable as error:
+        raise Unavailable(
+            f"version {key.number} of the encryption key {key.name} does not open under this cluster's key. "
+            "After a restore with --new-secrets, new objects need: "
+            f"mys3d admin encryption-key-rotate --name {shlex.quote(key.name)}"
+        ) from error
+
+
+def taken_over(vault: Vault, openers: Sequence[bytes], entropy: Entropy) -> Callable[[EncryptionKey], bytes]:
+    """What seals a key of another cluster's ring for this one. A key that none of `openers` opens stays as it is."""
+
+    def again(key: EncryptionKey) -> bytes:
+        name = sealed_as(key.name, key.number)
+        return vault.take_over(name, key.sealed, openers, entropy.token(NONCE_BYTES)) or key.sealed
+
+    return again
+
+
+def sealed_as(name: str, number: int) -> AccessKey:
+    """What a key of the ring is bound to, as secrets are to their access keys, which have no blank."""
+    return AccessKey(f"encryption key {number} {name}")
+
+
+def name_of(sealing: Sealing) -> str:
+    """The name in the ring of the key that a client named: alone, or as the end of an ARN."""
+    return OWN_KEY if sealing.method == Method.CLUSTER else bare_name(sealing.key_id)
+
+
+def bare_name(key_id: str) -> str:
+    """`arn:aws:kms:REGION:ACCOUNT:key/NAME`, `alias/NAME` and NAME are one key."""
+    found = key_id.rpartition(":")[2] if key_id.startswith("arn:") else key_id
+    return found.removeprefix("key/").removeprefix("alias/")
+
+
+def _wrapped(ports: Ports, by: bytes, key: bytes, context: str) -> bytes:
+    salt = ports.entropy.token(SALT_BYTES)
+    return salt + _cipher(by, salt).encrypt(_NONCE, key, context.encode())
+
+
+def _unwrapped(by: bytes, wrapped: bytes, context: str) -> bytes:
+    """Raises InvalidTag."""
+    return _cipher(by, wrapped[:SALT_BYTES]).decrypt(_NONCE, wrapped[SALT_BYTES:], context.encode())
+
+
+def _cipher(key: bytes, salt: bytes) -> AESGCM:
+    return AESGCM(blake3(salt, key=key).digest())

@@ -1,0 +1,85 @@
+"""The S3 permissions that a caller would need to do something itself.        Floor: auth.
+
+Called by: duties, operations, admin.
+Law: work that the store does for a caller needs what the same work needs from a client.
+Source: S3 User Guide, "Required permissions for Amazon S3 API operations".
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Final
+from urllib.parse import urlencode
+
+import msgspec
+from msgspec.structs import replace
+
+from mys3d.model.acl import Acl, Ownership
+from mys3d.model.buckets import Bucket, Versioning
+from mys3d.model.locks import Mode
+from mys3d.model.names import Instant, UserId
+from mys3d.model.objects import Version
+from mys3d.policy.decide import Resource
+from mys3d.policy.facts import Context
+
+ANY: Final = "*"  # after a prefix, it stands for keys that are not known yet: only a wildcard of a policy matches it
+
+
+class Need(msgspec.Struct, frozen=True):
+    """One permission, with the headers and the query of the request that would need it."""
+
+    action: str
+    resource: Resource
+    headers: Mapping[str, str] = {}
+    query: Mapping[str, str] = {}
+    implied_by: str = ""  # as in `Context`
+
+    def __str__(self) -> str:
+        bucket, key = self.resource.bucket, self.resource.key or self.query.get("prefix", "")
+        name = self.resource.name if bucket is None else bucket.name
+        return f"{self.action} for {name}/{key}" if key else f"{self.action} for {name}"
+
+    def within(self, context: Context) -> Context:
+        query = {name: text for name, text in context.query.items() if name != "versionId"}  # the action says that
+        headers = {**context.headers, **self.headers}
+        return replace(context, headers=headers, query={**query, **self.query}, implied_by=self.implied_by)
+
+
+def to_list(bucket: Bucket, prefix: str, *, has_versions: bool = False) -> Need:
+    return Need("s3:ListBucketVersions" if has_versions else "s3:ListBucket", Resource(bucket), {}, {"prefix": prefix})
+
+
+def place_of(bucket: Bucket, key: str, version: Version) -> Resource:
+    return Resource(bucket, key, version.acl, version.content.tags)
+
+
+def to_read(bucket: Bucket, key: str, version: Version) -> Iterator[Need]:
+    """An object with its tags."""
+    yield Need("s3:GetObject", place_of(bucket, key, version))
+    if version.content.tags:
+        yield Need("s3:GetObjectTagging", place_of(bucket, key, version))
+
+
+def to_write(bucket: Bucket, key: str, version: Version, writer: UserId) -> Iterator[Need]:
+    """An object with the tags and the grants of `version`, as if `writer` uploaded it."""
+    tags, acl = version.content.tags, version.acl
+    headers = {"x-amz-tagging": urlencode(tags)}
+    yield Need("s3:PutObject", Resource(bucket, key), headers)
+    if tags:
+        yield Need("s3:PutObjectTagging", Resource(bucket, key), headers, implied_by="s3:putobject")
+    if acl is None or bucket.ownership is Ownership.BUCKET_OWNER_ENFORCED:
+        return
+    if any(grant.grantee not in (acl.owner, bucket.owner) for grant in acl.grants):
+        yield Need("s3:PutObjectAcl", Resource(bucket, key, Acl(writer, acl.grants)), headers)
+
+
+def to_destroy(bucket: Bucket, key: str, tags: tuple[tuple[str, str], ...]) -> Need:
+    """Remove a version for good."""
+    action = "s3:DeleteObject" if bucket.versioning is Versioning.NEVER else "s3:DeleteObjectVersion"
+    return Need(action, Resource(bucket, key, tags=tags))
+
+
+def outlasts_default(bucket: Bucket, version: Version, now: Instant) -> bool:
+    """True when the retention of a version is longer or stricter than what a new object gets anyway."""
+    own, usual = version.lock, None if bucket.lock is None else bucket.lock.lock_at(now)
+    if own is None or not own.is_retained(now):
+        return False
+    return usual is None or own.until > usual.until or (own.mode is Mode.COMPLIANCE and usual.mode is not own.mode)
