@@ -24,7 +24,7 @@ test: setup browser ## Run all tests but the slow ones and the campaigns; WORKER
 	@$(in_workers) $(ARGS)
 
 # The layers that a request passes, on memory versions of disks, Raft and network, without their longest files.
-FAST := $(addprefix tests/,api auth config engine iam minio model operations policy s3) \
+FAST := $(addprefix tests/,api auth config engine iam minio model objects operations policy s3) \
 	$(patsubst %,--ignore=tests/%.py,engine/test_durability engine/test_put_faults iam/test_actions iam/test_passwords \
 		minio/test_frames operations/test_documents operations/test_one_mutation policy/test_literal)
 .PHONY: test-fast test-slow

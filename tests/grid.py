@@ -18,15 +18,18 @@ from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import Service
 from mys3d.engine import hashing
-from mys3d.engine.put import StoredBody
+from mys3d.engine.budget import BufferBudget
+from mys3d.engine.get import read_body
+from mys3d.engine.put import StoredBody, commit_body, store_body
 from mys3d.errors import Unavailable
 from mys3d.model.access import Authority
-from mys3d.model.body import BlobRef
+from mys3d.model.body import BlobRef, Body
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.digest import digest_of
 from mys3d.model.members import Addresses, MemberState
 from mys3d.model.names import AccessKey, BucketId, BucketName, GcEpoch, Instant, NodeId, ObjectKey
-from mys3d.model.objects import Content
+from mys3d.model.objects import Content, Version
+from mys3d.objects.write import NewObject, commit, prepare
 from mys3d.peers import pki
 from mys3d.peers.memory import MemoryNetwork, MemoryPeers
 from mys3d.ports import Ports, Registry
@@ -43,6 +46,7 @@ from mys3d.registry.commands import (
     UpdateMember,
 )
 from mys3d.registry.levels import LEVEL
+from mys3d.registry.outcomes import Applied
 from tests.world import FakeClock, FakeEntropy
 
 
@@ -250,6 +254,33 @@ class Pieces:
 @pytest.fixture
 def pieces() -> type[Pieces]:
     return Pieces
+
+
+async def put_object(
+    ports: Ports,
+    budget: BufferBudget,
+    source: Pieces,
+    wanted: frozenset[str],
+    finish: Callable[[StoredBody], PutObject],
+) -> Applied:
+    """Store a body as it is, and commit what `finish` makes of it."""
+    return await commit_body(ports, await store_body(ports, budget, source, hashing.BodyHashes(wanted)), finish)
+
+
+def new_object(grid: Grid, key: str = "cat.jpg", **fields: object) -> NewObject:
+    bucket = queries.bucket_by_id(grid[0].ports.registry.view(), grid.bucket)
+    return NewObject(bucket, ObjectKey(key), **{"content": Content("image/jpeg"), **fields})
+
+
+async def write(grid: Grid, new: NewObject, *data: bytes) -> Version:
+    """Write an object as a PUT of known length does."""
+    ports = grid[0].ports
+    await commit(ports, await prepare(ports, BufferBudget(), new, Pieces(*data), length=sum(map(len, data))))
+    return queries.live(ports.registry.view(), grid.bucket, new.key)
+
+
+async def read_small(ports: Ports, body: Body, start: int, stop: int) -> bytes:
+    return b"".join([bytes(piece) async for piece in read_body(ports, body, start, stop)])
 
 
 @pytest.fixture

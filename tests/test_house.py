@@ -1,6 +1,7 @@
 """The house rules that no linter knows: sizes, door plates, and a test for every module."""
 
 import ast
+import re
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -12,6 +13,7 @@ ROOT = Path(__file__).resolve().parent.parent
 PACKAGE = ROOT / "mys3d"
 LINES_MAX = 600
 FUNCTION_LINES_MAX = 60
+STORING = ("PutObject", "PutPart", "CopyObject", "RenameObject", "CreateUpload", "CompleteUpload")
 
 
 @dataclass
@@ -22,6 +24,7 @@ class Source:
     lines: int
     functions: dict[str, int]  # name and place -> lines
     plate: str
+    stores: set[str]  # the commands that store an object, among those that it builds
     has_code: bool  # False: it only declares, as imports, constants and classes without methods do
 
     def __str__(self) -> str:
@@ -36,6 +39,10 @@ def statements(node: ast.AST) -> Iterator[ast.AST]:
             yield from statements(inner)
 
 
+def stores_of(text: str) -> set[str]:
+    return {name for name in STORING if f"{name}(" in text and re.search(rf"(?<!class )\b{name}\(", text)}
+
+
 def read(path: Path) -> Source:
     text = path.read_text()
     tree = ast.parse(text)
@@ -45,6 +52,7 @@ def read(path: Path) -> Source:
         text.count("\n"),
         {f"{each.name}:{each.lineno}": (each.end_lineno or 0) - each.lineno + 1 for each in functions},
         ast.get_docstring(tree) or "",
+        stores_of(text),
         any(ast.unparse(each.body[-1]) != "..." for each in functions),
     )
 
@@ -71,6 +79,11 @@ def test_every_module_has_its_door_plate() -> None:
     assert [str(module) for module in modules() if not module.plate] == [], "a module begins with a docstring"
     bare = [str(module) for module in modules() if "Floor:" not in module.plate and module.path.name != "__init__.py"]
     assert bare == [], "the docstring of a module names its floor"
+
+
+def test_only_the_object_layer_builds_commands_that_store_an_object() -> None:
+    outside = [module for module in modules() if module.path.parent != PACKAGE / "objects"]
+    assert {str(module): module.stores for module in outside if module.stores} == {}
 
 
 def pages_for(module: Path) -> list[Path]:

@@ -106,7 +106,7 @@ def _next_blobs(ports: Ports, body: Body, start: int, size: int) -> tuple[list[t
     Unavailable."""
     blobs: list[tuple[int, BlobRef]] = []
     slices, at, bytes_count = cut_body(ports, body, min(start, size), size), min(start, size), 0
-    while stretches := slices.next_stretches():
+    for stretches in slices:
         for each in stretches:
             if len(blobs) == limits.xray_blobs_max or (
                 blobs and bytes_count + each.blob.length > limits.xray_bytes_max

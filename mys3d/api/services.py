@@ -13,8 +13,8 @@ from mys3d.auth.vault import Vault
 from mys3d.duties.access_logs import AccessLogs
 from mys3d.duties.key_uses import KeyUses
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.listeners import Listeners
 from mys3d.model.cors import ConsolePlace, CorsRule
+from mys3d.objects.listeners import Listeners
 from mys3d.ports import Ports
 from mys3d.s3.sigv4 import SigningKeys
 

@@ -8,26 +8,30 @@ Source: NIST SP 800-38F, for the use of an authenticated mode to wrap keys; BLAK
 
 import shlex
 from collections.abc import Callable, Sequence
+from functools import cached_property
 from typing import Final, Protocol
 
 import msgspec
 from blake3 import blake3
 from cryptography.exceptions import InvalidTag
-from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM, AESSIV
 from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.engine.get import HasRegistry
-from mys3d.engine.sealing import KEY_BYTES, SALT_BYTES, DataKey
-from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.errors import Damaged, Reason, Rejected, Unavailable
 from mys3d.model.encryption import OWN_KEY, EncryptionKey, Method
 from mys3d.model.names import AccessKey
-from mys3d.model.objects import Sealing
-from mys3d.ports import Entropy, KeyServer, Ports
+from mys3d.model.objects import Checksum, Sealing
+from mys3d.ports import Buffer, Entropy, KeyServer, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import AddEncryptionKey
 
+KEY_BYTES: Final = 32
+SALT_BYTES: Final = 16
+_ETAG: Final = b"entity tag"
+_CHECKSUMS: Final = b"checksums"
 _NONCE: Final = bytes(NONCE_BYTES)  # each key that wraps is made for one data key
 _NUMBER_BYTES: Final = 4  # of the version of a key in the ring, before what it wraps
 _OUTSIDE: Final = bytes(_NUMBER_BYTES)  # in place of that number: an `_Outside` follows
@@ -60,6 +64,51 @@ class WrongCustomerKey(Exception):
     """This is not the key with which the object was encrypted."""
 
 
+class DataKey:
+    """The key of one body, or of the parts of an upload."""
+
+    def __init__(self, key: bytes) -> None:
+        assert len(key) == KEY_BYTES, f"a data key has {KEY_BYTES} bytes, found {len(key)}"
+        self._key: Final = key
+        self._cipher: Final = AESGCM(key)
+
+    def of_part(self, salt: bytes) -> "DataKey":
+        """The key of one part, which was stored with this salt."""
+        assert len(salt) == SALT_BYTES, f"a salt has {SALT_BYTES} bytes, found {len(salt)}"
+        return DataKey(blake3(salt, key=self._key).digest())
+
+    def etag(self, md5: bytes) -> str:
+        """An entity tag that says nothing about the plain text to those who lack the key."""
+        return blake3(_ETAG + md5, key=self._key).digest(len(md5)).hex()
+
+    def seal_checksums(self, plain: Sequence[Checksum]) -> tuple[Checksum, ...]:
+        """Checksums as they are stored. Plain ones would confirm a guess, and the CRC of a few bytes reveals them."""
+        return tuple(replace(each, value=self._of_checksums.encrypt(each.value, None)) for each in plain)
+
+    def open_checksums(self, sealed: Sequence[Checksum]) -> tuple[Checksum, ...]:
+        """Raises Damaged."""
+        try:
+            return tuple(replace(each, value=self._of_checksums.decrypt(each.value, None)) for each in sealed)
+        except InvalidTag as error:
+            raise Damaged(b"", found="the checksum of an encrypted body does not open") from error
+
+    @cached_property
+    def _of_checksums(self) -> AESSIV:
+        """RFC 5297: a mode that needs no nonce, because all parts and copies of an object share this key."""
+        return AESSIV(blake3(_CHECKSUMS, key=self._key).digest(2 * KEY_BYTES))
+
+    def seal(self, number: int, data: Buffer, room: memoryview, *, is_last: bool) -> None:
+        self._cipher.encrypt_into(_nonce(number, is_last), data, None, room)
+
+    def open(self, number: int, data: Buffer, room: memoryview, *, is_last: bool) -> None:
+        """Raises InvalidTag."""
+        self._cipher.decrypt_into(_nonce(number, is_last), data, None, room)
+
+
+def _nonce(number: int, is_last: bool) -> bytes:
+    return (2 * number + is_last).to_bytes(NONCE_BYTES, "big")
+
+
 def new_for_customer(ports: Ports, customer_key: bytes) -> tuple[Sealing, DataKey]:
     """A new data key, for the client who has this key."""
     key = ports.entropy.token(KEY_BYTES)
@@ -88,11 +137,6 @@ async def open_key(ports: HasKeys, vault: Vault, sealing: Sealing) -> DataKey:
 async def rewrap(ports: Ports, vault: Vault, before: Sealing, wanted: Sealing) -> Sealing:
     """The same data key under another key. Raises KeyRefused, Unavailable."""
     return await _wrap(ports, vault, wanted, await _unwrap(ports, vault, before))
-
-
-def etag_of(sealing: Sealing | None, key: DataKey | None, md5: bytes) -> str:
-    """S3 API, "Object": the entity tag is the MD5 of the data without encryption and with AES256 only."""
-    return md5.hex() if sealing is None or key is None or sealing.method == Method.CLUSTER else key.etag(md5)
 
 
 def wrapped_by(sealing: Sealing) -> str:

@@ -17,10 +17,9 @@ import msgspec
 import trio
 
 from mys3d import limits
-from mys3d.auth.data_keys import KeyRefused, NoSuchKey
+from mys3d.auth.data_keys import KEY_BYTES, KeyRefused, NoSuchKey
 from mys3d.auth.logins import AddressRefused, LoginRefused, Logins, RoleLocked
 from mys3d.config.record import Kms
-from mys3d.engine.sealing import KEY_BYTES
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.encryption import OWN_KEY, USUAL_KEY

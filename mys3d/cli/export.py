@@ -23,6 +23,7 @@ import msgspec
 import trio
 
 from mys3d import modes
+from mys3d.auth.data_keys import KEY_BYTES
 from mys3d.auth.transit import Transit
 from mys3d.backup import format as form
 from mys3d.backup.export import destination, job, sources
@@ -39,7 +40,6 @@ from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory
 from mys3d.cli.output import echo
 from mys3d.cli.restore import choose_backup, open_secrets
 from mys3d.config import NodeConfig
-from mys3d.engine.sealing import KEY_BYTES
 from mys3d.model.units import size
 from mys3d.node import offline
 from mys3d.node.logs import set_up_logging

@@ -244,7 +244,7 @@ class Copying:
             version,
             replica,
             rule,
-            await route.data_key(version),
+            await route.open(version),
             self._encryption(version, rule),
             frozenset(filter(route.omits, (Feature.TAGS, Feature.LOCKS))),
             is_uneven,

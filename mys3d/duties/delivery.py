@@ -6,14 +6,12 @@ Law: they are ordinary objects of the target bucket and of its owner, with its v
 
 from collections.abc import AsyncIterator, Iterable
 
-from msgspec.structs import replace
-
-from mys3d.auth.data_keys import KeyRefused, etag_of, new_key
+from mys3d.auth.data_keys import KeyRefused, new_key
 from mys3d.auth.decisions import policy_of
 from mys3d.auth.needs import Need
 from mys3d.auth.vault import Vault
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import StoredBody, put_object
+from mys3d.engine.put import StoredBody
 from mys3d.errors import Reason, Rejected
 from mys3d.model.acl import Acl, Grants, Ownership, private_to
 from mys3d.model.authors import Author
@@ -21,28 +19,17 @@ from mys3d.model.buckets import Bucket
 from mys3d.model.changes import THE_STORE
 from mys3d.model.names import BucketName, ObjectKey
 from mys3d.model.objects import Content, Sealing
+from mys3d.objects.codec import PLAIN
+from mys3d.objects.encrypted import Encrypted
+from mys3d.objects.write import NewObject, Pieces, commit, prepare
 from mys3d.policy.decide import Resource
 from mys3d.policy.delivery import Origin, Service, may_deliver, policy_says
 from mys3d.ports import Ports
 from mys3d.ports.requesters import CAUSE
 from mys3d.registry import queries
-from mys3d.registry.commands import PutObject
 from mys3d.registry.encryption import default_of
 from mys3d.registry.owners import owner_element
 from mys3d.registry.transaction import Reader
-
-
-class Pieces:
-    """A body that is made while it is stored."""
-
-    def __init__(self, pieces: AsyncIterator[bytes]) -> None:
-        self._pieces = pieces
-
-    async def read(self) -> bytes:
-        async for piece in self._pieces:
-            if piece:
-                return piece
-        return b""
 
 
 async def each(pieces: Iterable[bytes]) -> AsyncIterator[bytes]:
@@ -97,30 +84,14 @@ async def deliver(
         acl = None
     wanted = encryption or default_of(ports.registry.view(), target).wanted()
     try:
-        sealing, data_key = (None, None) if wanted is None else await new_key(ports, vault, wanted)
+        codec = PLAIN if wanted is None else Encrypted(*await new_key(ports, vault, wanted))
     except KeyRefused as error:
         raise Rejected(Reason.LOCKED, str(error)) from error
-    made: list[StoredBody] = []
-
-    def finish(stored: StoredBody) -> PutObject:
-        made.append(stored)
-        return PutObject(
-            target.id,
-            ObjectKey(key),
-            size=stored.stored_size,
-            etag=etag_of(sealing, data_key, stored.md5),
-            body=stored.body,
-            content=Content(content_type),
-            checksums=(),
-            layout_epoch=stored.layout_epoch,
-            gc_epoch=stored.gc_epoch,
-            acl=acl,
-            sealing=None if sealing is None else replace(sealing, length=stored.size),
-        )
-
+    new = NewObject(target, ObjectKey(key), Content(content_type), codec, acl)
     outer = CAUSE.set(THE_STORE)
     try:
-        await put_object(ports, budget, Pieces(body), frozenset(), finish, data_key)
+        prepared = await prepare(ports, budget, new, Pieces(body))
+        await commit(ports, prepared)
     finally:
         CAUSE.reset(outer)
-    return made[-1]
+    return prepared.stored

@@ -12,7 +12,6 @@ from typing import Final, NamedTuple
 from mys3d import limits
 from mys3d.duties.remote_bucket import ENCRYPTION, version_in
 from mys3d.duties.route import Route
-from mys3d.duties.uploading import plain_pieces
 from mys3d.model.body import PartsBody
 from mys3d.model.capabilities import Feature, Support
 from mys3d.model.names import ObjectKey
@@ -122,12 +121,12 @@ async def _of_tags(route: Route, key: ObjectKey, version: Version, version_id: s
 
 async def compare_bytes(route: Route, key: ObjectKey, version: Version, version_id: str, span: range) -> str:
     """Say how these bytes of a copy differ; empty: they do not. Raises Unavailable, Rejected, Damaged."""
-    data_key, step = await route.data_key(version), limits.replication_verify_range_bytes
+    source, step = await route.open(version), limits.replication_verify_range_bytes
     for start in span[::step]:
         stop = min(start + step, span.stop)
         headers = {"range": f"bytes={start}-{stop - 1}"}
         answer = await route.remote.client.send("GET", key, _query(version_id), headers, answer_bytes_max=2 * step)
-        pieces = plain_pieces(route.ports, version, data_key, start, stop)
+        pieces = source.read(start, stop)
         if answer.body != b"".join([bytes(piece) async for piece in pieces]):
             return f"the bytes from {start} to {stop - 1} differ"
     return ""

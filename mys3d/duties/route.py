@@ -11,17 +11,17 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
-from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
 from mys3d.duties import probing
 from mys3d.duties.remote_bucket import RemoteBucket
-from mys3d.engine.sealing import DataKey
 from mys3d.errors import Unavailable
 from mys3d.model.capabilities import Capabilities, Feature, Support
 from mys3d.model.encryption import Method
 from mys3d.model.names import BucketId, Instant, ObjectKey, VersionId
 from mys3d.model.objects import Version
 from mys3d.model.replication import Replication
+from mys3d.objects.encrypted import open_key
+from mys3d.objects.read import OpenObject, open_object
 from mys3d.ports import Ports
 from mys3d.registry import faults, listing, replicas, replication, targets, versions
 from mys3d.registry.replication import CAPABILITIES, Copy, Link, State
@@ -99,11 +99,9 @@ class Route(msgspec.Struct, frozen=True):
         support = self.capabilities.of(feature)
         return support is Support.NO or (support is Support.UNPROVEN and self.remote.target.allows_without(feature))
 
-    async def data_key(self, version: Version) -> DataKey | None:
-        """None: its bytes are sent as they are stored."""
-        if version.sealing is None or has_customer_key(version):
-            return None
-        return await data_keys.open_key(self.ports, self.vault, version.sealing)
+    async def open(self, version: Version) -> OpenObject:
+        """With a customer's key, its bytes are read as they are stored."""
+        return open_object(self.ports, version, await open_key(self.ports, self.vault, version))
 
     def neighbours(self, key: ObjectKey, version: int, *, older: bool) -> Iterator[tuple[VersionId, Copy]]:
         return replication.neighbours(self.ports.registry.view(), self.link.id, key, version, older=older)

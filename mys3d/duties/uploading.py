@@ -7,7 +7,7 @@ with a customer's key are sent as they are.
 
 import base64
 import hashlib
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Mapping
 from contextlib import aclosing
 from functools import partial
 
@@ -16,10 +16,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.duties.remote_bucket import RemoteBucket, checked_id
-from mys3d.duties.route import has_customer_key
-from mys3d.engine.get import read_body
 from mys3d.engine.hashing import off_loop
-from mys3d.engine.sealing import DataKey, SealedBody, read_sealed
 from mys3d.errors import Unavailable
 from mys3d.model.body import PartsBody
 from mys3d.model.capabilities import Feature
@@ -28,8 +25,10 @@ from mys3d.model.names import Instant, ObjectKey
 from mys3d.model.objects import Checksum, Replica, Version
 from mys3d.model.replication import ReplicationRule
 from mys3d.model.uploads import Part
+from mys3d.objects.codec import AS_STORED, part_table
+from mys3d.objects.read import OpenObject
 from mys3d.ports import Buffer, HttpAnswer, Ports, Streamed
-from mys3d.registry import parts, queries
+from mys3d.registry import queries
 from mys3d.registry.replicas import TIME_STOP
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import checksums, dates, replicas, xml
@@ -38,19 +37,9 @@ from mys3d.s3.replicas import Envelope, Sealed
 from mys3d.s3.signer import query_of
 
 
-def plain_pieces(
-    ports: Ports, version: Version, data_key: DataKey | None, start: int, stop: int
-) -> AsyncIterator[Buffer]:
-    """The bytes [start, stop) of a version. Without `data_key`: as they are stored."""
-    assert version.body is not None, "a delete marker has no bytes"
-    if data_key is None:
-        return read_body(ports, version.body, start, stop)
-    return read_sealed(ports, SealedBody(version.body, version.length, data_key), start, stop)
-
-
 def has_uneven_parts(reader: Reader, version: Version) -> bool:
     """False if all parts have one size, apart from a smaller last one. Cloudflare R2 takes no other uploads."""
-    table = parts.part_table(reader, version.body.body) if isinstance(version.body, PartsBody) else None
+    table = part_table(version, reader, version.body) if isinstance(version.body, PartsBody) else None
     if table is None:
         return False
     ranges = filter(None, map(table.part_range, range(1, table.parts_count + 1)))
@@ -67,7 +56,7 @@ class Upload(msgspec.Struct, frozen=True):
     version: Version
     replica: Replica
     rule: ReplicationRule
-    data_key: DataKey | None  # None: the bytes are sent as they are stored
+    source: OpenObject
     encryption: Mapping[str, str]  # headers
     omitted: frozenset[Feature]  # tags or locks
     is_uneven: bool  # its own parts are
@@ -134,7 +123,7 @@ class Upload(msgspec.Struct, frozen=True):
         if len(span) <= limits.receive_bytes:
             whole = b"".join([bytes(piece) async for piece in streamed.pieces()])
             return await self.remote.send("PUT", self.key, query, headers, whole)
-        if what is not None and self.version.sealing is None and "-" not in what.etag:
+        if what is not None and self.source.codec.has_md5_etag and "-" not in what.etag:
             md5 = bytes.fromhex(what.etag)
         else:
             md5 = await _md5(streamed)
@@ -142,20 +131,20 @@ class Upload(msgspec.Struct, frozen=True):
         return await self.remote.send("PUT", self.key, query, headers, streamed)
 
     def _length(self, what: Version | Part) -> int:
-        return what.size if self.data_key is None else what.length
+        return what.size if self.source.codec is AS_STORED else what.length
 
     def _streamed(self, span: range) -> Streamed:
         async def pieces() -> AsyncGenerator[Buffer, None]:
-            async for piece in plain_pieces(self.ports, self.version, self.data_key, span.start, span.stop):
+            async for piece in self.source.read(span.start, span.stop):
                 yield piece
 
         return Streamed(len(span), pieces)
 
     def _checksums(self, what: Version | Part | None) -> list[Checksum]:
         """Many other stores refuse the algorithms that they do not know."""
-        if what is None or not self.remote.site or has_customer_key(self.version):
+        if what is None or not self.remote.site or self.source.codec is AS_STORED:
             return []
-        plain = what.checksums if self.data_key is None else self.data_key.open_checksums(what.checksums)
+        plain = self.source.codec.plain_checksums(what.checksums)
         wanted = [each.algorithm for each in self.version.checksums[:1]]
         return [each for each in plain if each.algorithm in wanted]
 
@@ -163,7 +152,7 @@ class Upload(msgspec.Struct, frozen=True):
         if what is None or not self.remote.site:
             return {}
         sealed, sealing = None, self.version.sealing
-        if sealing is not None and self.data_key is None:
+        if sealing is not None and self.source.codec is AS_STORED:
             sealed = Sealed(
                 replace(sealing, length=0), what.etag, what.checksums, what.salt if isinstance(what, Part) else b""
             )

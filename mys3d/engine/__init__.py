@@ -1,4 +1,4 @@
-"""The flows of a request: put, get, copy, replicate.        Floor: engine. Called by: operations, duties, node.
+"""Moves blobs: receive, push, fetch.        Floor: engine. Called by: objects, duties, node.
 
 Law: a flow sees only `Ports`; blobs are durable before the commit that names them.
 """

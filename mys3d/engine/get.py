@@ -1,4 +1,4 @@
-"""Verified bytes of a body, from any node that holds them.        Floor: engine. Called by: operations, repair,
+"""Verified bytes of a body, from any node that holds them.        Floor: engine. Called by: objects, repair,
 reaffirm.
 
 Law: no unverified byte leaves this room: a holder verifies the ranges it reads, and a blob that is fetched whole is
@@ -6,10 +6,10 @@ verified here again before its first byte is passed on. A stream that cannot con
 truncated. Over a slow link a blob is fetched in ranges, so that the client gets bytes every few seconds.
 """
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from dataclasses import dataclass
 from time import perf_counter
-from typing import Final, Protocol, assert_never
+from typing import Concatenate, Final, ParamSpec, Protocol, TypeVar
 
 import trio
 
@@ -19,13 +19,17 @@ from mys3d.engine.holdings import keep_unnamed
 from mys3d.engine.homes import holders
 from mys3d.engine.survey import verdict
 from mys3d.errors import Damaged, NoGoodCopy, Unavailable
-from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody, StagedBody
+from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch, NodeId
+from mys3d.model.uploads import Part, PartTable
 from mys3d.ports import SPENT, Bytes, Ports
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.transaction import Reader
+
+P = ParamSpec("P")
+Row = TypeVar("Row")
 
 
 class RegistryView(Protocol):
@@ -55,19 +59,9 @@ def read_body(ports: Ports, body: Body, start: int, stop: int) -> AsyncIterator[
     return _Stream(ports, cut_body(ports, body, start, stop))
 
 
-async def read_small(ports: Ports, body: Body, start: int, stop: int) -> bytes:
-    """Return bytes [start, stop) of `body` in one piece; for at most 256 KiB. Raises Unavailable."""
-    assert stop - start <= limits.read_piece_bytes, f"{stop - start} bytes are not small"
-    if isinstance(body, InlineBlobs) and len(body.blobs) == 1 and start < stop:
-        local = await _read_local(ports, body.blobs[0], start, stop)
-        if local is not None:
-            return bytes(local)
-    return b"".join([bytes(piece) async for piece in read_body(ports, body, start, stop)])
-
-
 async def read_blob(ports: Ports, blob: BlobRef) -> Bytes:
     """Return one whole verified blob, from here or from another holder. Raises Unavailable."""
-    local = await _read_local(ports, blob, 0, blob.length)
+    local = await read_local(ports, blob, 0, blob.length)
     return local if local is not None else await fetch_blob(ports, blob)
 
 
@@ -97,106 +91,54 @@ def stretches(blobs: Sequence[BlobRef], start: int, stop: int) -> list[Stretch]:
     return cut
 
 
-class BodySlices(Protocol):
-    """Bytes [start, stop) of some body, cut where its blobs meet."""
+def cut_body(ports: HasRegistry, body: Body, start: int, stop: int) -> Iterator[list[Stretch]]:
+    """Cut bytes [start, stop) of any body, at most 256 blobs at a time. Rows are read as they are needed.
 
-    def next_stretches(self) -> list[Stretch]:
-        """Return the next ranges, at most 256; empty at the end. Raises Unavailable."""
-        ...
-
-
-def cut_body(ports: HasRegistry, body: Body, start: int, stop: int) -> BodySlices:
-    """Cut bytes [start, stop) of any body; its rows are read as they are needed."""
-    match body:
-        case InlineBlobs():
-            return _Listed(stretches(body.blobs, start, stop))
-        case StagedBody():
-            return _Extents(ports, body, start, stop)
-        case PartsBody():
-            return _Parts(ports, body, start, stop)
-        case _:
-            assert_never(body)
-
-
-class _Listed:
-    """Ranges that are all known."""
-
-    def __init__(self, cut: list[Stretch]) -> None:
-        self._cut = cut
-
-    def next_stretches(self) -> list[Stretch]:
-        found, self._cut = self._cut, []
-        return found
+    Raises Unavailable.
+    """
+    if isinstance(body, PartsBody):
+        for part, begin, end in cut_parts(ports, body, start, stop, queries.parts_of):
+            yield from cut_body(ports, part.body, begin, end)
+        return
+    sequence = 0
+    while max(start, 0) < stop:
+        blobs = body.blobs if isinstance(body, InlineBlobs) else _row(ports, queries.extent, body.body, sequence)
+        if cut := stretches(blobs, start, stop):
+            yield cut
+        if isinstance(body, InlineBlobs):
+            return
+        size = sum(blob.length for blob in blobs)
+        sequence, start, stop = sequence + 1, start - size, stop - size
 
 
-class _Extents:
-    """Bytes [start, stop) of a staged body, the stretches of one extent at a time."""
-
-    def __init__(self, ports: HasRegistry, body: StagedBody, start: int, stop: int) -> None:
-        self._ports: Final = ports
-        self._body: Final = body
-        self._range: Final = (start, stop)
-        self._sequence = 0
-        self._offset = 0  # of the body, where the next extent begins
-
-    def next_stretches(self) -> list[Stretch]:
-        """Return the requested ranges of the next extent that has any; empty at the end. Raises Unavailable."""
-        start, stop = self._range
-        while self._offset < stop and start < stop:
-            try:
-                blobs = queries.extent(self._ports.registry.view(), self._body.body, self._sequence)
-            except RowDamaged as error:  # the head was sent long ago: this can no longer become an error response
-                raise self._ports.registry.distrust(error) from error
-            if blobs is None:
-                raise Unavailable(f"body {self._body.body}: extent {self._sequence} is gone, it was removed and reaped")
-            found = stretches(blobs, max(start - self._offset, 0), max(stop - self._offset, 0))
-            self._sequence += 1
-            self._offset += sum(blob.length for blob in blobs)
-            if found:
-                return found
-        return []
+def cut_parts(
+    ports: HasRegistry,
+    body: PartsBody,
+    start: int,
+    stop: int,
+    table_of: Callable[[Reader, PartsBody], PartTable | None],
+) -> Iterator[tuple[Part, int, int]]:
+    """Each part that holds some of the bytes [start, stop), and the range within it. Raises Unavailable."""
+    while start < stop:
+        table = _row(ports, table_of, body)
+        ordinal = table.ordinal_at(start)
+        span = table.part_range(ordinal)
+        assert span is not None, f"byte {start} lies in part {ordinal}"
+        yield _row(ports, queries.part, body, ordinal), start - span[0], min(stop, span[1]) - span[0]
+        start = span[1]
 
 
-class _Parts:
-    """Bytes [start, stop) of the parts of an object, the stretches of one part, or of an extent of one, at a time."""
-
-    def __init__(self, ports: HasRegistry, body: PartsBody, start: int, stop: int) -> None:
-        self._ports: Final = ports
-        self._body: Final = body
-        self._range: Final = (start, stop)
-        self._offset = start  # of the object: the first byte that was not returned yet
-        self._extents: _Extents | None = None  # of the current part; None: it has none, or all were handed out
-
-    def next_stretches(self) -> list[Stretch]:
-        """Return the next requested ranges, at most 256; empty at the end. Raises Unavailable."""
-        while True:
-            found = self._extents.next_stretches() if self._extents is not None else []
-            if found or self._offset >= self._range[1]:
-                return found
-            try:
-                found = self._next_part()
-            except RowDamaged as error:  # as above
-                raise self._ports.registry.distrust(error) from error
-            if found:
-                return found
-
-    def _next_part(self) -> list[Stretch]:
-        """Continue with the next part that has bytes. Returns its ranges; empty when its names are in extents."""
-        view = self._ports.registry.view()
-        table = queries.parts_of(view, self._body)
-        if table is None:
-            raise Unavailable(f"body {self._body.body}: its parts are gone, it was removed and reaped")
-        ordinal = table.ordinal_at(self._offset)
-        part, place = queries.part(view, self._body, ordinal), table.part_range(ordinal)
-        if part is None or place is None:
-            raise Unavailable(f"body {self._body.body}: part {ordinal} is gone, it was removed and reaped")
-        start, stop = self._offset - place[0], min(self._range[1], place[1]) - place[0]
-        self._offset = place[1]
-        if isinstance(part.body, InlineBlobs):
-            self._extents = None
-            return stretches(part.body.blobs, start, stop)
-        self._extents = _Extents(self._ports, part.body, start, stop)
-        return []
+def _row(
+    ports: HasRegistry, query: Callable[Concatenate[Reader, P], Row | None], *args: P.args, **more: P.kwargs
+) -> Row:
+    """One row of a body. Raises Unavailable."""
+    try:
+        row = query(ports.registry.view(), *args, **more)
+    except RowDamaged as error:  # the head was sent long ago: this can no longer become an error response
+        raise ports.registry.distrust(error) from error
+    if row is None:
+        raise Unavailable(f"body {args[0]} is gone, it was removed and reaped")
+    return row
 
 
 class _Pace:
@@ -219,7 +161,7 @@ class _Pace:
 class _Stream:
     """Pieces of some ranges, in order. Not a generator, so that it may be dropped half read."""
 
-    def __init__(self, ports: Ports, cut: BodySlices) -> None:
+    def __init__(self, ports: Ports, cut: Iterator[list[Stretch]]) -> None:
         self._ports: Final = ports
         self._cut: Final = cut
         self._left: list[Stretch] = []  # last first
@@ -243,7 +185,7 @@ class _Stream:
             piece, self._whole = self._whole[:size], self._whole[size:]
             return piece
         if not self._left:
-            self._left = self._cut.next_stretches()[::-1]
+            self._left = next(self._cut, [])[::-1]
         if not self._left:
             raise StopAsyncIteration
         if len(self._left) > 1 and self._left[-1].blob is not self._present:
@@ -252,7 +194,7 @@ class _Stream:
         self._present = stretch.blob
         stop = min(stretch.stop, stretch.start + size)
         if self._remote is None:
-            local = await _read_local(self._ports, stretch.blob, stretch.start, stop)
+            local = await read_local(self._ports, stretch.blob, stretch.start, stop)
             if local is not None:
                 self._go_on(stretch, stop)
                 return local
@@ -306,7 +248,7 @@ async def read_here(ports: Ports, digest: Digest, start: int, stop: int) -> Byte
     return await ports.blobs.read(digest, start, stop) if carried is None else carried[start:stop]
 
 
-async def _read_local(ports: Ports, blob: BlobRef, start: int, stop: int) -> Bytes | None:
+async def read_local(ports: Ports, blob: BlobRef, start: int, stop: int) -> Bytes | None:
     """Return verified local bytes, or None. A blob that should be here and is missing is queued for repair."""
     began = perf_counter()
     try:

@@ -308,12 +308,6 @@ class Intake:
         self._taken.clear()
         return DurableBlobs(blobs, min(epoch for epoch, _ in epochs), min(epoch for _, epoch in epochs))
 
-    def md5(self) -> bytes:
-        return self._hashes.md5()
-
-    def wanted(self) -> dict[str, bytes]:
-        return self._hashes.wanted()
-
     def _present(self) -> tuple[Layout, GcEpoch]:
         """The layout and the garbage epoch that a push at this moment belongs to. Raises Unavailable."""
         return present_layout(self._ports), queries.gc_epoch(self._ports.registry.view())

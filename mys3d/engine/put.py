@@ -1,13 +1,12 @@
-"""A body becomes durable blobs, then a visible version or a part.        Floor: engine. Called by: operations.
+"""A body becomes durable blobs, and a command names them.        Floor: engine. Called by: objects.
 
 Law: blobs before commit: the command names only blobs that are durable on their write quorum under the epochs it
-names, or carries the bytes itself. If the source raises, nothing becomes visible; blobs without a reference are garbage
+names. If the source raises, nothing becomes visible; blobs without a reference are garbage
 and are never served.
 """
 
 from collections.abc import Awaitable, Callable
 from time import perf_counter
-from typing import Final
 
 import msgspec
 import trio
@@ -16,21 +15,15 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.hashing import BodyHashes
-from mys3d.engine.homes import present_layout, refuse_without_quorum
-from mys3d.engine.intake import Blob, Intake, Source
-from mys3d.engine.replicate import reaffirm, replicate
-from mys3d.engine.sealing import DataKey, SealedHashes
-from mys3d.engine.staging import Staging, abandon
+from mys3d.engine.homes import refuse_without_quorum
+from mys3d.engine.intake import Blob, DurableBlobs, Intake, Source
+from mys3d.engine.staging import Staging, abandon, name_blobs
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
-from mys3d.model.body import BlobRef, InlineBlobs, SimpleBody, StagedBody
-from mys3d.model.digest import digest_of
+from mys3d.model.body import InlineBlobs, SimpleBody
 from mys3d.model.names import Epoch, GcEpoch
 from mys3d.ports import SPENT, Ports
-from mys3d.registry import queries
-from mys3d.registry.commands import PutObject, PutPart
+from mys3d.registry.commands import Command
 from mys3d.registry.outcomes import Applied
-
-_OLD_EPOCHS: Final = (Reason.LAYOUT_EPOCH_OLD, Reason.GC_EPOCH_OLD)
 
 
 class StoredBody(msgspec.Struct, frozen=True):
@@ -42,70 +35,13 @@ class StoredBody(msgspec.Struct, frozen=True):
     hashes: dict[str, bytes]
     layout_epoch: Epoch
     gc_epoch: GcEpoch
-    stored_size: int  # bytes of its blobs: encryption adds some
+    stored_size: int  # bytes of its blobs, as the codec made them
 
 
-Finish = Callable[[StoredBody], PutObject | PutPart]
 Check = Callable[[], Awaitable[None]]  # raises S3Error or Unavailable to keep a stored body from being committed
 
 
-async def put_object(
-    ports: Ports,
-    budget: BufferBudget,
-    source: Source,
-    wanted: frozenset[str],
-    finish: Finish,
-    key: DataKey | None = None,
-    check: Check | None = None,
-) -> Applied:
-    """Store the body of `source` and commit what `finish` makes of it. `key` encrypts it; None: it is not encrypted.
-
-    `finish` checks the body against the client's headers (raising S3Error) and is called again when epochs had to be
-    renewed.
-    Raises S3Error, Rejected, Unavailable, OutcomeUnknown.
-    """
-    stored = await store_body(ports, budget, source, wanted, key)
-    return await commit_body(ports, stored, finish, check)
-
-
-async def put_small(
-    ports: Ports,
-    source: Source,
-    wanted: frozenset[str],
-    finish: Callable[[StoredBody], PutObject],
-    check: Check | None = None,
-) -> Applied:
-    """As `put_object`, for a source that is known to have 1 to `limits.carried_bytes_max` bytes, not to be encrypted.
-
-    The command carries them, unless that stopped being possible while they arrived. They take nothing from the budget:
-    the buffer of a connection is larger.
-    """
-    refuse_without_quorum(ports)
-    data = b""
-    while piece := await source.read():
-        data += piece
-    if check is not None:
-        await check()
-    hashes = BodyHashes(wanted)
-    hashes.hash_plain(data)
-    blob, size = BlobRef(digest_of(data), len(data)), len(data)
-    for _ in range(limits.commit_retries_max + 1):
-        layout, touch = present_layout(ports), queries.gc_epoch(ports.registry.view())
-        stored = StoredBody(InlineBlobs((blob,)), size, hashes.md5(), hashes.wanted(), layout.epoch, touch, size)
-        if size > ports.carrier.bytes_max():
-            break
-        try:
-            return await ports.registry.propose(replace(finish(stored), data=data))
-        except Rejected as refusal:
-            if refusal.reason not in _OLD_EPOCHS:
-                raise
-    await replicate(ports, layout, blob.digest, [data], touch)
-    return await commit_body(ports, stored, finish, check)
-
-
-async def store_body(
-    ports: Ports, budget: BufferBudget, source: Source, wanted: frozenset[str], key: DataKey | None = None
-) -> StoredBody:
+async def store_body(ports: Ports, budget: BufferBudget, source: Source, hashes: BodyHashes) -> StoredBody:
     """Read `source` to its end and make its blobs durable; stage them if there are many. Raises S3Error, Unavailable.
 
     Memory holds the names of one extent and the blobs being pushed, however long the body is.
@@ -113,7 +49,7 @@ async def store_body(
     refuse_without_quorum(ports)
     spent, began = SPENT.get(), perf_counter()
     before = spent.client
-    intake = Intake(ports, budget, source, BodyHashes(wanted) if key is None else SealedHashes(wanted, key))
+    intake = Intake(ports, budget, source, hashes)
     staging = Staging(ports)
     try:
         await _push_some(intake)
@@ -125,7 +61,7 @@ async def store_body(
             if intake.named_count == 0:
                 break
     except (S3Error, Unavailable):
-        await staging.abandon()
+        await abandon(ports, staging.body())
         raise
     finally:
         intake.give_back()
@@ -133,38 +69,30 @@ async def store_body(
     named = intake.take_named()
     body = staging.body() or InlineBlobs(named.blobs)
     epochs = named.layout_epoch, named.gc_epoch
-    return StoredBody(body, intake.size, intake.md5(), intake.wanted(), *epochs, intake.stored_size)
+    return StoredBody(body, intake.size, hashes.md5(), hashes.wanted(), *epochs, intake.stored_size)
 
 
-async def commit_body(ports: Ports, stored: StoredBody, finish: Finish, check: Check | None = None) -> Applied:
-    """Propose the version. Epochs that became too old are renewed, a bounded number of times. A staged body that was
-    certainly not committed is dropped.
+async def commit_body(
+    ports: Ports, stored: StoredBody, finish: Callable[[StoredBody], Command], check: Check | None = None
+) -> Applied:
+    """Propose the command that names a body. A staged body that was certainly not committed is dropped.
+
+    Raises S3Error, Rejected, Unavailable, OutcomeUnknown.
     """
+
+    def command(named: DurableBlobs) -> Command:
+        return finish(replace(stored, layout_epoch=named.layout_epoch, gc_epoch=named.gc_epoch))
+
+    blobs = stored.body.blobs if isinstance(stored.body, InlineBlobs) else ()
     try:
         if check is not None:
             await check()
-        return await _commit(ports, stored, finish)
+        return await name_blobs(ports, DurableBlobs(blobs, stored.layout_epoch, stored.gc_epoch), command)
     except (S3Error, Rejected, Unavailable) as error:
-        if isinstance(stored.body, StagedBody):
-            await abandon(ports, stored.body.body)
+        await abandon(ports, stored.body)
         if isinstance(error, Rejected) and error.reason is Reason.NO_SUCH_BODY:
             raise Unavailable(f"the staged body was given up before its commit: {error}") from error
         raise
-
-
-async def _commit(ports: Ports, stored: StoredBody, finish: Finish) -> Applied:
-    for _ in range(limits.commit_retries_max + 1):
-        try:
-            return await ports.registry.propose(finish(stored))
-        except Rejected as refusal:
-            if refusal.reason not in _OLD_EPOCHS:
-                raise
-        blobs = stored.body.blobs if isinstance(stored.body, InlineBlobs) else ()
-        layout_epoch, gc_epoch = await reaffirm(ports, blobs)
-        stored = replace(stored, layout_epoch=layout_epoch, gc_epoch=gc_epoch)
-    raise Unavailable(
-        f"the layout or the garbage epoch changed {limits.commit_retries_max + 1} times during one commit"
-    )
 
 
 async def _push_some(intake: Intake) -> None:

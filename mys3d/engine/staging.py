@@ -4,6 +4,8 @@ Law: only durable blobs are staged, under epochs that are current at that moment
 possible, and otherwise by the leader a day after its last extent.
 """
 
+from collections.abc import Callable
+from contextlib import suppress
 from typing import Final
 
 import trio
@@ -12,11 +14,13 @@ from mys3d import limits
 from mys3d.engine.intake import DurableBlobs
 from mys3d.engine.replicate import reaffirm
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
-from mys3d.model.body import StagedBody
+from mys3d.model.body import SimpleBody, StagedBody
 from mys3d.model.names import BodyId, Instant
 from mys3d.ports import Ports
-from mys3d.registry.commands import AbandonBody, StageExtent
-from mys3d.registry.outcomes import BodyStaged
+from mys3d.registry.commands import AbandonBody, Command, StageExtent
+from mys3d.registry.outcomes import Applied, BodyStaged
+
+OLD_EPOCHS: Final = (Reason.LAYOUT_EPOCH_OLD, Reason.GC_EPOCH_OLD)
 
 
 class Staging:
@@ -31,11 +35,12 @@ class Staging:
     async def stage(self, named: DurableBlobs) -> None:
         """Stage the next blobs. Raises Unavailable, also when the outcome is unknown."""
         try:
-            staged = await self._propose(named)
+            staged = (await name_blobs(self._ports, named, self._extent)).detail
         except Rejected as refusal:
             raise Unavailable(f"the body could not be staged: {refusal}") from refusal
         except OutcomeUnknown as doubt:  # nothing becomes visible by an extent: the whole PUT may be sent again
             raise Unavailable(f"an extent of the body: {doubt}") from doubt
+        assert isinstance(staged, BodyStaged), f"an extent answers its body, found {staged}"
         self._body = staged.body
         self._sequence += 1
         self.blobs_count += len(named.blobs)
@@ -44,32 +49,29 @@ class Staging:
         """What was staged. None: nothing."""
         return None if self._body is None else StagedBody(self._body, self.blobs_count)
 
-    async def abandon(self) -> None:
-        if self._body is not None:
-            await abandon(self._ports, self._body)
-
-    async def _propose(self, named: DurableBlobs) -> BodyStaged:
-        for _ in range(limits.commit_retries_max + 1):
-            expires_at = Instant(self._ports.clock.now() + limits.staged_lifetime_ms)
-            command = StageExtent(
-                self._body, self._sequence, named.blobs, named.layout_epoch, named.gc_epoch, expires_at
-            )
-            try:
-                applied = await self._ports.registry.propose(command)
-            except Rejected as refusal:
-                if refusal.reason not in (Reason.LAYOUT_EPOCH_OLD, Reason.GC_EPOCH_OLD):
-                    raise
-            else:
-                assert isinstance(applied.detail, BodyStaged), f"an extent answers its body, found {applied.detail}"
-                return applied.detail
-            named = DurableBlobs(named.blobs, *await reaffirm(self._ports, named.blobs))
-        raise Unavailable("the layout or the garbage epoch changed too often while an extent was staged")
+    def _extent(self, named: DurableBlobs) -> StageExtent:
+        expires_at = Instant(self._ports.clock.now() + limits.staged_lifetime_ms)
+        return StageExtent(self._body, self._sequence, named.blobs, named.layout_epoch, named.gc_epoch, expires_at)
 
 
-async def abandon(ports: Ports, body: BodyId) -> None:
-    """Drop a body early. If that fails, the leader does it when the body expires."""
-    with trio.move_on_after(limits.abandon_seconds):
+async def name_blobs(ports: Ports, named: DurableBlobs, command: Callable[[DurableBlobs], Command]) -> Applied:
+    """Propose a command that names new blobs, and renew epochs that became too old.
+
+    Raises Rejected, Unavailable, OutcomeUnknown.
+    """
+    for _ in range(limits.commit_retries_max + 1):
         try:
-            await ports.registry.propose(AbandonBody(body, is_expired=False))
-        except (Rejected, Unavailable, OutcomeUnknown):
-            return
+            return await ports.registry.propose(command(named))
+        except Rejected as refusal:
+            if refusal.reason not in OLD_EPOCHS:
+                raise
+        named = DurableBlobs(named.blobs, *await reaffirm(ports, named.blobs))
+    count = limits.commit_retries_max + 1
+    raise Unavailable(f"the layout or the garbage epoch changed {count} times during one commit")
+
+
+async def abandon(ports: Ports, body: SimpleBody | None) -> None:
+    """Drop a staged body early. If that fails, the leader does it when the body expires."""
+    if isinstance(body, StagedBody):
+        with trio.move_on_after(limits.abandon_seconds), suppress(Rejected, Unavailable, OutcomeUnknown):
+            await ports.registry.propose(AbandonBody(body.body, is_expired=False))

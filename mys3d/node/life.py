@@ -67,7 +67,6 @@ from mys3d.duties.usage import Usage
 from mys3d.duties.warnings import KeyServerProbe, Served, certificates, identity_providers
 from mys3d.duties.watchlist import Watchlist
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.listeners import Listeners
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.iam.front import serve
 from mys3d.minio.bearer import scraper
@@ -92,6 +91,7 @@ from mys3d.node.mirrors.placing import Placing
 from mys3d.node.services import issuers_of, services_of, settings_of
 from mys3d.node.verdicts import Verdicts
 from mys3d.node.world import MachineClock, MachineEntropy
+from mys3d.objects.listeners import Listeners
 from mys3d.operations.sites import serve as serve_site
 from mys3d.peers import pki
 from mys3d.peers.bulk import Bulk

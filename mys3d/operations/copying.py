@@ -13,14 +13,17 @@ from msgspec.structs import replace
 
 from mys3d.auth import needs
 from mys3d.auth.needs import Need
-from mys3d.engine import copy, put
-from mys3d.engine.copy import Again, Description, Known, Place, Reread, hash_body, store_range
-from mys3d.engine.put import StoredBody
+from mys3d.engine.copy import Known
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.buckets import Bucket
+from mys3d.model.changes import What
 from mys3d.model.locks import Lock
 from mys3d.model.names import Instant, ObjectKey, VersionId
 from mys3d.model.objects import Checksum, Content, Version
+from mys3d.objects import copy
+from mys3d.objects.copy import Copy, Place
+from mys3d.objects.read import OpenObject, open_object
+from mys3d.objects.write import NewObject, NewPart
 from mys3d.operations import quotas
 from mys3d.operations.acls import object_acl
 from mys3d.operations.answers import XML_TYPE, quoted
@@ -35,27 +38,14 @@ from mys3d.operations.call import (
     unseen,
     writing_to,
 )
-from mys3d.operations.encryption import (
-    Encrypted,
-    PartKey,
-    again_by,
-    encryption_of,
-    has_same_key,
-    opened,
-    plain_checksums,
-    read_version,
-    sealed_checksums,
-    shown,
-    source_key,
-)
+from mys3d.operations.encryption import encryption_of, opened, source_key
 from mys3d.operations.lifecycle import expiry_headers
 from mys3d.operations.locking import lock_of, with_lock
 from mys3d.operations.objects import check_part_number, object_key
 from mys3d.operations.storing import REDIRECT, Described, content_of, named_headers, precondition_of
-from mys3d.operations.uploads import OpenUpload, kept_algorithm, kept_checksum, open_upload, part_of
+from mys3d.operations.uploads import commit_part, kept_algorithm, open_upload
 from mys3d.policy.decide import Resource
 from mys3d.registry import queries
-from mys3d.registry.commands import PutPart
 from mys3d.registry.outcomes import PartPut, VersionPut
 from mys3d.s3 import checksums, conditions, copy_source, dates, version_ids, xml
 from mys3d.s3.checksums import Algorithm
@@ -96,41 +86,38 @@ async def copy_object(call: Call, request: CopyObject) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
     acl = await object_acl(call, bucket, request)
     lock = await lock_of(call, bucket, request)
-    encrypted = await encryption_of(call, bucket, request)
+    codec = await encryption_of(call, bucket, request)
     of_source = _at_source(call, named.key, named.version_id)
     source = await bucket_of_source(of_source, named.bucket)
-    places = Place(source.id, object_key(named.key)), Place(bucket.id, key)
+    place, ports = Place(source.id, object_key(named.key)), call.services.ports
     kept: tuple[Checksum, ...] = ()
 
-    async def describe(version: Version) -> Description:
+    async def describe(version: Version) -> Copy:
         nonlocal kept
         await wish.check_allowed(of_source, source, version)
         if tags := wish.content(version).tags:
             await call.check_tags(bucket, tags)
         wish.check(version, call.services.ports.clock.now())
         before = await opened(call, source_key(request), version.sealing)
-        if has_same_key(before, encrypted):
-            kept = await _checksums(call, wish.algorithm, version, before)
-            return Description(wish.content(version), sealed_checksums(before, kept), acl, lock)
-        await quotas.check_object(call.services.ports, bucket.id, key, version.length)
-        # The copy has no parts, so a checksum of parts is replaced by one of all bytes.
-        former = checksums.ALGORITHMS[version.checksums[0].algorithm] if version.checksums else None
-        kept = await _checksums(call, wish.algorithm or former, version, before)
-        pieces = read_version(call, version, before, 0, version.length)
-        again = Again(pieces, call.services.budget, *again_by(encrypted))
-        return Description(wish.content(version), sealed_checksums(encrypted, kept), acl, lock, again)
+        algorithm = wish.algorithm
+        if not before.can_share(codec):
+            await quotas.check_object(ports, bucket.id, key, version.length)
+            if algorithm is None and version.checksums:  # the copy has no parts, so it gets a checksum of all bytes
+                algorithm = checksums.ALGORITHMS[version.checksums[0].algorithm]
+        kept = await _checksums(algorithm, open_object(ports, version, before))
+        return Copy(
+            NewObject(bucket, key, wish.content(version), codec, acl, lock, precondition, What.COPY), before, kept
+        )
 
     try:
         with writing_to(call, bucket):
-            version, applied = await copy.copy_object(
-                call.services.ports, *places, describe, precondition, version=version_id
-            )
+            version, applied = await copy.copy_object(ports, call.services.budget, place, describe, version_id)
     except Rejected as refusal:
         if refusal.reason is Reason.SOURCE_CHANGED:
-            raise await _no_source(of_source, source, places[0].key, version_id) from refusal
+            raise await _no_source(of_source, source, place.key, version_id) from refusal
         raise
     assert isinstance(applied.detail, VersionPut)
-    headers = [XML_TYPE, *named_headers(bucket, applied), *source_headers(version), *shown(encrypted)]
+    headers = [XML_TYPE, *named_headers(bucket, applied), *source_headers(version), *codec.headers]
     headers += expiry_headers(call, bucket, key, applied.index)
     return Response(200, headers, _copy_result(version, applied.detail, kept))
 
@@ -219,18 +206,15 @@ def _replaces(header: str, directive: str) -> bool:
     return directive == "REPLACE"
 
 
-async def _checksums(
-    call: Call, algorithm: Algorithm | None, version: Version, by: Encrypted | None
-) -> tuple[Checksum, ...]:
+async def _checksums(algorithm: Algorithm | None, source: OpenObject) -> tuple[Checksum, ...]:
     """The checksums of the copy: those of its source, unless the client wants another one of the whole object."""
-    plain = plain_checksums(by, version.checksums)
+    plain = source.codec.plain_checksums(source.version.checksums)
     if algorithm is None:
         return plain
     known = [found for found in plain if found.algorithm == algorithm.name and not found.is_composite]
     if known:
         return tuple(known)
-    value = await hash_body(read_version(call, version, by, 0, version.length), algorithm.hash)
-    return (Checksum(algorithm.name, value),)
+    return (Checksum(algorithm.name, await source.hash(algorithm.hash)),)
 
 
 def _copy_result(source: Version, made: VersionPut, fields: tuple[Checksum, ...]) -> bytes:
@@ -378,38 +362,25 @@ async def upload_part_copy(call: Call, request: UploadPartCopy) -> Response:
     upload = await open_upload(call, bucket, object_key(request.key), request.upload_id)
     version = await _part_source(call, named)
     _check_part_conditions(request, version, call.services.ports.clock.now())
-    encrypted = await opened(call, request, upload.record.sealing)
-    before = await opened(call, source_key(request), version.sealing)
+    codec = await opened(call, request, upload.record.sealing)
+    source = open_object(call.services.ports, version, await opened(call, source_key(request), version.sealing))
     start, stop = _source_range(request.range, version.length)
     await quotas.check_part(call.services.ports, bucket.id, upload.id, request.part_number, stop - start)
     wanted = kept_algorithm(upload.record).hash
-    by = None if encrypted is None else PartKey.new(call, encrypted)
-    finish = _PartCopied(upload, request.part_number, by)
-    services = call.services
-    with writing_to(call, bucket):
-        if before is None and by is None:
-            stored = await _copy_range(call, version, start, stop, wanted)
-        else:
-            source = Reread(read_version(call, version, before, start, stop))
-            key = None if by is None else by.key
-            stored = await put.store_body(services.ports, services.budget, source, frozenset([wanted]), key)
-        applied = await put.commit_body(services.ports, stored, finish)
+    new = NewPart(bucket, upload.key, upload.id, request.part_number, codec.for_new_part(call.services.ports.entropy))
+    known = _known(version, wanted) if (start, stop) == (0, version.length) else None
+    prepared = await copy.prepare_range(
+        call.services.budget, new, source, range(start, stop), frozenset([wanted]), known
+    )
+    checksum, applied = await commit_part(call, upload.record, prepared)
     assert isinstance(applied.detail, PartPut)
     tree: dict[str, xml.Node] = {
         "LastModified": dates.iso_date(applied.detail.modified_at),
-        "ETag": quoted(finish.etag),
+        "ETag": quoted(prepared.etag),
     }
-    tree |= [checksums.element_of(finish.checksum)]
-    headers = [XML_TYPE, *source_headers(version), *shown(encrypted)]
+    tree |= [checksums.element_of(checksum)]
+    headers = [XML_TYPE, *source_headers(version), *codec.headers]
     return Response(200, headers, xml.write("CopyPartResult", tree))
-
-
-async def _copy_range(call: Call, version: Version, start: int, stop: int, wanted: str) -> StoredBody:
-    """Of a source that is not encrypted: its blobs are named once more. Raises Unavailable."""
-    assert version.body is not None, "a delete marker is not a source"
-    known = _known(version, wanted) if (start, stop) == (0, version.size) else None
-    services = call.services
-    return await store_range(services.ports, services.budget, version.body, start, stop, frozenset([wanted]), known)
 
 
 async def _part_source(call: Call, named: CopySource) -> Version:
@@ -469,20 +440,3 @@ def _known(version: Version, wanted: str) -> Known | None:
     if wanted not in kept or _PLAIN_MD5.fullmatch(version.etag) is None:
         return None
     return Known(bytes.fromhex(version.etag), {wanted: kept[wanted]})
-
-
-class _PartCopied:
-    """Turns a stored body into the command. Called again when epochs were renewed."""
-
-    def __init__(self, upload: OpenUpload, number: int, by: PartKey | None) -> None:
-        self.etag = ""
-        self.checksum: Checksum
-        self._upload: Final = upload
-        self._number: Final = number
-        self._by: Final = by
-
-    def __call__(self, stored: StoredBody) -> PutPart:
-        self.checksum = kept_checksum(self._upload.record, stored)
-        made = part_of(self._upload, self._number, stored, (self.checksum,), self._by)
-        self.etag = made.etag
-        return made

@@ -11,26 +11,23 @@ import base64
 import binascii
 import hashlib
 import hmac
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Final, Protocol
 
-from msgspec.structs import replace
-
 from mys3d import limits
 from mys3d.auth import data_keys
-from mys3d.auth.data_keys import KeyRefused, NoSuchKey, WrongCustomerKey
-from mys3d.engine.get import read_body
-from mys3d.engine.sealing import KEY_BYTES, SALT_BYTES, DataKey, SealedBody, read_sealed
+from mys3d.auth.data_keys import KEY_BYTES, DataKey, KeyRefused, NoSuchKey, WrongCustomerKey
 from mys3d.errors import S3Error
 from mys3d.model.buckets import Bucket
 from mys3d.model.encryption import DefaultEncryption, Method
-from mys3d.model.objects import Checksum, Sealing, Version
+from mys3d.model.objects import Sealing
+from mys3d.objects.codec import PLAIN, Codec
+from mys3d.objects.encrypted import Encrypted
 from mys3d.operations.answers import header
 from mys3d.operations.call import Call
-from mys3d.ports import Bytes
 from mys3d.registry.encryption import default_of
 from mys3d.s3.key_ids import checked_key_id
 
@@ -79,50 +76,6 @@ class CustomerKey:
 
     key: bytes = field(repr=False)
     md5: str  # in Base64, as the client sent it
-
-
-@dataclass(frozen=True, slots=True)
-class Encrypted:
-    """How an object is encrypted, with the key that does it."""
-
-    sealing: Sealing
-    key: DataKey
-    headers: Headers  # of each answer about it
-
-    def etag(self, md5: bytes) -> str:
-        return data_keys.etag_of(self.sealing, self.key, md5)
-
-
-def shown(encrypted: Encrypted | None) -> Headers:
-    """What an answer says of encryption."""
-    return [] if encrypted is None else encrypted.headers
-
-
-@dataclass(frozen=True, slots=True)
-class PartKey:
-    """The key of one part of an upload."""
-
-    key: DataKey
-    salt: bytes
-    upload: Encrypted
-
-    @classmethod
-    def new(cls, call: Call, upload: Encrypted) -> "PartKey":
-        salt = call.services.ports.entropy.token(SALT_BYTES)
-        return cls(upload.key.of_part(salt), salt, upload)
-
-    def etag(self, md5: bytes) -> str:
-        return self.upload.etag(md5)
-
-
-def sealed_checksums(by: Encrypted | None, plain: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
-    """Checksums as the registry keeps them."""
-    return plain if by is None else by.key.seal_checksums(plain)
-
-
-def plain_checksums(by: Encrypted | None, stored: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
-    """Checksums as clients see them."""
-    return stored if by is None else by.key.open_checksums(stored)
 
 
 def customer_key_of(call: Call, request: WithKey) -> CustomerKey | None:
@@ -176,8 +129,8 @@ def _is_here(address: str) -> bool:
         return False
 
 
-async def encryption_of(call: Call, bucket: Bucket, request: Encrypting) -> Encrypted | None:
-    """How a new object is to be encrypted, by its request or its bucket. None: not at all.
+async def encryption_of(call: Call, bucket: Bucket, request: Encrypting) -> Codec:
+    """How a new object is to be encrypted, by its request or its bucket.
 
     Raises S3Error, Unavailable.
     """
@@ -191,7 +144,7 @@ async def encryption_of(call: Call, bucket: Bucket, request: Encrypting) -> Encr
             raise S3Error("AccessDenied", "The bucket refuses Server Side Encryption with Customer provided keys.")
         return _of_customer(*data_keys.new_for_customer(call.services.ports, customer.key), customer)
     if wanted is None:
-        return None
+        return PLAIN
     with using_key(wanted):
         sealing, key = await data_keys.new_key(call.services.ports, call.services.vault, wanted)
     context = [header(_CONTEXT, sealing.context)] if sealing.context else []
@@ -258,8 +211,13 @@ def headers_of(sealing: Sealing) -> Headers:
     return found
 
 
-async def opened(call: Call, request: WithKey, sealing: Sealing | None, given: str | None = None) -> Encrypted | None:
-    """The key that opens an object, or an upload that goes on. None: it is not encrypted.
+def needs_key(request: WithKey, sealing: Sealing | None, given: str | None) -> bool:
+    """False when a read may skip `opened`."""
+    return sealing is not None or request.customer_algorithm is not None or given is not None
+
+
+async def opened(call: Call, request: WithKey, sealing: Sealing | None, given: str | None = None) -> Codec:
+    """The key that opens an object, or an upload that goes on.
 
     `given`: x-amz-server-side-encryption, which S3 refuses in a request that reads. Raises S3Error, Unavailable.
     """
@@ -274,27 +232,19 @@ async def opened(call: Call, request: WithKey, sealing: Sealing | None, given: s
     return Encrypted(sealing, key, headers_of(sealing))
 
 
-def _by_customer(call: Call, request: WithKey, sealing: Sealing | None) -> Encrypted | None:
-    """The key that opens what a customer's key encrypted. None: nothing did. Raises S3Error InvalidRequest."""
+def _by_customer(call: Call, request: WithKey, sealing: Sealing | None) -> Codec:
+    """The key that opens what a customer's key encrypted. Raises S3Error InvalidRequest."""
     customer = customer_key_of(call, request)
     if sealing is None:
         if customer is not None:
             raise S3Error("InvalidRequest", _NOT_APPLICABLE)
-        return None
+        return PLAIN
     if customer is None:
         raise S3Error("InvalidRequest", _NOT_GIVEN)
     try:
         return _of_customer(sealing, data_keys.open_for_customer(sealing, customer.key), customer)
     except WrongCustomerKey as error:
         raise S3Error("InvalidRequest", _NOT_ITS_OWN) from error
-
-
-def read_version(call: Call, version: Version, by: Encrypted | None, start: int, stop: int) -> AsyncIterator[Bytes]:
-    """Bytes [start, stop) of an object as clients see them."""
-    assert version.body is not None, "a delete marker is never read"
-    if by is None:
-        return read_body(call.services.ports, version.body, start, stop)
-    return read_sealed(call.services.ports, SealedBody(version.body, version.length, by.key), start, stop)
 
 
 class _SourceKeyed(Protocol):
@@ -320,18 +270,3 @@ class _SourceKey:
 def source_key(request: _SourceKeyed) -> WithKey:
     """What a copy says of the encryption of its source."""
     return _SourceKey(request.source_customer_algorithm, request.source_customer_key, request.source_customer_key_md5)
-
-
-def has_same_key(source: Encrypted | None, target: Encrypted | None) -> bool:
-    """True when a copy keeps the bytes of its source as they are stored."""
-    if source is None or target is None:
-        return source is target
-    before, after = (replace(each.sealing, data_key=b"", length=0) for each in (source, target))
-    if before.method == Method.CUSTOMER:
-        return source.headers == target.headers  # they have the MD5 of the key
-    return before == after and data_keys.wrapped_by(source.sealing) == data_keys.wrapped_by(target.sealing)
-
-
-def again_by(target: Encrypted | None) -> tuple[DataKey | None, Sealing | None, Callable[[bytes], str]]:
-    """The last fields of `engine.copy.Again`, for a copy that is encrypted in this way."""
-    return (None, None, bytes.hex) if target is None else (target.key, target.sealing, target.etag)

@@ -14,11 +14,11 @@ import structlog
 import trio
 
 from mys3d.auth.sessions import is_valid
-from mys3d.engine.listeners import Listener
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.buckets import Bucket
 from mys3d.model.changes import Change, Happened, Noted, sequencer_of
 from mys3d.model.events import Selection
+from mys3d.objects.listeners import Listener
 from mys3d.operations.call import Call, bucket_now
 from mys3d.policy.decide import Resource
 from mys3d.policy.work import Exhausted

@@ -23,7 +23,7 @@ from mys3d.model.objects import Checksum, Version
 from mys3d.model.uploads import Part, Upload
 from mys3d.operations.answers import XML_TYPE, header, owner_element, quoted, region_of
 from mys3d.operations.call import Call, bucket_now
-from mys3d.operations.encryption import opened, plain_checksums
+from mys3d.operations.encryption import opened
 from mys3d.operations.lifecycle import abort_headers
 from mys3d.operations.objects import object_key
 from mys3d.operations.uploads import open_upload
@@ -351,12 +351,12 @@ async def list_parts(call: Call, request: ListParts) -> Response:
     parts_max = min(request.max_parts, limits.list_parts_max)
     sealing = upload.record.sealing
     lacks_key = sealing is not None and sealing.method == Method.CUSTOMER and request.customer_key is None
-    by = None if lacks_key else await opened(call, request, sealing)
+    codec = None if lacks_key else await opened(call, request, sealing)
 
     def read(reader: Reader) -> tuple[list[int], list[str], dict[str, str], dict[str, str]]:
         found = queries.uploaded_parts(reader, upload.id, request.part_number_marker, parts_max + 1)
         rows = [
-            _part_row(number, part, () if lacks_key else plain_checksums(by, part.checksums))
+            _part_row(number, part, () if codec is None else codec.plain_checksums(part.checksums))
             for number, part in found[:parts_max]
         ]
         owner = _future_owner(reader, bucket, upload.record)

@@ -13,15 +13,16 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
-from mys3d.engine.get import read_small
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.body import PartsBody
 from mys3d.model.names import ObjectKey, parse_object_key
 from mys3d.model.objects import Checksum, Version
+from mys3d.objects.codec import PLAIN, Codec, part_table
+from mys3d.objects.read import OpenObject, open_object
 from mys3d.operations import replicas
 from mys3d.operations.answers import XML_TYPE, header, metadata_header, quoted
 from mys3d.operations.call import Call, bucket_now, check_allowed, lock_headers, object_now, version_headers
-from mys3d.operations.encryption import Encrypted, opened, plain_checksums, read_version, shown
+from mys3d.operations.encryption import needs_key, opened
 from mys3d.operations.lifecycle import expiry_headers
 from mys3d.policy.decide import ANONYMOUS
 from mys3d.registry import queries
@@ -77,7 +78,7 @@ def _stretch_of_part(reader: Reader, version: Version, wanted: str | None, numbe
         return Stretch(
             0, version.length, _range_of_part(0, version.length, version.length), checksums=version.checksums
         )
-    table = (queries.parts_of if version.sealing is None else queries.plain_parts_of)(reader, body)
+    table = part_table(version, reader, body)
     part = queries.part(reader, body, number)
     found = None if table is None else table.part_range(number)
     if part is None or found is None:
@@ -142,29 +143,28 @@ class HeadObject(Read, frozen=True):
 @operation("GET", "/{Bucket}/{Key+}", GetObject)
 async def get_object(call: Call, request: Read) -> Response:
     version, named = await _meant(call, request)
-    encrypted = None
-    if version.sealing is not None or request.customer_algorithm is not None or request.encryption is not None:
-        encrypted = await _opened(call, request, version)
+    codec = PLAIN
+    if needs_key(request, version.sealing, request.encryption):
+        if request.part_number is not None:
+            _stretch(call, request, version)  # a missing part is reported before a missing key, as Ceph does
+        codec = await opened(call, request, version.sealing, request.encryption)
     refused = _judged(call, request, version, named)
     if refused is not None:
         return refused
     sent = _stretch(call, request, version)
-    data = b"" if isinstance(request, HeadObject) else await _read(call, version, encrypted, sent.start, sent.stop)
-    headers = _headers(call, request, version, sent, encrypted) + named
-    headers += shown(encrypted)
+    data = (
+        b""
+        if isinstance(request, HeadObject)
+        else await _read(open_object(call.services.ports, version, codec), sent.start, sent.stop)
+    )
+    headers = _headers(call, request, version, sent, codec) + named
+    headers += codec.headers
     return Response(206 if sent.content_range else 200, headers, data, sent.stop - sent.start)
 
 
 @operation("HEAD", "/{Bucket}/{Key+}", HeadObject, action="s3:GetObject")
 def head_object(call: Call, request: HeadObject) -> Awaitable[Response]:
     return get_object(call, request)
-
-
-async def _opened(call: Call, request: Read, version: Version) -> Encrypted | None:
-    """The key of an encrypted object. Raises S3Error, Unavailable."""
-    if request.part_number is not None:
-        _stretch(call, request, version)  # a part that does not exist is reported before a missing key, as Ceph does
-    return await opened(call, request, version.sealing, request.encryption)
 
 
 def object_key(text: str) -> ObjectKey:
@@ -244,7 +244,7 @@ def _of_caches(request: Read, version: Version) -> Headers:
     return [header(name, headers[name]) for name in ("cache-control", "expires") if name in headers]
 
 
-def _headers(call: Call, request: Read, version: Version, sent: Stretch, encrypted: Encrypted | None) -> Headers:
+def _headers(call: Call, request: Read, version: Version, sent: Stretch, codec: Codec) -> Headers:
     content = version.content
     headers = {"content-type": content.content_type}
     headers.update(content.headers)
@@ -261,7 +261,7 @@ def _headers(call: Call, request: Read, version: Version, sent: Stretch, encrypt
     if sent.parts_count:
         found.append(header("x-amz-mp-parts-count", str(sent.parts_count)))
     if request.checksum_mode is not None and request.checksum_mode.upper() == "ENABLED":
-        plain = plain_checksums(encrypted, sent.checksums)
+        plain = codec.plain_checksums(sent.checksums)
         found += [header(*pair) for one in plain for pair in checksums.headers_of(one, sent.checksum_kind)]
     return found
 
@@ -279,17 +279,11 @@ def _overrides(request: Read) -> dict[str, str]:
     return {name: value for name, value in pairs if value}  # S3 keeps what is stored when the value is empty
 
 
-async def _read(
-    call: Call, version: Version, encrypted: Encrypted | None, start: int, stop: int
-) -> bytes | AsyncIterator[bytes | memoryview]:
+async def _read(source: OpenObject, start: int, stop: int) -> bytes | AsyncIterator[bytes | memoryview]:
     """Return small bodies whole; of a large one the first piece is read now, so that its failure is still a status."""
-    assert version.body is not None, "a delete marker is never returned here"
-    is_small = stop - start <= limits.read_piece_bytes
-    if is_small and encrypted is None:
-        return await read_small(call.services.ports, version.body, start, stop)
-    pieces = read_version(call, version, encrypted, start, stop)
-    if is_small:
-        return b"".join([bytes(piece) async for piece in pieces])
+    if stop - start <= limits.read_piece_bytes:
+        return await source.read_small(start, stop)
+    pieces = source.read(start, stop)
     return _Rejoined(await anext(pieces), pieces)
 
 
@@ -335,13 +329,13 @@ async def get_object_attributes(call: Call, request: GetObjectAttributes) -> Res
     bucket, version = await object_now(call, request.bucket, key, named)
     # S3 API, GetObjectAttributes, "Permissions": it needs both.
     await check_allowed(call.acting("s3:GetObject"), bucket, version)
-    encrypted = await opened(call, request, version.sealing)
-    version = msgspec.structs.replace(version, checksums=plain_checksums(encrypted, version.checksums))
+    codec = await opened(call, request, version.sealing)
+    version = msgspec.structs.replace(version, checksums=codec.plain_checksums(version.checksums))
     headers = [XML_TYPE, header("last-modified", dates.http_date(version.modified_at))]
     headers += version_headers(bucket, version)
     parts: list[str] = []
     if "ObjectParts" in wanted and isinstance(version.body, PartsBody):
-        parts = await registry.scan(partial(_part_rows, body=version.body, request=request, by=encrypted))
+        parts = await registry.scan(partial(_part_rows, body=version.body, request=request, codec=codec))
     rows = parts + [xml.leaf(name, text) for name, text in _after_parts(version, wanted)]
     return Response(200, headers, xml.write_list("GetObjectAttributesResponse", _before_parts(version, wanted), rows))
 
@@ -382,7 +376,7 @@ def _checksum_elements(kept: tuple[Checksum, ...]) -> dict[str, xml.Node]:
     return fields
 
 
-def _part_rows(reader: Reader, body: PartsBody, request: GetObjectAttributes, by: Encrypted | None) -> list[str]:
+def _part_rows(reader: Reader, body: PartsBody, request: GetObjectAttributes, codec: Codec) -> list[str]:
     """The requested page of parts, as finished XML. Raises Unavailable when the object is gone by now."""
     parts_max = min(limits.list_parts_max if request.max_parts is None else request.max_parts, limits.list_parts_max)
     last = min(request.part_number_marker + parts_max, body.parts_count)
@@ -391,7 +385,7 @@ def _part_rows(reader: Reader, body: PartsBody, request: GetObjectAttributes, by
         part = queries.part(reader, body, ordinal)
         if part is None:
             raise Unavailable("the object was removed while its parts were listed")
-        kept = [checksums.element_of(checksum) for checksum in plain_checksums(by, part.checksums)]
+        kept = [checksums.element_of(checksum) for checksum in codec.plain_checksums(part.checksums)]
         rows.append(xml.row("Part", (("PartNumber", str(ordinal)), ("Size", str(part.length)), *kept)))
     head = (
         ("PartsCount", str(body.parts_count)),

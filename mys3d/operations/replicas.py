@@ -10,18 +10,19 @@ from typing import Final
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.engine.sealing import SALT_BYTES
+from mys3d.auth.data_keys import SALT_BYTES
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.buckets import Bucket
 from mys3d.model.encryption import Method
 from mys3d.model.names import ObjectKey
-from mys3d.model.objects import Replica, Version
+from mys3d.model.objects import Checksum, Replica, Sealing, Version
 from mys3d.model.sealing import plain_length, sealed_length
 from mys3d.model.uploads import Upload
+from mys3d.objects.codec import Codec
 from mys3d.operations.call import Call
 from mys3d.policy.decide import Resource
+from mys3d.ports import Entropy
 from mys3d.registry import replicas, replication
-from mys3d.registry.commands import PutObject, PutPart
 from mys3d.registry.encryption import default_of
 from mys3d.s3.checksums import ALGORITHMS
 from mys3d.s3.replicas import Envelope, Sealed, read
@@ -47,15 +48,45 @@ async def envelope_of(call: Call, bucket: Bucket, text: str) -> Envelope:
     return found
 
 
-async def sealed_of(call: Call, bucket: Bucket, text: str | None) -> Sealed | None:
-    """As `envelope_of`, for the requests of an upload before its last one."""
-    return None if text is None else (await envelope_of(call, bucket, text)).sealed
+class AlreadyEncrypted(Codec):
+    """Stores what another cluster has encrypted with a customer's key, with the ETag and checksums that it gave."""
+
+    def __init__(self, sealed: Sealed) -> None:
+        self.sealing, self.salt = sealed.sealing, sealed.salt
+        self._sealed: Final = sealed
+
+    def for_new_part(self, entropy: Entropy) -> Codec:
+        if len(self.salt) != SALT_BYTES or "-" in self._sealed.etag:
+            raise S3Error("InvalidRequest", "This does not describe an encrypted part.")
+        return self
+
+    def sealing_for(self, length: int) -> Sealing:
+        if plain_length(length) < 0 or sealed_length(plain_length(length)) != length:
+            raise S3Error("InvalidRequest", f"An encrypted body cannot have {length} bytes.")
+        return replace(self._sealed.sealing, length=plain_length(length))
+
+    def etag(self, md5: bytes) -> str:
+        return self._sealed.etag
+
+    def stored_checksums(self, plain: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
+        return self._sealed.checksums
+
+    def plain_checksums(self, stored: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
+        return ()  # their key is not here
 
 
-def check_upload(upload: Upload, sealed: Sealed) -> None:
-    """Raise S3Error InvalidRequest unless an upload was begun for these encrypted bytes."""
-    if upload.sealing != sealed.sealing:
+async def replica_of(
+    call: Call, bucket: Bucket, text: str | None, upload: Upload | None = None
+) -> tuple[Replica | None, Codec | None]:
+    """What the header of a replica says, with a codec if its bytes are encrypted already. Raises as `envelope_of`."""
+    if text is None:
+        return None, None
+    envelope = await envelope_of(call, bucket, text)
+    if envelope.sealed is None:
+        return envelope.replica, None
+    if upload is not None and upload.sealing != envelope.sealed.sealing:
         raise S3Error("InvalidRequest", "The upload was begun with another encryption.")
+    return envelope.replica, AlreadyEncrypted(envelope.sealed)
 
 
 def check_fields(replica: Replica) -> None:
@@ -77,30 +108,6 @@ async def refuse_known(call: Call, bucket: Bucket, key: ObjectKey, replica: Repl
         raise S3Error("InvalidBucketState", f"Enable versioning on {bucket.name}: only then it accepts replicas.")
     is_there = await registry.scan(lambda rows: replicas.find(rows, bucket, key, replica.origin, None)) is not None
     raise Rejected(Reason.REPLICA_EXISTS) if is_there else refusal
-
-
-def as_replica(command: PutObject, envelope: Envelope) -> PutObject:
-    """Raises S3Error InvalidRequest."""
-    if (sealed := envelope.sealed) is not None:
-        sealing = replace(sealed.sealing, length=_plain_length(command.size))
-        command = replace(command, etag=sealed.etag, checksums=sealed.checksums, sealing=sealing)
-    return replace(command, replica=envelope.replica)
-
-
-def as_sealed_part(command: PutPart, upload: Upload, sealed: Sealed) -> PutPart:
-    """Raises S3Error InvalidRequest."""
-    check_upload(upload, sealed)
-    _plain_length(command.size)
-    if len(sealed.salt) != SALT_BYTES or "-" in sealed.etag:
-        raise S3Error("InvalidRequest", "This does not describe an encrypted part.")
-    return replace(command, etag=sealed.etag, checksums=sealed.checksums, salt=sealed.salt)
-
-
-def _plain_length(size: int) -> int:
-    length = plain_length(size)
-    if length < 0 or sealed_length(length) != size:
-        raise S3Error("InvalidRequest", f"An encrypted body cannot have {size} bytes.")
-    return length
 
 
 def _check_sealed(sealed: Sealed) -> None:

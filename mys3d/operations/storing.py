@@ -11,25 +11,22 @@ from typing import Annotated, Final
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.engine import put
-from mys3d.engine.put import StoredBody
+from mys3d.engine.staging import abandon
 from mys3d.errors import Reason, S3Error
-from mys3d.model.acl import Acl
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.changes import What
-from mys3d.model.locks import Lock
 from mys3d.model.names import BucketId, ObjectKey
-from mys3d.model.objects import Checksum, Content
+from mys3d.model.objects import Content
+from mys3d.objects.write import NewObject, NewPart, Prepared, commit, prepare
 from mys3d.operations import quotas, replicas
 from mys3d.operations.acls import AclHeaders, object_acl
 from mys3d.operations.answers import header, quoted
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, check_not_revoked, writing_to
-from mys3d.operations.encryption import Encrypted, encryption_of, sealed_checksums, shown
+from mys3d.operations.encryption import encryption_of
 from mys3d.operations.lifecycle import expiry_headers
 from mys3d.operations.locking import lock_of
 from mys3d.operations.objects import object_key
-from mys3d.operations.payload import Payload
-from mys3d.registry import commands, queries
+from mys3d.registry import queries
 from mys3d.registry.commands import Precondition
 from mys3d.registry.objects import refusal_of
 from mys3d.registry.outcomes import Applied, VersionPut
@@ -161,38 +158,38 @@ async def store(call: Call, request: PutObject, what: What = What.PUT) -> Respon
     if quotas.is_large(call.payload.promised.length):
         await quotas.check_object(call.services.ports, bucket.id, key, call.payload.promised.length)
     lock = await lock_of(call, bucket, request)
-    envelope = None if request.replica is None else await replicas.envelope_of(call, bucket, request.replica)
-    encrypted = None if envelope and envelope.sealed else await encryption_of(call, bucket, request)
-    finish = _Finish(bucket.id, key, content, precondition, call.payload, acl, lock, encrypted)
-    services, began = call.services, call.services.ports.clock.monotonic()
+    replica, codec = await replicas.replica_of(call, bucket, request.replica)
+    codec = codec or await encryption_of(call, bucket, request)
+    new = NewObject(bucket, key, content, codec, acl, lock, precondition, what, replica)
+    clock = call.services.ports.clock
+    began = clock.monotonic()
 
     async def check_again() -> None:
-        if services.ports.clock.monotonic() - began > limits.decision_seconds:
+        if clock.monotonic() - began > limits.decision_seconds:
             check_not_revoked(call)
             await bucket_now(call, request.bucket)
 
-    def command_of(stored: StoredBody) -> commands.PutObject:
-        command = finish(stored, what)
-        return command if envelope is None else replicas.as_replica(command, envelope)
-
-    wanted = call.payload.promised.wanted(default=checksums.DEFAULT.hash)
+    prepared = await receive(call, new, call.payload.promised.wanted(default=checksums.DEFAULT.hash))
     with writing_to(call, bucket):
-        length = call.payload.promised.length or 0
-        is_small = encrypted is None and 0 < length <= limits.carried_bytes_max
-        if is_small and length <= services.ports.carrier.bytes_max():
-            applied = await put.put_small(services.ports, call.payload, wanted, command_of, check_again)
-        else:
-            by = None if encrypted is None else encrypted.key
-            applied = await put.put_object(
-                services.ports, services.budget, call.payload, wanted, command_of, by, check_again
-            )
-    headers = [header("etag", quoted(finish.etag)), *made_headers(applied)]
-    headers += shown(encrypted)
+        applied = await commit(call.services.ports, prepared, check_again)
+    headers = [header("etag", quoted(prepared.etag)), *made_headers(applied), *codec.headers]
     if bucket.heeded:
         headers += expiry_headers(call, bucket, key, applied.index)
-    if finish.checksum is not None:
-        headers += [header(*pair) for pair in checksums.headers_of(finish.checksum)]
+    headers += [header(*pair) for checksum in prepared.checksums for pair in checksums.headers_of(checksum)]
     return Response(200, headers)
+
+
+async def receive(call: Call, target: NewObject | NewPart, wanted: frozenset[str]) -> Prepared:
+    """Store the payload, and compare it with the length and checksums of its request. Raises S3Error, Unavailable."""
+    ports, payload = call.services.ports, call.payload
+    prepared = await prepare(ports, call.services.budget, target, payload, wanted, payload.promised.length or 0)
+    stored = prepared.stored
+    try:
+        checksum = promises.check(payload.promised, payload.trailers, stored.size, stored.md5, stored.hashes)
+    except S3Error:
+        await abandon(ports, stored.body)
+        raise
+    return prepared if checksum is None else replace(prepared, checksums=(checksum,))
 
 
 def made_headers(applied: Applied) -> list[tuple[bytes, bytes]]:
@@ -212,53 +209,6 @@ def named_headers(bucket: Bucket, applied: Applied) -> list[tuple[bytes, bytes]]
 
 def version_made(made: VersionPut) -> list[tuple[bytes, bytes]]:
     return [] if made.is_null else [header("x-amz-version-id", version_ids.text_of(made.version))]
-
-
-class _Finish:
-    """Turns a stored body into the command, after its length and checksums were checked. Called again when epochs were
-    renewed."""
-
-    def __init__(
-        self,
-        bucket: BucketId,
-        key: ObjectKey,
-        content: Content,
-        precondition: Precondition,
-        payload: Payload,
-        acl: Acl | None,
-        lock: Lock | None,
-        encrypted: Encrypted | None,
-    ) -> None:
-        self.etag = ""
-        self.checksum: Checksum | None = None
-        self._place: Final = (bucket, key)
-        self._content: Final = content
-        self._precondition: Final = precondition
-        self._payload: Final = payload
-        self._acl: Final = acl
-        self._lock: Final = lock
-        self._encrypted: Final = encrypted
-
-    def __call__(self, stored: StoredBody, what: What) -> commands.PutObject:
-        payload = self._payload
-        self.checksum = promises.check(payload.promised, payload.trailers, stored.size, stored.md5, stored.hashes)
-        by = self._encrypted
-        self.etag = stored.md5.hex() if by is None else by.etag(stored.md5)
-        return commands.PutObject(
-            *self._place,
-            size=stored.stored_size,
-            etag=self.etag,
-            body=stored.body,
-            content=self._content,
-            checksums=() if self.checksum is None else sealed_checksums(by, (self.checksum,)),
-            layout_epoch=stored.layout_epoch,
-            gc_epoch=stored.gc_epoch,
-            precondition=self._precondition,
-            acl=self._acl,
-            lock=self._lock,
-            sealing=None if by is None else replace(by.sealing, length=stored.size),
-            what=what,
-        )
 
 
 def check_length(promised: Promises) -> None:

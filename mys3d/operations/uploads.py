@@ -14,49 +14,49 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import Annotated, Final
+from typing import Annotated
 
 import msgspec
 
 from mys3d import limits
-from mys3d.engine import multipart, put
-from mys3d.engine.copy import Place
 from mys3d.engine.hashing import combined, hash_of
-from mys3d.engine.multipart import Seen
-from mys3d.engine.put import StoredBody
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketId, ObjectKey, UploadId
-from mys3d.model.objects import Checksum
-from mys3d.model.uploads import Part, Upload, runs_of
+from mys3d.model.objects import Checksum, Replica
+from mys3d.model.uploads import Part, Upload
+from mys3d.objects import multipart
+from mys3d.objects.codec import PLAIN, Codec
+from mys3d.objects.copy import Place
+from mys3d.objects.multipart import Completion, Seen
+from mys3d.objects.write import NewObject, NewPart, Prepared, commit
 from mys3d.operations import quotas, replicas
 from mys3d.operations.acls import object_acl
 from mys3d.operations.answers import XML_TYPE, header, quoted
 from mys3d.operations.call import Call, bucket_for_write, propose_for, writing_to
-from mys3d.operations.encryption import (
-    Encrypted,
-    PartKey,
-    encryption_of,
-    opened,
-    plain_checksums,
-    sealed_checksums,
-    shown,
-)
+from mys3d.operations.encryption import encryption_of, opened
 from mys3d.operations.lifecycle import abort_headers, expiry_headers
 from mys3d.operations.locking import lock_of
 from mys3d.operations.objects import check_part_number, object_key
-from mys3d.operations.payload import Payload
-from mys3d.operations.storing import Described, check_length, content_of, precondition_of, refuse_early, version_made
+from mys3d.operations.storing import (
+    Described,
+    check_length,
+    content_of,
+    precondition_of,
+    receive,
+    refuse_early,
+    version_made,
+)
 from mys3d.policy.decide import ANONYMOUS, Resource
 from mys3d.registry import queries
-from mys3d.registry.commands import AbortUpload, CompleteUpload, CreateUpload, Precondition, PutPart
-from mys3d.registry.outcomes import UploadBegun
+from mys3d.registry.commands import AbortUpload, Precondition
+from mys3d.registry.outcomes import Applied
 from mys3d.registry.uploads import Completed
-from mys3d.s3 import checksums, promises, upload_ids, uri, xml
+from mys3d.s3 import checksums, upload_ids, uri, xml
 from mys3d.s3.checksums import Algorithm
 from mys3d.s3.message import Response
 from mys3d.s3.promises import Promises
-from mys3d.s3.replicas import REPLICA_HEADER, Envelope, Sealed
+from mys3d.s3.replicas import REPLICA_HEADER
 from mys3d.s3.schema import Element
 from mys3d.s3.table import Header, Long, Query, Uri, XmlBody, operation
 
@@ -88,19 +88,18 @@ async def create_multipart_upload(call: Call, request: CreateMultipartUpload) ->
         await refuse_early(call, bucket.id, key, precondition)
     token = call.services.ports.entropy.token(limits.upload_token_bytes)
     name = "" if algorithm is None else algorithm.name
-    is_composite = kind == checksums.COMPOSITE
-    sealed = await replicas.sealed_of(call, bucket, request.replica)
-    encrypted = None if sealed else await encryption_of(call, bucket, request)
-    sealing = sealed.sealing if sealed else None if encrypted is None else encrypted.sealing
-    command = CreateUpload(bucket.id, key, token, call.caller.user, content, name, is_composite, acl, lock, sealing)
-    applied = await propose_for(call, bucket, command)
-    assert isinstance(applied.detail, UploadBegun)
+    _, codec = await replicas.replica_of(call, bucket, request.replica)
+    new = NewObject(bucket, key, content, codec or await encryption_of(call, bucket, request), acl, lock)
+    with writing_to(call, bucket):
+        upload = await multipart.begin(
+            call.services.ports, new, token, call.caller.user, name, kind == checksums.COMPOSITE
+        )
     tree: dict[str, xml.Node] = {
         "Bucket": bucket.name,
         "Key": key,
-        "UploadId": upload_ids.write(applied.detail.upload, token, condition),
+        "UploadId": upload_ids.write(upload, token, condition),
     }
-    headers = [XML_TYPE, *shown(encrypted), *abort_headers(call, bucket, key, applied.detail.upload)]
+    headers = [XML_TYPE, *new.codec.headers, *abort_headers(call, bucket, key, upload)]
     if algorithm is not None:
         headers += [header("x-amz-checksum-algorithm", name), header("x-amz-checksum-type", kind)]
     return Response(200, headers, xml.write("InitiateMultipartUploadResult", tree))
@@ -168,50 +167,26 @@ async def upload_part(call: Call, request: UploadPart) -> Response:
     await quotas.check_part(
         call.services.ports, bucket.id, upload.id, request.part_number, call.payload.promised.length
     )
-    sealed = await replicas.sealed_of(call, bucket, request.replica)
-    encrypted = None if sealed else await opened(call, request, upload.record.sealing)
-    by = None if encrypted is None else PartKey.new(call, encrypted)
-    finish = _PartMade(upload, request.part_number, call.payload, by, sealed)
-    wanted = call.payload.promised.wanted() | {kept_algorithm(upload.record).hash}
-    with writing_to(call, bucket):
-        key = None if by is None else by.key
-        await put.put_object(call.services.ports, call.services.budget, call.payload, wanted, finish, key)
-    kept = [header(*pair) for pair in part_headers(finish.kept)]
-    return Response(200, [header("etag", quoted(finish.etag)), *kept, *shown(encrypted)])
+    _, codec = await replicas.replica_of(call, bucket, request.replica, upload.record)
+    codec = codec or await opened(call, request, upload.record.sealing)
+    new = NewPart(bucket, upload.key, upload.id, request.part_number, codec.for_new_part(call.services.ports.entropy))
+    prepared = await receive(call, new, call.payload.promised.wanted() | {kept_algorithm(upload.record).hash})
+    kept, _ = await commit_part(call, upload.record, prepared)
+    shown = header(*checksums.headers_of(kept)[0])  # its kind is shown with the upload
+    return Response(200, [header("etag", quoted(prepared.etag)), shown, *codec.headers])
+
+
+async def commit_part(call: Call, upload: Upload, prepared: Prepared) -> tuple[Checksum, Applied]:
+    """Commit a part, with the checksum that its upload needs. Returns the client's checksum, or else that one."""
+    algorithm = kept_algorithm(upload)
+    kept = tuple(dict.fromkeys((*prepared.checksums, Checksum(algorithm.name, prepared.stored.hashes[algorithm.hash]))))
+    with writing_to(call, prepared.target.bucket):
+        return kept[0], await commit(call.services.ports, msgspec.structs.replace(prepared, checksums=kept))
 
 
 def kept_algorithm(upload: Upload) -> Algorithm:
     """Of the checksum that every part of an upload keeps."""
     return checksums.ALGORITHMS[upload.algorithm or checksums.DEFAULT.name]
-
-
-def kept_checksum(upload: Upload, stored: StoredBody) -> Checksum:
-    algorithm = kept_algorithm(upload)
-    return Checksum(algorithm.name, stored.hashes[algorithm.hash])
-
-
-def part_of(
-    upload: OpenUpload, number: int, stored: StoredBody, kept: tuple[Checksum, ...], by: PartKey | None = None
-) -> PutPart:
-    """The command that makes a stored body a part."""
-    return PutPart(
-        upload.bucket,
-        upload.key,
-        upload.id,
-        number,
-        size=stored.stored_size,
-        etag=stored.md5.hex() if by is None else by.etag(stored.md5),
-        body=stored.body,
-        checksums=kept if by is None else sealed_checksums(by.upload, kept),
-        layout_epoch=stored.layout_epoch,
-        gc_epoch=stored.gc_epoch,
-        salt=b"" if by is None else by.salt,
-    )
-
-
-def part_headers(kept: tuple[Checksum, ...]) -> list[tuple[str, str]]:
-    """The checksum of a part. Its kind is shown with the upload."""
-    return [checksums.headers_of(checksum)[0] for checksum in kept[:1]]
 
 
 def _check_algorithm(upload: Upload, promised: Promises) -> None:
@@ -223,33 +198,6 @@ def _check_algorithm(upload: Upload, promised: Promises) -> None:
             f"Checksum Type mismatch occurred, expected checksum Type: {upload.algorithm.lower()}, actual checksum "
             f"Type: {given.algorithm.name.lower()}",
         )
-
-
-class _PartMade:
-    """Turns a stored body into the command, after its length and checksums were checked. Called again when epochs were
-    renewed."""
-
-    def __init__(
-        self, upload: OpenUpload, number: int, payload: Payload, by: PartKey | None, sealed: Sealed | None
-    ) -> None:
-        self.etag = ""
-        self.kept: tuple[Checksum, ...] = ()
-        self._upload: Final = upload
-        self._number: Final = number
-        self._payload: Final = payload
-        self._by: Final = by
-        self._sealed: Final = sealed
-
-    def __call__(self, stored: StoredBody) -> PutPart:
-        payload = self._payload
-        promised = promises.check(payload.promised, payload.trailers, stored.size, stored.md5, stored.hashes)
-        of_upload = kept_checksum(self._upload.record, stored)
-        self.kept = tuple(dict.fromkeys((promised or of_upload, of_upload)))
-        made = part_of(self._upload, self._number, stored, self.kept, self._by)
-        if self._sealed is not None:
-            made = replicas.as_sealed_part(made, self._upload.record, self._sealed)
-        self.etag = made.etag
-        return made
 
 
 @dataclass(frozen=True, slots=True)
@@ -324,13 +272,11 @@ async def complete_multipart_upload(call: Call, request: CompleteMultipartUpload
     _check_list(request.upload.parts)
     bucket = await bucket_for_write(call, request.bucket)
     place = Place(bucket.id, key)
-    envelope = None if request.replica is None else await replicas.envelope_of(call, bucket, request.replica)
     record = await _upload_to_complete(call, bucket, request)
-    encrypted = (
-        None if record is None or (envelope and envelope.sealed) else await opened(call, request, record.sealing)
-    )
+    replica, codec = await replicas.replica_of(call, bucket, request.replica, record)
+    codec = codec or (PLAIN if record is None else await opened(call, request, record.sealing))
     numbers = [part.part_number for part in request.upload.parts]
-    decision = _Decision(request, place, upload, token, precondition, encrypted, envelope)
+    decision = _Decision(request, place, token, precondition, codec, replica)
     with writing_to(call, bucket), _telling_of_sizes():
         made = await multipart.complete(call.services.ports, place, upload, numbers, decision)
     tree: dict[str, xml.Node] = {
@@ -341,7 +287,7 @@ async def complete_multipart_upload(call: Call, request: CompleteMultipartUpload
     }
     for checksum in decision.checksums:
         tree |= checksums.elements_of(checksum)
-    headers = [XML_TYPE, *version_made(made), *shown(encrypted), *expiry_headers(call, bucket, key, made.version)]
+    headers = [XML_TYPE, *version_made(made), *codec.headers, *expiry_headers(call, bucket, key, made.version)]
     return Response(200, headers, xml.write("CompleteMultipartUploadResult", tree))
 
 
@@ -387,81 +333,53 @@ def _check_list(parts: Sequence[CompletedPart]) -> None:
         raise S3Error("InvalidPartOrder")
 
 
+@dataclass(slots=True)
 class _Decision:
     """Compares a list of parts with those of an upload. Called again when the upload changed meanwhile."""
 
-    def __init__(
-        self,
-        request: CompleteMultipartUpload,
-        place: Place,
-        upload: UploadId,
-        token: bytes,
-        precondition: Precondition,
-        encrypted: Encrypted | None,
-        envelope: Envelope | None,
-    ) -> None:
-        self.etag = ""
-        self.checksums: tuple[Checksum, ...] = ()
-        self._encrypted: Final = encrypted
-        self._envelope: Final = envelope
-        self._request: Final = request
-        self._place: Final = place
-        self._upload: Final = upload
-        self._token: Final = token
-        self._precondition: Final = precondition
+    request: CompleteMultipartUpload
+    place: Place
+    token: bytes
+    precondition: Precondition
+    codec: Codec
+    replica: Replica | None
+    etag: str = ""
+    checksums: tuple[Checksum, ...] = ()
 
-    def __call__(self, seen: Seen) -> CompleteUpload | Completed:
+    def __call__(self, seen: Seen) -> Completion | Completed:
         """Raises S3Error."""
-        if seen.upload is None or not hmac.compare_digest(seen.upload.token, self._token):
+        if seen.upload is None or not hmac.compare_digest(seen.upload.token, self.token):
             return self._earlier(seen.completed)
-        parts = _named(self._request.upload.parts, seen.parts, self._encrypted)
-        length = sum(part.length for part in parts)
-        _check_sizes(parts, length, self._request)
-        self.etag = _etag([part.etag for part in parts])
-        sealed = None if self._envelope is None else self._envelope.sealed
-        if sealed is not None:
-            replicas.check_upload(seen.upload, sealed)
-        self.checksums = () if sealed else _object_checksums(seen.upload, parts)
-        _check_object(self._request, seen.upload, self.checksums)
-        numbers = [part.part_number for part in self._request.upload.parts]
-        return CompleteUpload(
-            self._place.bucket,
-            self._place.key,
-            self._upload,
-            seen.upload.revision,
-            runs_of(list(zip(numbers, [part.size for part in parts], strict=True))),
-            sum(part.size for part in parts),
-            self.etag,
-            sealed.checksums if sealed else sealed_checksums(self._encrypted, self.checksums),
-            self._precondition,
-            length if seen.upload.sealing is not None else 0,
-            replica=None if self._envelope is None else self._envelope.replica,
-        )
+        parts = _named(self.request.upload.parts, seen.parts, self.codec)
+        _check_sizes(parts, sum(part.length for part in parts), self.request)
+        self.etag, self.checksums = _etag([part.etag for part in parts]), _object_checksums(seen.upload, parts)
+        _check_object(self.request, seen.upload, self.checksums)
+        numbers, stored = [part.part_number for part in self.request.upload.parts], self.codec.stored_checksums
+        return Completion(numbers, self.etag, stored(self.checksums), self.precondition, self.replica)
 
     def _earlier(self, found: Completed | None) -> Completed:
         """The response to an earlier identical request. Raises S3Error NoSuchUpload."""
-        is_own = found is not None and hmac.compare_digest(found.token, self._token)
-        if found is None or not is_own or (found.bucket, found.key) != (self._place.bucket, self._place.key):
-            raise S3Error("NoSuchUpload", UploadId=self._request.upload_id)
+        is_own = found is not None and hmac.compare_digest(found.token, self.token)
+        if found is None or not is_own or (found.bucket, found.key) != (self.place.bucket, self.place.key):
+            raise S3Error("NoSuchUpload", UploadId=self.request.upload_id)
         try:
-            etag = _etag([part.etag.strip().strip('"') for part in self._request.upload.parts])
+            etag = _etag([part.etag.strip().strip('"') for part in self.request.upload.parts])
         except ValueError as error:
-            raise S3Error("NoSuchUpload", UploadId=self._request.upload_id) from error
+            raise S3Error("NoSuchUpload", UploadId=self.request.upload_id) from error
         if etag != found.etag:
-            raise S3Error("NoSuchUpload", UploadId=self._request.upload_id)
+            raise S3Error("NoSuchUpload", UploadId=self.request.upload_id)
         self.etag, self.checksums = found.etag, found.checksums
         return found
 
 
-def _named(listed: Sequence[CompletedPart], stored: Mapping[int, Part], by: Encrypted | None) -> list[Part]:
+def _named(listed: Sequence[CompletedPart], stored: Mapping[int, Part], codec: Codec) -> list[Part]:
     """The stored parts of a list, with plain checksums. Raises S3Error InvalidPart."""
     parts = []
     for wanted in listed:
         part = stored.get(wanted.part_number)
         if part is None or wanted.etag.strip().strip('"') != part.etag:
             raise _invalid_part(wanted)
-        if by is not None:
-            part = msgspec.structs.replace(part, checksums=plain_checksums(by, part.checksums))
+        part = msgspec.structs.replace(part, checksums=codec.plain_checksums(part.checksums))
         kept = {checksum.algorithm: base64.b64encode(checksum.value).decode() for checksum in part.checksums}
         if any(kept.get(name) != text.strip() for name, text in wanted.checksums().items()):
             raise _invalid_part(wanted)

@@ -11,7 +11,6 @@ import tests.sites
 from mys3d.admin import calls
 from mys3d.admin.damage import LostObject, _remove, examine, find_lost, lost_objects, scrub_nodes, sentences_of
 from mys3d.duties.throttle import Throttle
-from mys3d.engine.get import read_small
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.buckets import Versioning
@@ -21,6 +20,7 @@ from mys3d.model.objects import Content
 from mys3d.model.scrub import ScrubAction, ScrubState
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.commands import LockBucket, PutObject, SetVersioning
+from tests.grid import read_small
 
 sites = tests.sites.sites
 MakeGrid = Callable[[int], Awaitable[Any]]

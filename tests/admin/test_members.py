@@ -21,12 +21,12 @@ from mys3d.duties.duty import run_duties
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.membership import Membership
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import put_object
 from mys3d.errors import Reason, Rejected
 from mys3d.model.access import Authority
 from mys3d.model.members import Intent
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings, UpdateMember
+from tests.grid import put_object
 
 MakeGrid = Callable[..., Awaitable[Any]]
 

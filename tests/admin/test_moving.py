@@ -9,12 +9,11 @@ from mys3d.admin.moving import progress_of
 from mys3d.duties.layouts import begin, gains
 from mys3d.duties.service import own_status
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import put_object
 from mys3d.model.members import Layout
 from mys3d.model.names import Epoch, LogIndex, NodeId
 from mys3d.registry import queries
 from mys3d.registry.commands import ReportHomes, SealLayout
-from tests.grid import add_node, join
+from tests.grid import add_node, join, put_object
 
 MakeGrid = Callable[..., Awaitable[Any]]
 ONE, TWO, THREE = (NodeId(digit * 32) for digit in "123")

@@ -13,7 +13,6 @@ from mys3d.admin.status import cluster_status, sentence_of, tolerance_of
 from mys3d.admin.troubles import Trouble
 from mys3d.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import put_object
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
@@ -21,6 +20,7 @@ from mys3d.model.members import MemberState
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.commands import CompareRows
 from mys3d.web.console.words import retold
+from tests.grid import put_object
 from tests.reports import FULL, directory, disk, machine, on_machines, one, reports, two, witnessed
 
 MakeGrid = Callable[[int], Awaitable[Any]]

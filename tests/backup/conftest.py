@@ -21,7 +21,6 @@ from mys3d.backup.repairing import Repair
 from mys3d.backup.verifying import Report, Verification
 from mys3d.duties.rotation import write_down
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import put_object
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
@@ -29,7 +28,7 @@ from mys3d.model.names import AccessKey
 from mys3d.registry import queries
 from mys3d.registry.commands import PutCredential
 from mys3d.registry.transaction import Overlay, Reader
-from tests.grid import finisher, make_grid, make_keychain, papers_of, pieces
+from tests.grid import finisher, make_grid, make_keychain, papers_of, pieces, put_object
 from tests.node.conftest import config_of, logs_as_they_were
 
 __all__ = ["config_of", "finisher", "logs_as_they_were", "make_grid", "make_keychain", "papers_of", "pieces"]

@@ -9,13 +9,12 @@ from mys3d import limits
 from mys3d.cluster_settings import WriteQuorum
 from mys3d.duties.carrier import CarriedBodies
 from mys3d.engine.get import read_blob
-from mys3d.engine.put import put_small
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
 from mys3d.model.names import Epoch
 from mys3d.registry import carried, queries
 from mys3d.registry.commands import BeginLayout, ChangeSettings
-from tests.grid import Pieces, add_node, join
+from tests.grid import add_node, join, new_object, write
 
 CAT = BlobRef(digest_of(b"a cat"), 5)
 
@@ -30,7 +29,7 @@ async def carrying(grid):
 @pytest.fixture
 async def grid(make_grid, finisher):
     made = await carrying(await make_grid(3))
-    await put_small(made[0].ports, Pieces(b"a ", b"cat"), frozenset(), finisher(made))
+    await write(made, new_object(made), b"a ", b"cat")
     return made
 
 
@@ -80,7 +79,7 @@ async def test_with_two_full_disks_the_rows_stay_and_no_more_come(grid, autojump
 async def test_a_body_is_pushed_where_the_log_would_not_keep_the_promise(make_grid, finisher, count, settings):
     grid = await carrying(await make_grid(count))
     await grid[0].ports.registry.propose(settings)
-    await put_small(grid[0].ports, Pieces(b"a cat"), frozenset(), finisher(grid))
+    await write(grid, new_object(grid), b"a cat")
     assert (len(grid.holders(CAT)), rows_count(grid)) == (3, 0)
 
 
@@ -119,7 +118,7 @@ class Trickle:
     async def put(self, count, interval):
         for _ in range(count):
             self.count += 1
-            await put_small(self.grid[0].ports, Pieces(b"%d" % self.count), frozenset(), self.finisher(self.grid))
+            await write(self.grid, new_object(self.grid), b"%d" % self.count)
             self.most_rows = max(self.most_rows, rows_count(self.grid))
             await trio.sleep(interval)
 

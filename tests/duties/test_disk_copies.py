@@ -18,7 +18,6 @@ from mys3d.duties.duty import run_duties
 from mys3d.duties.layouts import begin
 from mys3d.duties.repair import MissingCopies
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import put_object
 from mys3d.errors import Rejected, Unavailable
 from mys3d.model.digest import partition_of
 from mys3d.model.members import Intent
@@ -27,7 +26,7 @@ from mys3d.ports import DiskCopies, Mirror, Mirrors, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import BumpGcEpoch, ChangeSettings, UpdateMember
 from tests.blobs.machine import EPOCH, Machine, data_of, name_of, until
-from tests.grid import Grid
+from tests.grid import Grid, put_object
 
 MakeGrid = Callable[[int], Awaitable[Grid]]
 COUNT = 12

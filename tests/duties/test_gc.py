@@ -11,7 +11,6 @@ from mys3d.duties.duty import run_duties
 from mys3d.duties.gc import Collector, Epochs
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.holdings import look_seconds
-from mys3d.engine.put import put_object
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.digest import digest_of, partition_of
@@ -19,7 +18,7 @@ from mys3d.model.members import MemberState
 from mys3d.model.names import GcEpoch, ObjectKey
 from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, BumpGcEpoch, ChangeSettings, DeleteObject, UpdateMember
-from tests.grid import add_node, join, move_layout, node_id
+from tests.grid import add_node, join, move_layout, node_id, put_object
 
 Grid = Any  # of conftest
 MakeGrid = Callable[..., Awaitable[Grid]]

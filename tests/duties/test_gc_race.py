@@ -16,7 +16,6 @@ from mys3d.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties import gc
 from mys3d.duties.gc import Collector, Epochs
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import put_object
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of, partition_of
@@ -24,6 +23,7 @@ from mys3d.model.names import GcEpoch, ObjectKey
 from mys3d.registry import bodies, layout, queries
 from mys3d.registry.commands import ChangeSettings, Command, DeleteObject
 from mys3d.registry.outcomes import Applied
+from tests.grid import put_object
 
 Grid = Any  # of conftest
 MakeGrid = Callable[..., Awaitable[Grid]]

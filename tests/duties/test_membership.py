@@ -15,7 +15,6 @@ from mys3d.duties.layouts import begin, nodes_of
 from mys3d.duties.membership import Cluster, Membership, next_step
 from mys3d.duties.voting import SetVoter, voters_wanted
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import put_object
 from mys3d.errors import OutcomeUnknown, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of, partition_of
@@ -23,6 +22,7 @@ from mys3d.model.members import Addresses, Layout, Member, MemberState
 from mys3d.model.names import Epoch, LogIndex, NodeId
 from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, ChangeSettings, ReleaseLayout, RemoveMember, SealLayout, UpdateMember
+from tests.grid import put_object
 
 ONE, TWO, THREE = (NodeId(digit * 32) for digit in "123")
 

@@ -9,7 +9,7 @@ from mys3d import limits
 from mys3d.duties.duty import run_duties
 from mys3d.duties.reaping import reap, reaping
 from mys3d.engine.intake import DurableBlobs
-from mys3d.engine.staging import Staging
+from mys3d.engine.staging import Staging, abandon
 from mys3d.model.body import InlineBlobs
 from mys3d.model.names import AccessKey, BucketName, Epoch, GcEpoch, ObjectKey
 from mys3d.model.objects import Content
@@ -47,7 +47,7 @@ async def test_a_body_staged_and_never_committed_is_gone_a_day_and_a_grace_later
 async def test_a_dead_body_is_reaped_after_the_grace_and_not_before(make_grid: MakeGrid, autojump_clock: Any) -> None:
     grid = await make_grid(1)
     blobs, staging = await staged(grid)
-    await staging.abandon()
+    await abandon(grid[0].ports, staging.body())
     await reap(grid[0].ports)
     assert counts(grid, blobs) == [1, 1, 1]
     await trio.sleep(limits.reap_grace_ms / 1000 + 1)
@@ -61,7 +61,7 @@ async def test_a_node_that_does_not_lead_does_nothing(
 ) -> None:
     grid = await make_grid(2)
     blobs, staging = await staged(grid)
-    await staging.abandon()
+    await abandon(grid[0].ports, staging.body())
     await nursery.start(run_duties, [reaping(grid[1].ports)])
     await trio.sleep(limits.reap_grace_ms / 1000 + 60)
     assert counts(grid, blobs) == [1, 1, 1]

@@ -13,12 +13,11 @@ from mys3d.duties.gc import Collector, Epochs
 from mys3d.duties.reclaim import Phase, Progress, Reclaimer
 from mys3d.duties.service import Service
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import put_object
 from mys3d.errors import Unavailable
 from mys3d.model.names import GcEpoch, Instant, ObjectKey
 from mys3d.registry import members, queries
 from mys3d.registry.commands import BumpGcEpoch, DeleteObject, SetTrash
-from tests.grid import DeafListener, Grid, Pieces
+from tests.grid import DeafListener, Grid, Pieces, put_object
 
 
 @dataclass

@@ -14,7 +14,6 @@ from mys3d.duties.layouts import begin
 from mys3d.duties.repair import Cursor, next_references
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_blob
-from mys3d.engine.put import put_object
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.digest import digest_of, partition_of
@@ -22,6 +21,7 @@ from mys3d.model.members import MemberState
 from mys3d.model.names import ObjectKey, Partition
 from mys3d.registry import queries
 from mys3d.registry.commands import DeleteObject, SealLayout, UpdateMember
+from tests.grid import put_object
 
 Grid = Any  # of conftest
 MakeGrid = Callable[[int], Awaitable[Grid]]

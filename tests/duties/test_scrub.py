@@ -13,12 +13,12 @@ from mys3d.duties.duty import run_duties
 from mys3d.duties.scrub import Scrub
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_blob
-from mys3d.engine.put import put_object
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.names import ObjectKey
 from mys3d.model.scrub import ScrubAction, ScrubNote, ScrubState
 from mys3d.registry import queries
+from tests.grid import put_object
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 DAY_MS = 24 * 3600 * 1000

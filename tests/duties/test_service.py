@@ -8,11 +8,11 @@ import trio.testing
 
 from mys3d import __version__, limits
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import put_object
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
 from mys3d.model.names import GcEpoch
+from tests.grid import put_object
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 

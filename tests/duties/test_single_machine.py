@@ -11,13 +11,14 @@ from mys3d.admin.calls import Act, Depart
 from mys3d.admin.members import depart
 from mys3d.cluster_settings import SingleMachineWrites, WriteQuorum
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.get import read_small
+from mys3d.engine.hashing import BodyHashes
 from mys3d.engine.put import commit_body, store_body
 from mys3d.errors import Rejected, Unavailable, WritesPaused
 from mys3d.model.body import InlineBlobs
 from mys3d.model.members import SingleCopies
 from mys3d.registry import invariants, queries
 from mys3d.registry.commands import ChangeSettings
+from tests.grid import read_small
 
 A, B, W = range(3)
 
@@ -129,7 +130,7 @@ async def test_an_upload_that_outlasts_the_absence_is_on_both_before_its_commit(
     async with make_pair() as town:
         ports = town.grid[A].ports
         town.lose(B)
-        stored = await store_body(ports, BufferBudget(), pieces(b"long"), frozenset())
+        stored = await store_body(ports, BufferBudget(), pieces(b"long"), BodyHashes(frozenset()))
         town.return_(B)
         await trio.sleep(1.0)
         await commit_body(ports, stored, finisher(town.grid))

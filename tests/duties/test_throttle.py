@@ -12,10 +12,10 @@ from mys3d.duties.duty import run_duties
 from mys3d.duties.throttle import Throttle
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
-from mys3d.engine.put import put_object
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.digest import digest_of
 from mys3d.registry.commands import ChangeSettings
+from tests.grid import put_object
 
 MIB, BLOB = limits.MIB, limits.blob_bytes_max
 FIVE_MEGABITS = 625_000

@@ -18,7 +18,6 @@ from mys3d.duties.layouts import nodes_of
 from mys3d.duties.membership import Membership
 from mys3d.duties.single_machine import CatchUp, SingleWriter
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.put import put_object
 from mys3d.errors import OutcomeUnknown, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of, partition_of
@@ -30,7 +29,7 @@ from mys3d.registry.commands import (
     ChangeSettings,
     Command,
 )
-from tests.grid import add_node, join
+from tests.grid import add_node, join, put_object
 
 MakeGrid = Callable[..., Awaitable[Any]]
 BLOBS_COUNT = 12

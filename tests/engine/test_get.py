@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.engine.get import read_blob, read_body, read_small, stretches
+from mys3d.engine.get import read_blob, read_body, stretches
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef, InlineBlobs, PartsBody, SimpleBody, StagedBody
 from mys3d.model.digest import digest_of
@@ -26,6 +26,7 @@ from mys3d.registry.commands import (
     Reap,
     StageExtent,
 )
+from tests.grid import read_small
 
 Grid = Any  # of conftest
 MakeGrid = Callable[[int], Awaitable[Grid]]
@@ -188,7 +189,7 @@ async def test_a_body_removed_under_a_reader_goes_on_until_its_names_are_reaped(
     assert bytes(await anext(stream)) == b"B" * 10
     for cursor in range(3):
         await grid[0].ports.registry.propose(Reap(body.body, cursor))
-    with pytest.raises(Unavailable, match="extent 2 is gone"):
+    with pytest.raises(Unavailable, match="removed and reaped"):
         await anext(stream)
 
 
@@ -298,5 +299,5 @@ async def test_parts_that_were_reaped_break_off_a_download(make_grid: MakeGrid) 
     await registry.propose(DeleteObject(grid.bucket, "k"))
     assert queries.reapable_from(registry.view(), body.body) == 0
     await registry.propose(Reap(body.body, 0))
-    with pytest.raises(Unavailable, match="its parts are gone"):
+    with pytest.raises(Unavailable, match="removed and reaped"):
         await anext(stream)

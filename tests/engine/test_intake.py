@@ -162,7 +162,7 @@ async def test_a_body_of_known_length_is_cut_and_hashed_as_any_other(
             await intake.push(blob)
             if intake.is_complete:
                 break
-        made.append((intake.take_named().blobs, intake.size, intake.md5(), intake.wanted(), budget.free_bytes))
+        made.append((intake.take_named().blobs, intake.size, intake._hashes.md5(), intake._hashes.wanted(), budget.free_bytes))
     assert made[0] == made[1]
     assert b"".join([await grid[0].blobs.read(ref.digest, 0, ref.length) for ref in made[0][0]]) == body
 
@@ -267,7 +267,7 @@ async def blobs_of(grid: Any, budget: BufferBudget, source: Slow) -> tuple[list[
         await intake.push(blob)
     refs = intake.take_named().blobs
     body = b"".join([await grid[0].blobs.read(ref.digest, 0, ref.length) for ref in refs])
-    assert intake.md5() == hashlib.md5(body, usedforsecurity=False).digest()
+    assert intake._hashes.md5() == hashlib.md5(body, usedforsecurity=False).digest()
     return [ref.length for ref in refs], body
 
 

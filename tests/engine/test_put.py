@@ -16,7 +16,8 @@ from mys3d import limits
 from mys3d.buffers import Buffers
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
-from mys3d.engine.put import StoredBody, commit_body, put_object, store_body
+from mys3d.engine.hashing import BodyHashes
+from mys3d.engine.put import StoredBody, commit_body, store_body
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.body import InlineBlobs, StagedBody
 from mys3d.model.names import Epoch, GcEpoch, Instant, ObjectKey
@@ -25,6 +26,7 @@ from mys3d.registry import queries
 from mys3d.registry.commands import AbandonBody, BumpGcEpoch, PutObject
 from mys3d.registry.invariants import violations
 from tests.engine.test_intake import Known
+from tests.grid import put_object
 
 Grid = Any  # of conftest
 MakeGrid = Callable[[int], Awaitable[Grid]]
@@ -83,8 +85,8 @@ async def test_every_blob_is_on_all_homes_when_the_version_becomes_visible(
 async def test_crumbs_make_the_same_body_as_large_pieces(make_grid: MakeGrid, pieces: Any) -> None:
     grid, data = await make_grid(1), patterned(3 * limits.piece_bytes_min)
     crumbs = [data[at : at + 7] for at in range(0, len(data), 7)]
-    small = await store_body(grid[0].ports, BufferBudget(), pieces(*crumbs), frozenset())
-    large = await store_body(grid[0].ports, BufferBudget(), pieces(data), frozenset())
+    small = await store_body(grid[0].ports, BufferBudget(), pieces(*crumbs), BodyHashes(frozenset()))
+    large = await store_body(grid[0].ports, BufferBudget(), pieces(data), BodyHashes(frozenset()))
     assert small == large
 
 
@@ -219,7 +221,7 @@ async def test_a_staged_body_that_was_given_up_before_its_commit_may_be_sent_aga
     make_grid: MakeGrid, pieces: Any, finisher: Any, small: int
 ) -> None:
     grid = await make_grid(1)
-    stored = await store_body(grid[0].ports, BufferBudget(), pieces(many(45, small)), frozenset())
+    stored = await store_body(grid[0].ports, BufferBudget(), pieces(many(45, small)), BodyHashes(frozenset()))
     assert isinstance(stored.body, StagedBody)
     await grid[0].ports.registry.propose(AbandonBody(stored.body.body, is_expired=False))
     with pytest.raises(Unavailable, match="given up before its commit"):
@@ -229,10 +231,10 @@ async def test_a_staged_body_that_was_given_up_before_its_commit_may_be_sent_aga
 async def test_one_put_has_its_largest_size(make_grid: MakeGrid, pieces: Any, small: int, monkeypatch: Any) -> None:
     monkeypatch.setattr(limits, "put_bytes_max", 45 * small)
     grid, budget = await make_grid(1), BufferBudget()
-    fits = await store_body(grid[0].ports, budget, pieces(many(45, small)), frozenset())
+    fits = await store_body(grid[0].ports, budget, pieces(many(45, small)), BodyHashes(frozenset()))
     assert fits.size == 45 * small
     with pytest.raises(S3Error, match="EntityTooLarge"):
-        await store_body(grid[0].ports, budget, pieces(many(45, small), b"1"), frozenset())
+        await store_body(grid[0].ports, budget, pieces(many(45, small), b"1"), BodyHashes(frozenset()))
     assert staged_and_dead(grid) == (1, 1)
     assert budget.free_bytes == limits.buffer_budget_bytes
 
@@ -268,9 +270,9 @@ async def test_a_full_budget_makes_a_large_body_wait_and_then_refuses_it(
     grid, budget = await make_grid(1), BufferBudget(2 * BLOB)
     assert budget.take_now(2 * BLOB - PIECE)
     with pytest.raises(Unavailable, match="body buffers"):
-        await store_body(grid[0].ports, budget, pieces(*pieces_of(patterned(BLOB))), frozenset())
+        await store_body(grid[0].ports, budget, pieces(*pieces_of(patterned(BLOB))), BodyHashes(frozenset()))
     assert budget.free_bytes == PIECE
-    stored = await store_body(grid[0].ports, budget, pieces(b"a small one fits"), frozenset())
+    stored = await store_body(grid[0].ports, budget, pieces(b"a small one fits"), BodyHashes(frozenset()))
     assert stored.size == 16
 
 
@@ -278,7 +280,7 @@ async def test_a_commit_under_a_sealed_layout_is_pushed_again_and_committed(
     make_grid: MakeGrid, pieces: Any, finisher: Any
 ) -> None:
     grid = await make_grid(1)
-    stored = await store_body(grid[0].ports, BufferBudget(), pieces(b"bytes"), frozenset())
+    stored = await store_body(grid[0].ports, BufferBudget(), pieces(b"bytes"), BodyHashes(frozenset()))
     epochs: list[tuple[Epoch, GcEpoch]] = []
 
     def finish(body: StoredBody) -> PutObject:

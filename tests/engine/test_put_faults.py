@@ -17,7 +17,6 @@ from mys3d.duties.duty import run_duties
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
 from mys3d.engine.homes import present_layout
-from mys3d.engine.put import put_object
 from mys3d.errors import OutcomeUnknown, S3Error, Unavailable
 from mys3d.model.body import InlineBlobs
 from mys3d.model.digest import digest_of, partition_of
@@ -26,6 +25,7 @@ from mys3d.placement import write_quorum
 from mys3d.registry import queries
 from mys3d.registry.commands import PutObject, StageExtent
 from mys3d.registry.invariants import violations
+from tests.grid import put_object
 
 Grid = Any  # of conftest
 MakeGrid = Callable[[int], Awaitable[Grid]]

@@ -13,7 +13,6 @@ from mys3d.duties.duty import run_duties
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_blob
 from mys3d.engine.homes import present_layout
-from mys3d.engine.put import put_object
 from mys3d.engine.replicate import reaffirm, replicate
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRef
@@ -21,6 +20,7 @@ from mys3d.model.digest import digest_of, partition_of
 from mys3d.model.names import GcEpoch
 from mys3d.registry import queries
 from mys3d.registry.commands import BumpGcEpoch, ChangeSettings
+from tests.grid import put_object
 
 Grid = Any  # of conftest
 MakeGrid = Callable[[int], Awaitable[Grid]]

@@ -8,6 +8,7 @@ import pytest
 from mys3d.engine.intake import DurableBlobs
 from mys3d.engine.staging import Staging, abandon
 from mys3d.errors import OutcomeUnknown, Unavailable
+from mys3d.model.body import StagedBody
 from mys3d.model.names import BodyId, Epoch, GcEpoch, Instant
 from mys3d.registry import queries
 from mys3d.registry.commands import AbandonBody, BumpGcEpoch
@@ -68,10 +69,10 @@ async def test_a_body_that_cannot_be_given_up_is_left_to_the_leader(make_grid: M
     grid = await make_grid(1)
     blob = await grid.hold(b"bytes", [0])
     staging = Staging(grid[0].ports)
-    await abandon(grid[0].ports, BodyId(99))
-    await staging.abandon()
+    await abandon(grid[0].ports, StagedBody(BodyId(99), 1))
+    await abandon(grid[0].ports, staging.body())
     await staging.stage(DurableBlobs((blob,), Epoch(1), GcEpoch(1)))
     grid.cluster.isolate(grid.ids[0])
-    await staging.abandon()
+    await abandon(grid[0].ports, staging.body())
     grid.cluster.heal(grid.ids[0])
     assert len(queries.bodies_expired(grid[0].ports.registry.view(), Instant(2**62))) == 1

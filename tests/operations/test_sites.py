@@ -132,7 +132,7 @@ async def test_trouble_of_the_store_is_told_in_html(site: Any, monkeypatch: pyte
     async def broken(*_: object) -> bytes:
         raise Damaged(b"d")
 
-    monkeypatch.setattr("mys3d.operations.objects.read_small", broken)
+    monkeypatch.setattr("mys3d.objects.read.OpenObject.read_small", broken)
     found = await visit(site)
     assert (found.status, b"<li>Code: ServiceUnavailable</li>" in found.body) == (503, True)
 

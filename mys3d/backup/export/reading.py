@@ -6,6 +6,7 @@ blobs and decrypted by the engine's code, as for a GET.
 
 from collections.abc import AsyncIterator, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import Final
 
 from mys3d import limits
@@ -13,19 +14,22 @@ from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
 from mys3d.backup.export.inventory import Inventory, Location
 from mys3d.backup.export.sources import ReadRange
-from mys3d.engine.get import BodySlices, Stretch, cut_body
-from mys3d.engine.sealing import DataKey, SealedBody, decrypt_body
+from mys3d.engine.get import Stretch, cut_body
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRef, Body
 from mys3d.model.digest import digest_of
 from mys3d.model.encryption import Method
 from mys3d.model.objects import Sealing, Version
+from mys3d.objects.codec import AS_STORED
+from mys3d.objects.encrypted import Encrypted, open_key
+from mys3d.objects.read import decode
 from mys3d.ports import Bytes, KeyServer
 from mys3d.ports.outside import WrappingKey
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.transaction import Reader
 
 READ_ERRORS: Final = (Unavailable, Damaged, RowDamaged)  # of one object; the export continues with the next
+_NEEDS_CUSTOMER_KEY: Final = "it needs the client's key (SSE-C): add --sse-c-key FILE"
 NO_COPY: Final = "a blob is missing from the source"
 
 
@@ -53,12 +57,12 @@ class ObjectReader:
     def blobs_of(self, version: Version) -> Iterator[BlobRef]:
         """Raises one of READ_ERRORS if rows of its body are missing."""
         if version.body is not None:
-            yield from (each.blob for each in _stretches(cut_body(self, version.body, 0, version.size)))
+            yield from (each.blob for each in chain.from_iterable(cut_body(self, version.body, 0, version.size)))
 
     def missing_key(self, sealing: Sealing) -> str:
         """Why an encrypted object cannot be decrypted, as far as that is known without asking a key server."""
         if sealing.method == Method.CUSTOMER:
-            return "" if self._customer_data_key(sealing) else "it needs the client's key (SSE-C): add --sse-c-key FILE"
+            return "" if self._customer_codec(sealing) else _NEEDS_CUSTOMER_KEY
         if data_keys.needs_key_ring(sealing):
             return "it needs root's secret key, to open the key ring" if self._keys.openers is None else ""
         return "it needs the key server: configure kms.url" if self.key_server is None else ""
@@ -73,11 +77,10 @@ class ObjectReader:
 
     async def open(self, version: Version) -> AsyncIterator[Bytes]:
         """The bytes that a client would get. This and the iterator raise one of READ_ERRORS, or SourceUnreachable."""
-        assert version.body is not None, "a delete marker has no contents"
-        if version.sealing is None:
-            return self._stored(version.body, 0, version.size)
-        key = self._customer_data_key(version.sealing) or await data_keys.open_key(self, self._vault, version.sealing)
-        return decrypt_body(self, self._stored, SealedBody(version.body, version.length, key), 0, version.length)
+        codec = self._customer_codec(version.sealing) or await open_key(self, self._vault, version)
+        if codec is AS_STORED:
+            raise Unavailable(_NEEDS_CUSTOMER_KEY)
+        return decode(self, self._stored, version, codec.of(version), 0, version.length)
 
     def read_blob(self, blob: BlobRef) -> Bytes:
         """Raises Unavailable if no copy is intact, SourceUnreachable."""
@@ -104,20 +107,17 @@ class ObjectReader:
         return self._read(self._inventory.file_name(location.file), location.start, location.stop)
 
     def _stored(self, body: Body, start: int, stop: int) -> AsyncIterator[Bytes]:
-        return _StoredBytes(self, _stretches(cut_body(self, body, start, stop)))
+        return _StoredBytes(self, chain.from_iterable(cut_body(self, body, start, stop)))
 
-    def _customer_data_key(self, sealing: Sealing) -> DataKey | None:
-        for key in self._keys.customer_keys if sealing.method == Method.CUSTOMER else ():
+    def _customer_codec(self, sealing: Sealing | None) -> Encrypted | None:
+        if sealing is None or sealing.method != Method.CUSTOMER:
+            return None
+        for key in self._keys.customer_keys:
             try:
-                return data_keys.open_for_customer(sealing, key)
+                return Encrypted(sealing, data_keys.open_for_customer(sealing, key))
             except data_keys.WrongCustomerKey:
                 continue
         return None
-
-
-def _stretches(slices: BodySlices) -> Iterator[Stretch]:
-    while stretches := slices.next_stretches():
-        yield from stretches
 
 
 class _StoredBytes:

@@ -6,12 +6,13 @@ import pytest
 from msgspec.structs import replace
 
 from mys3d.auth import data_keys
+from mys3d.auth.data_keys import DataKey
 from mys3d.auth.vault import Vault, opener_of
 from mys3d.backup.export.reading import Keys, ObjectReader
-from mys3d.engine.sealing import DataKey, SealedHashes
 from mys3d.errors import Unavailable
 from mys3d.model.encryption import Method
 from mys3d.model.objects import Sealing, Version
+from mys3d.objects.encrypted import _Encrypting
 from mys3d.ports.outside import WrappingKey
 from mys3d.registry import keys
 from tests.backup.export.conftest import Stored
@@ -25,7 +26,7 @@ async def read(stored: Stored, version: Version, with_keys: Keys | None = None) 
 
 
 async def encrypted(stored: Stored, sealing: Sealing, key: DataKey) -> Version:
-    hashes = SealedHashes(frozenset(), key)
+    hashes = _Encrypting(frozenset(), key)
     data = b"".join([*await hashes.update([TEXT], len(TEXT)), *hashes.finish()])
     return stored.put("k", data[:70_000], data[70_000:], sealing=replace(sealing, length=len(TEXT)))
 

@@ -4,21 +4,19 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Any
 
-import msgspec
 import pytest
 import trio
 
 from mys3d import limits
-from mys3d.engine import multipart
-from mys3d.engine.copy import Place
-from mys3d.engine.multipart import Seen
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.body import InlineBlobs
 from mys3d.model.names import BodyId, ObjectKey, UploadId, UserId
 from mys3d.model.objects import Content
-from mys3d.model.uploads import runs_of
+from mys3d.objects import multipart
+from mys3d.objects.copy import Place
+from mys3d.objects.multipart import Completion, Seen
 from mys3d.registry import queries
-from mys3d.registry.commands import AbortUpload, CompleteUpload, CreateUpload, Precondition, PutPart
+from mys3d.registry.commands import AbortUpload, CreateUpload, Precondition, PutPart
 from mys3d.registry.uploads import Completed
 
 MakeGrid = Callable[[int], Awaitable[Any]]
@@ -53,17 +51,13 @@ class Driven:
             )
         )
 
-    def decide(self, seen: Seen) -> CompleteUpload | Completed:
+    def decide(self, seen: Seen) -> Completion | Completed:
         self.asked.append(seen)
         if seen.upload is None:
             if seen.completed is None:
                 raise Rejected(Reason.NO_SUCH_UPLOAD)
             return seen.completed
-        sizes = [(number, part.size) for number, part in sorted(seen.parts.items())]
-        size = sum(size for _, size in sizes)
-        return CompleteUpload(
-            self.place.bucket, self.place.key, self.upload, seen.upload.revision, runs_of(sizes), size, "e-1", ()
-        )
+        return Completion(sorted(seen.parts), "e-1")
 
     async def complete(self, decide: multipart.Decide | None = None, node: int = 0) -> Any:
         ports = self.grid[node].ports
@@ -116,12 +110,19 @@ async def test_a_part_that_comes_between_is_seen_before_anything_is_decided_agai
 async def test_an_upload_that_never_rests_is_given_up(driven: Any) -> None:
     upload = await driven()
 
-    def stale(seen: Seen) -> CompleteUpload:
-        found = upload.decide(seen)
-        return msgspec.structs.replace(found, revision=99)
+    class Busy:
+        """A registry where another client puts a part before each proposal."""
 
+        def __getattr__(self, name: str) -> Any:
+            return getattr(upload.registry, name)
+
+        async def propose(self, command: Any) -> Any:
+            await upload.put(2, b"two!")
+            return await upload.registry.propose(command)
+
+    ports = replace(upload.grid[0].ports, registry=Busy())
     with pytest.raises(Unavailable, match="changed 5 times"):
-        await upload.complete(stale)
+        await multipart.complete(ports, upload.place, upload.upload, range(1, 10), upload.decide)
     assert len(upload.asked) == limits.commit_retries_max + 1
 
 
@@ -149,8 +150,8 @@ async def test_of_a_complete_and_an_abort_one_wins(driven: Any) -> None:
 async def test_another_refusal_is_reported(driven: Any) -> None:
     upload = await driven()
 
-    def conditional(seen: Seen) -> CompleteUpload:
-        return msgspec.structs.replace(upload.decide(seen), precondition=Precondition(if_match="x"))
+    def conditional(seen: Seen) -> Completion:
+        return replace(upload.decide(seen), precondition=Precondition(if_match="x"))
 
     with pytest.raises(Rejected, match="no-such-key"):
         await upload.complete(conditional)

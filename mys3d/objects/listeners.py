@@ -1,4 +1,4 @@
-"""Passes the changes that this node applies on to clients that listen.        Floor: engine. Called by: operations.
+"""Passes the changes that this node applies on to clients that listen.        Floor: objects. Called by: operations.
 
 Law: nothing is stored or proposed for a listener. It gets every change in the order of the log, or it is ended: when it
 falls too far behind, when a snapshot skips entries, and when the node stops.

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from mys3d.engine.listeners import Listener, Listeners
 from mys3d.model.events import Selection
+from mys3d.objects.listeners import Listener, Listeners
 
 
 async def test_one_account_leaves_places_for_others(make_grid: Any, monkeypatch: pytest.MonkeyPatch) -> None:

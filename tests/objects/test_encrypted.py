@@ -6,25 +6,27 @@ from typing import Any
 import pytest
 
 from mys3d import limits
+from mys3d.auth.data_keys import DataKey
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.intake import Pause
 from mys3d.engine.put import store_body
-from mys3d.engine.sealing import DataKey, SealedBody, read_sealed
 from mys3d.errors import Damaged
 from mys3d.model.body import InlineBlobs
+from mys3d.model.objects import Content, Sealing, Version
 from mys3d.model.sealing import SEALED_PIECE_BYTES, sealed_length
+from mys3d.objects.encrypted import Encrypted
+from mys3d.objects.read import open_object
 
 MakeGrid = Callable[[int], Awaitable[Any]]
-KEY = DataKey(b"k" * 32)
+SEALING = Sealing("AES256", "", b"")
+KEY = Encrypted(SEALING, DataKey(b"k" * 32))
 PIECE = limits.plain_piece_bytes
 TEXT = bytes(range(251)) * (5 * PIECE // 251 + 1)
 
 
-async def read(
-    ports: Any, body: Any, length: int, start: int = 0, stop: int | None = None, key: DataKey = KEY
-) -> bytes:
-    sealed = SealedBody(body, length, key)
-    found = read_sealed(ports, sealed, 0, length)
+async def read(ports: Any, body: Any, length: int, key: Encrypted = KEY) -> bytes:
+    version = Version(1, 1, True, 0, sealed_length(length), "", body, Content(""), sealing=key.sealing_for(length))
+    found = open_object(ports, version, key).read(0, length)
     return b"".join([bytes(piece) async for piece in found])
 
 
@@ -33,7 +35,7 @@ async def test_a_body_opens_as_it_was_sealed(make_grid: MakeGrid, pieces: Any, s
     ports = (await make_grid(1))[0].ports
     text = (TEXT * (size // len(TEXT) + 1))[:size]
     source = pieces(*[text[at : at + 50_000] for at in range(0, size, 50_000)])
-    stored = await store_body(ports, BufferBudget(), source, frozenset(), KEY)
+    stored = await store_body(ports, BufferBudget(), source, KEY.encoder(frozenset()))
     assert (stored.size, stored.stored_size) == (size, sealed_length(size))
     assert await read(ports, stored.body, size) == text
 
@@ -56,7 +58,7 @@ class Slow:
 async def test_a_slow_client_that_others_wait_for_keeps_no_buffer(make_grid: MakeGrid) -> None:
     ports, budget = (await make_grid(1))[0].ports, BufferBudget(limits.blob_bytes_max)
     sent = [TEXT[at : at + 40_000] for at in range(0, len(TEXT), 40_000)]
-    stored = await store_body(ports, budget, Slow(*sent), frozenset(), KEY)
+    stored = await store_body(ports, budget, Slow(*sent), KEY.encoder(frozenset()))
     assert await read(ports, stored.body, len(TEXT)) == TEXT
 
 
@@ -64,7 +66,7 @@ async def test_a_slow_client_that_others_wait_for_keeps_no_buffer(make_grid: Mak
 async def sealed(make_grid: MakeGrid, pieces: Any) -> tuple[Any, bytes]:
     """A grid, and the stored bytes of TEXT."""
     grid = await make_grid(1)
-    stored = await store_body(grid[0].ports, BufferBudget(), pieces(TEXT), frozenset(), KEY)
+    stored = await store_body(grid[0].ports, BufferBudget(), pieces(TEXT), KEY.encoder(frozenset()))
     found = [await grid[0].ports.blobs.read(blob.digest, 0, blob.length) for blob in stored.body.blobs]
     return grid, b"".join(map(bytes, found))
 
@@ -101,4 +103,4 @@ async def test_another_key_opens_nothing(sealed: tuple[Any, bytes]) -> None:
     grid, data = sealed
     body = InlineBlobs((await grid.hold(data, [0]),))
     with pytest.raises(Damaged):
-        await read(grid[0].ports, body, len(TEXT), key=KEY.of_part(b"s" * 16))
+        await read(grid[0].ports, body, len(TEXT), key=Encrypted(SEALING, DataKey(b"s" * 32)))

@@ -1,0 +1,137 @@
+"""Copies and renames objects, and copies a range of one into a part.        Floor: objects. Called by: operations.
+
+Law: a copy moves no bytes unless its codec differs from that of its source. The client's conditions on the source are
+checked against exactly the version that is copied: the command names it, and if it was removed or replaced meanwhile,
+the check is repeated.
+"""
+
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from mys3d import limits
+from mys3d.engine.budget import BufferBudget
+from mys3d.engine.copy import Known, store_range
+from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.model.names import BucketId, ObjectKey, VersionId
+from mys3d.model.objects import Checksum, Version
+from mys3d.objects.codec import PLAIN, Codec
+from mys3d.objects.read import OpenObject, open_object
+from mys3d.objects.write import NewObject, NewPart, Pieces, Prepared, commit, prepare
+from mys3d.ports import Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import CopyObject, RenameObject
+from mys3d.registry.outcomes import Applied
+from mys3d.registry.transaction import Reader
+
+
+@dataclass(frozen=True, slots=True)
+class Place:
+    """A key in a bucket."""
+
+    bucket: BucketId
+    key: ObjectKey
+
+
+@dataclass(frozen=True, slots=True)
+class Copy:
+    """What to make of one source version."""
+
+    target: NewObject
+    source_key: Codec = PLAIN
+    checksums: tuple[Checksum, ...] = ()  # as clients see them
+
+
+async def copy_object(
+    ports: Ports,
+    budget: BufferBudget,
+    source: Place,
+    describe: Callable[[Version], Awaitable[Copy]],
+    version: VersionId | None = None,
+) -> tuple[Version, Applied]:
+    """Return the version that was copied, with the ETag of its copy, and the outcome.
+
+    `version`: as the client names it, or NULL_VERSION; None: the visible one. `describe` raises when the source does
+    not meet the client's conditions. Raises Rejected (SOURCE_CHANGED: there is no source, or it is a marker),
+    Unavailable, OutcomeUnknown, and what `describe` raises.
+    """
+    for _ in range(limits.commit_retries_max + 1):
+        await ports.registry.barrier()
+        found = _source(ports.registry.view(), source, version)
+        if found is None or found.is_marker:
+            raise Rejected(Reason.SOURCE_CHANGED, "there is no source")
+        copy = await describe(found)
+        new = copy.target
+        if not copy.source_key.can_share(new.codec):  # the source counts as it was when it was read
+            pieces = Pieces(open_object(ports, found, copy.source_key).read(0, found.length))
+            prepared = await prepare(ports, budget, new, pieces)
+            return replace(found, etag=prepared.etag), await commit(ports, replace(prepared, checksums=copy.checksums))
+        command = CopyObject(
+            new.bucket.id,
+            new.key,
+            source.bucket,
+            source.key,
+            found.id,
+            new.content,
+            new.precondition,
+            checksums=copy.source_key.stored_checksums(copy.checksums),
+            is_current=version is None,
+            acl=new.acl,
+            lock=new.lock,
+        )
+        try:
+            return found, await ports.registry.propose(command)
+        except Rejected as refusal:
+            if refusal.reason is not Reason.SOURCE_CHANGED:
+                raise
+    raise Unavailable(f"the source of a copy changed {limits.commit_retries_max + 1} times")
+
+
+async def prepare_range(
+    budget: BufferBudget, target: NewPart, source: OpenObject, span: range, wanted: frozenset[str], known: Known | None
+) -> Prepared:
+    """As `prepare`, for bytes of another object. `known`: their hashes. Raises Unavailable."""
+    if not (source.codec.is_plain and target.codec.is_plain):
+        return await prepare(source.ports, budget, target, Pieces(source.read(span.start, span.stop)), wanted)
+    assert source.version.body is not None, "a delete marker is not a source"
+    stored = await store_range(source.ports, budget, source.version.body, span.start, span.stop, wanted, known)
+    return Prepared(target, stored)
+
+
+async def rename_object(
+    ports: Ports,
+    source: Place,
+    target: Place,
+    accept: Callable[[Version, Version | None], Awaitable[None]],
+) -> Applied:
+    """Rename an object within its bucket.
+
+    `accept` raises when the client's conditions do not allow renaming this version, or replacing that one (None: none).
+    Both are still the visible ones when the rename is applied. Raises Rejected (SOURCE_CHANGED: there is no source),
+    Unavailable, OutcomeUnknown, and what `accept` raises.
+    """
+    assert source.bucket == target.bucket, "an object is renamed within its bucket"
+    for _ in range(limits.commit_retries_max + 1):
+        await ports.registry.barrier()
+        view = ports.registry.view()
+        found = queries.live(view, source.bucket, source.key)
+        replaced = queries.live(view, target.bucket, target.key)
+        if found is None:
+            raise Rejected(Reason.SOURCE_CHANGED, "there is no source")
+        await accept(found, replaced)
+        command = RenameObject(
+            target.bucket, target.key, source.key, found.id, None if replaced is None else replaced.id
+        )
+        try:
+            return await ports.registry.propose(command)
+        except Rejected as refusal:
+            if refusal.reason is not Reason.SOURCE_CHANGED:
+                raise
+    raise Unavailable(f"the keys of a rename changed {limits.commit_retries_max + 1} times")
+
+
+def _source(reader: Reader, place: Place, version: VersionId | None) -> Version | None:
+    if version is None:
+        return queries.live(reader, place.bucket, place.key)
+    return queries.version(reader, place.bucket, place.key, version)

@@ -1,0 +1,140 @@
+"""Writes an object or a part in two steps: `prepare` stores its bytes, `commit` makes them visible.  Floor: objects.
+
+Called by: operations, copy, duties. Law: a command names only durable blobs, or carries the bytes of a small object
+itself. Nothing is visible before the commit; blobs that are never committed are garbage.
+"""
+
+from collections.abc import AsyncIterator
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from mys3d import limits
+from mys3d.engine.budget import BufferBudget
+from mys3d.engine.homes import present_layout, refuse_without_quorum
+from mys3d.engine.intake import Source
+from mys3d.engine.put import Check, StoredBody, commit_body, store_body
+from mys3d.engine.replicate import replicate
+from mys3d.engine.staging import OLD_EPOCHS
+from mys3d.errors import Rejected
+from mys3d.model.acl import Acl
+from mys3d.model.body import BlobRef, InlineBlobs
+from mys3d.model.buckets import Bucket
+from mys3d.model.changes import What
+from mys3d.model.digest import digest_of
+from mys3d.model.locks import Lock
+from mys3d.model.names import ObjectKey, UploadId
+from mys3d.model.objects import Checksum, Content, Replica
+from mys3d.objects.codec import PLAIN, Codec
+from mys3d.ports import Bytes, Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import Precondition, PutObject, PutPart
+from mys3d.registry.outcomes import Applied
+
+
+class NewObject(msgspec.Struct, frozen=True):
+    """Everything about a new version but its bytes."""
+
+    bucket: Bucket
+    key: ObjectKey
+    content: Content
+    codec: Codec = PLAIN
+    acl: Acl | None = None  # None: private to the bucket's owner
+    lock: Lock | None = None  # None: the default of its bucket
+    precondition: Precondition = Precondition()
+    what: What = What.PUT
+    replica: Replica | None = None  # None: it was written here
+
+
+class NewPart(msgspec.Struct, frozen=True):
+    """Everything about a new part but its bytes."""
+
+    bucket: Bucket
+    key: ObjectKey
+    upload: UploadId
+    number: int
+    codec: Codec
+
+
+class Prepared(msgspec.Struct, frozen=True):
+    """A write that only needs its commit."""
+
+    target: NewObject | NewPart
+    stored: StoredBody
+    data: bytes = b""  # of a small body that was not pushed: the command carries it
+    checksums: tuple[Checksum, ...] = ()  # to keep with it, as clients see them
+
+    @property
+    def etag(self) -> str:
+        return self.target.codec.etag(self.stored.md5)
+
+    def command(self, stored: StoredBody, data: bytes = b"") -> PutObject | PutPart:
+        """`stored` has the newest epochs. Raises S3Error if the codec refuses the body."""
+        new, codec = self.target, self.target.codec
+        sealing, checksums = codec.sealing_for(stored.size), codec.stored_checksums(self.checksums)
+        size, etag, body = stored.stored_size, self.etag, stored.body
+        epochs = stored.layout_epoch, stored.gc_epoch
+        if isinstance(new, NewPart):
+            return PutPart(
+                new.bucket.id, new.key, new.upload, new.number, size, etag, body, checksums, *epochs, codec.salt
+            )
+        rest = *epochs, new.precondition, new.acl, new.lock, sealing, new.what, new.replica, data
+        return PutObject(new.bucket.id, new.key, size, etag, body, new.content, checksums, *rest)
+
+
+class Pieces:
+    """A body that is made or read while it is stored."""
+
+    def __init__(self, pieces: AsyncIterator[Bytes]) -> None:
+        self._pieces: Final = pieces
+
+    async def read(self) -> bytes:
+        async for piece in self._pieces:
+            if piece:
+                return bytes(piece)
+        return b""
+
+
+async def prepare(
+    ports: Ports,
+    budget: BufferBudget,
+    target: NewObject | NewPart,
+    source: Source,
+    wanted: frozenset[str] = frozenset(),
+    length: int = 0,
+) -> Prepared:
+    """Read `source` to its end, and compute the `wanted` hashes. `length`: its size, if that is certain.
+
+    A small object takes nothing from the budget: the buffer of a connection is larger. Raises S3Error, Unavailable.
+    """
+    hashes = target.codec.encoder(wanted)
+    is_small = 0 < length <= limits.carried_bytes_max and isinstance(target, NewObject) and target.codec.is_plain
+    if not is_small or length > ports.carrier.bytes_max():
+        return Prepared(target, await store_body(ports, budget, source, hashes))
+    refuse_without_quorum(ports)
+    data = b""
+    while piece := await source.read():
+        data += piece
+    hashes.hash_plain(data)
+    body, size = InlineBlobs((BlobRef(digest_of(data), len(data)),)), len(data)
+    epochs = present_layout(ports).epoch, queries.gc_epoch(ports.registry.view())
+    return Prepared(target, StoredBody(body, size, hashes.md5(), hashes.wanted(), *epochs, size), data)
+
+
+async def commit(ports: Ports, prepared: Prepared, check: Check | None = None) -> Applied:
+    """Make it visible, unless `check` raises. Raises S3Error, Rejected, Unavailable, OutcomeUnknown."""
+    stored, data = prepared.stored, prepared.data
+    if data:
+        if check is not None:
+            await check()
+        if len(data) <= ports.carrier.bytes_max():  # that may have changed while the bytes arrived
+            try:
+                return await ports.registry.propose(prepared.command(stored, data))
+            except Rejected as refusal:
+                if refusal.reason not in OLD_EPOCHS:
+                    raise
+        layout, touch = present_layout(ports), queries.gc_epoch(ports.registry.view())
+        await replicate(ports, layout, digest_of(data), [data], touch)
+        stored = replace(stored, layout_epoch=layout.epoch, gc_epoch=touch)
+    return await commit_body(ports, stored, prepared.command, check)
