@@ -27,7 +27,7 @@ from mys3d.policy.decide import Resource
 from mys3d.policy.facts import Context
 from mys3d.policy.ready_made import origin_of, text_of, title_of
 from mys3d.policy.work import Budget, Exhausted
-from mys3d.ports import Entropy, Ports
+from mys3d.ports import Entropy, ObjectPorts, Ports
 from mys3d.registry import queries
 from mys3d.registry.buckets import document
 from mys3d.registry.codec import FORMAT
@@ -113,7 +113,7 @@ async def create_user(ports: Ports, request: calls.CreateUser) -> UserAnswer:
     return _shown(ports.registry.view(), made)
 
 
-async def add_user(ports: Ports, name: str, email: str = "", **more: Any) -> User:
+async def add_user(ports: ObjectPorts, name: str, email: str = "", **more: Any) -> User:
     """`more`: further fields of `CreateUser`. Raises Rejected (USER_EXISTS, TOO_LARGE, NO_SUCH_USER, NO_SUCH_POLICY),
     Unavailable, OutcomeUnknown."""
     _check_room(await ports.registry.scan(queries.users), UserId(more.get("account", "")))
@@ -159,7 +159,7 @@ async def delete_user(ports: Ports, request: calls.DeleteUser) -> UserAnswer:
     return shown
 
 
-async def create_key(ports: Ports, vault: Vault, request: calls.CreateKey) -> NewKey:
+async def create_key(ports: ObjectPorts, vault: Vault, request: calls.CreateKey) -> NewKey:
     """Raises Rejected (NO_SUCH_USER, ACCESS_KEY_EXISTS, TOO_LARGE, KEYS_ROTATED, INVALID_COMMAND), Unavailable,
     OutcomeUnknown."""
     check_key(request)
@@ -220,7 +220,7 @@ _VERBS: Final = {
 }
 
 
-def _allowed(ports: Ports, user: User, found: Credential) -> str:
+def _allowed(ports: ObjectPorts, user: User, found: Credential) -> str:
     """What a key allows, in a sentence."""
     if found.expires_at is not None and found.expires_at <= ports.clock.now():
         return f"this key is refused: it expired at {_shown_time(found.expires_at)}"
@@ -240,7 +240,7 @@ def _allowed(ports: Ports, user: User, found: Credential) -> str:
     return f"{key} may {verb}{place}{until}, as far as {user.name} may{but}"
 
 
-def _has_rights(ports: Ports, user: User, name: BucketName, only: ReadyMade, budget: Budget) -> bool:
+def _has_rights(ports: ObjectPorts, user: User, name: BucketName, only: ReadyMade, budget: Budget) -> bool:
     """False when a user certainly may not do in a bucket what its key is for. The bucket's own policy may say more.
 
     True also when `budget` does not suffice to tell: the answer only words a hint.

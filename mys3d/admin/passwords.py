@@ -9,7 +9,7 @@ from mys3d.admin import calls
 from mys3d.auth.passwords import SALT_BYTES, digest_of
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import UserId
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import SetPassword
 
@@ -36,7 +36,7 @@ async def change_password(ports: Ports, request: calls.ChangePassword) -> Passwo
 
 
 async def put_password(
-    ports: Ports, user: UserId, password: str, former: str | None = None, *, must_change: bool = False
+    ports: ObjectPorts, user: UserId, password: str, former: str | None = None, *, must_change: bool = False
 ) -> None:
     """Give a user another password; an empty one: none. `former` and `must_change`: as in `SetPassword`.
 

@@ -15,7 +15,7 @@ from mys3d.errors import Reason, Rejected
 from mys3d.model.access import Rights
 from mys3d.model.names import UserId
 from mys3d.per_run import per_run
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.registry import queries
 from mys3d.registry.commands import PutPolicy, SetRights
 from mys3d.registry.rights import holders_of, of_group, of_user
@@ -24,7 +24,7 @@ from mys3d.registry.transaction import Reader
 _turn: Final = per_run(trio.Lock)
 
 
-async def propose_within_limit(ports: Ports, command: SetRights | PutPolicy) -> None:
+async def propose_within_limit(ports: ObjectPorts, command: SetRights | PutPolicy) -> None:
     """Raises Rejected (TOO_LARGE, and those of the command), Unavailable, OutcomeUnknown."""
     async with _turn():  # or two changes could each find room for itself
         await ports.registry.barrier()

@@ -73,7 +73,7 @@ class Services:
         try:
             return await function(**given)
         except RowDamaged as error:
-            raise self.ports.registry.distrust(error) from error
+            raise self.ports.registry.report_corruption(error) from error
 
 
 def _function_of(call: Call) -> Callable[..., Any]:

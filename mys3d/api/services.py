@@ -15,7 +15,7 @@ from mys3d.duties.key_uses import KeyUses
 from mys3d.engine.budget import BufferBudget
 from mys3d.model.cors import ConsolePlace, CorsRule
 from mys3d.objects.listeners import Listeners
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.s3.sigv4 import SigningKeys
 
 
@@ -23,7 +23,7 @@ from mys3d.s3.sigv4 import SigningKeys
 class Services:
     """The ports, the budget of body buffers, the secrets, and the names of this cluster and node."""
 
-    ports: Ports
+    ports: ObjectPorts
     budget: BufferBudget
     vault: Vault
     region: str  # the region that requests are signed for

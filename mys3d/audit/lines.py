@@ -92,8 +92,8 @@ def owner_of(event: Event, *, is_refusal: bool) -> Owner:
         return caller.user, caller.member, caller.access_key if caller.via is None else caller.via.key, kind
     if method == ADMIN and not is_refusal:
         return _OPERATOR, "", _OPERATOR, kind
-    if event.place is not None and not is_refusal:
-        return event.place.owner, UNSIGNED, event.place.name, kind
+    if event.bucket_row is not None and not is_refusal:
+        return event.bucket_row.owner, UNSIGNED, event.bucket_row.name, kind
     return UNSIGNED, origin_of(event.remote), "", kind
 
 

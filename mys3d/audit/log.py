@@ -24,7 +24,7 @@ from mys3d.errors import Unavailable
 from mys3d.model.audit import REFUSED_KEY, Answer, Question
 from mys3d.model.names import Instant, UserId
 from mys3d.model.shares import shed
-from mys3d.ports import Clock, Event, Registry
+from mys3d.ports import Clock, Event, ObjectRegistry
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 
@@ -43,7 +43,7 @@ _Waiting = dict[Owner, list[tuple[Instant, Event | Sequence[bytes], int]]]  # ev
 class _Choice(ABC):
     """Decides which events get a line."""
 
-    def __init__(self, registry: Registry, clock: Clock) -> None:
+    def __init__(self, registry: ObjectRegistry, clock: Clock) -> None:
         self._registry: Final = registry
         self._clock: Final = clock
         self.has_reads = False
@@ -106,9 +106,9 @@ class _Choice(ABC):
 
 
 class ForwardedAudit(_Choice):
-    """Implements ports.Audit in a gateway. `add` leads to `AuditLog.add` of its node."""
+    """Implements ports.ObjectAudit in a gateway. `add` leads to `AuditLog.add` of its node."""
 
-    def __init__(self, registry: Registry, clock: Clock, add: Callable[[Owner, list[bytes]], None]) -> None:
+    def __init__(self, registry: ObjectRegistry, clock: Clock, add: Callable[[Owner, list[bytes]], None]) -> None:
         super().__init__(registry, clock)
         self._add: Final = add
         self.left_out = 0
@@ -119,14 +119,11 @@ class ForwardedAudit(_Choice):
     def _keep(self, owner: Owner, at: Instant, event: Event) -> None:
         self._add(owner, lines_of(at, event, _names_in(self._registry, [event])))
 
-    async def find(self, question: Question) -> Answer:
-        raise Unavailable("only the node reads the audit log")
-
 
 class AuditLog(_Choice):
     """Implements ports.Audit. `run` writes."""
 
-    def __init__(self, folder: Path | Callable[[], Path], registry: Registry, clock: Clock) -> None:
+    def __init__(self, folder: Path | Callable[[], Path], registry: ObjectRegistry, clock: Clock) -> None:
         """If `folder` changes, because its disk has failed, a new log begins there."""
         super().__init__(registry, clock)
         self._where: Final[Callable[[], Path]] = (lambda: folder) if isinstance(folder, Path) else folder
@@ -259,7 +256,7 @@ class AuditLog(_Choice):
             log.error("the audit log cannot be written", why=str(error))
 
 
-def _names_in(registry: Registry, events: Iterable[Event]) -> dict[str, str]:
+def _names_in(registry: ObjectRegistry, events: Iterable[Event]) -> dict[str, str]:
     """The names of all users that lines will speak of. Without rows, a line still has the access key."""
     found: dict[str, str] = {}
     try:

@@ -21,7 +21,7 @@ from mys3d.model.authors import Author, AuthorKey
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.model.sessions import Session
 from mys3d.policy.facts import Context, Principal, facts_of
-from mys3d.ports import Event, Ports
+from mys3d.ports import Event, ObjectPorts
 from mys3d.registry import queries, users
 from mys3d.registry.transaction import Reader
 
@@ -55,7 +55,7 @@ def author_of(reader: Reader, caller: Principal, context: Context) -> Author:
     )
 
 
-async def check(ports: Ports, author: Author | None, needs: Iterable[Need], event: Event | None = None) -> None:
+async def check(ports: ObjectPorts, author: Author | None, needs: Iterable[Need], event: Event | None = None) -> None:
     """Raise S3Error AccessDenied, with the reason, unless an author has all these permissions now; Unavailable.
 
     `author`: None for an operator, and for a configuration of release 0.2. `event`: of the request that asks, if any.

@@ -24,7 +24,7 @@ from mys3d.errors import Damaged, Reason, Rejected, Unavailable
 from mys3d.model.encryption import OWN_KEY, EncryptionKey, Method
 from mys3d.model.names import AccessKey
 from mys3d.model.objects import Checksum, Sealing
-from mys3d.ports import Buffer, Entropy, KeyServer, Ports
+from mys3d.ports import Buffer, Entropy, KeyServer, ObjectPorts
 from mys3d.registry import queries
 from mys3d.registry.commands import AddEncryptionKey
 
@@ -109,7 +109,7 @@ def _nonce(number: int, is_last: bool) -> bytes:
     return (2 * number + is_last).to_bytes(NONCE_BYTES, "big")
 
 
-def new_for_customer(ports: Ports, customer_key: bytes) -> tuple[Sealing, DataKey]:
+def new_for_customer(ports: ObjectPorts, customer_key: bytes) -> tuple[Sealing, DataKey]:
     """A new data key, for the client who has this key."""
     key = ports.entropy.token(KEY_BYTES)
     return Sealing(Method.CUSTOMER, "", _wrapped(ports, customer_key, key, "")), DataKey(key)
@@ -123,7 +123,7 @@ def open_for_customer(sealing: Sealing, customer_key: bytes) -> DataKey:
         raise WrongCustomerKey from error
 
 
-async def new_key(ports: Ports, vault: Vault, wanted: Sealing) -> tuple[Sealing, DataKey]:
+async def new_key(ports: ObjectPorts, vault: Vault, wanted: Sealing) -> tuple[Sealing, DataKey]:
     """A new data key for AES256 or aws:kms. `wanted` has all but the data key. Raises KeyRefused, Unavailable."""
     key = ports.entropy.token(KEY_BYTES)
     return await _wrap(ports, vault, wanted, key), DataKey(key)
@@ -134,7 +134,7 @@ async def open_key(ports: HasKeys, vault: Vault, sealing: Sealing) -> DataKey:
     return DataKey(await _unwrap(ports, vault, sealing))
 
 
-async def rewrap(ports: Ports, vault: Vault, before: Sealing, wanted: Sealing) -> Sealing:
+async def rewrap(ports: ObjectPorts, vault: Vault, before: Sealing, wanted: Sealing) -> Sealing:
     """The same data key under another key. Raises KeyRefused, Unavailable."""
     return await _wrap(ports, vault, wanted, await _unwrap(ports, vault, before))
 
@@ -152,7 +152,7 @@ def needs_key_ring(sealing: Sealing) -> bool:
     return sealing.method != Method.CUSTOMER and _outside(sealing) is None
 
 
-async def _wrap(ports: Ports, vault: Vault, wanted: Sealing, key: bytes) -> Sealing:
+async def _wrap(ports: ObjectPorts, vault: Vault, wanted: Sealing, key: bytes) -> Sealing:
     if ports.key_server is not None:
         by = await ports.key_server.wrapping_key(name_of(wanted))
         outside = _Outside(by.name, by.wrapped, _wrapped(ports, by.secret, key, wanted.context))
@@ -162,7 +162,7 @@ async def _wrap(ports: Ports, vault: Vault, wanted: Sealing, key: bytes) -> Seal
     return replace(wanted, data_key=found.number.to_bytes(_NUMBER_BYTES, "big") + wrapped)
 
 
-async def _newest(ports: Ports, vault: Vault, name: str) -> EncryptionKey:
+async def _newest(ports: ObjectPorts, vault: Vault, name: str) -> EncryptionKey:
     """The version of a key in the ring for new objects. The key for AES256 is created when it is first needed."""
     found = queries.newest_key(ports.registry.view(), name)
     if found is None:
@@ -200,7 +200,7 @@ def _outside(sealing: Sealing) -> _Outside | None:
     return None if _number(sealing) else msgspec.msgpack.decode(sealing.data_key[_NUMBER_BYTES:], type=_Outside)
 
 
-async def add_key(ports: Ports, vault: Vault, name: str, number: int) -> EncryptionKey:
+async def add_key(ports: ObjectPorts, vault: Vault, name: str, number: int) -> EncryptionKey:
     """Put a new key into the ring, or another version of one. If another node was faster, return what is there.
 
     Raises Rejected (TOO_LARGE), Unavailable, OutcomeUnknown.
@@ -257,7 +257,7 @@ def bare_name(key_id: str) -> str:
     return found.removeprefix("key/").removeprefix("alias/")
 
 
-def _wrapped(ports: Ports, by: bytes, key: bytes, context: str) -> bytes:
+def _wrapped(ports: ObjectPorts, by: bytes, key: bytes, context: str) -> bytes:
     salt = ports.entropy.token(SALT_BYTES)
     return salt + _cipher(by, salt).encrypt(_NONCE, key, context.encode())
 

@@ -22,7 +22,7 @@ from mys3d.policy.facts import Context, Principal, names_of
 from mys3d.policy.language import EVERYONE, Policy
 from mys3d.policy.stored import Kind, stored
 from mys3d.policy.work import Budget, Steps
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.registry import users
 from mys3d.registry.documents import POLICY
 from mys3d.registry.owners import owner_element
@@ -41,7 +41,12 @@ def policy_of(reader: Reader, bucket: Bucket) -> Policy | None:
 
 
 async def decide_now(
-    ports: Ports, caller: Principal, action: str, resource: Resource, context: Context, budget: Budget | None = None
+    ports: ObjectPorts,
+    caller: Principal,
+    action: str,
+    resource: Resource,
+    context: Context,
+    budget: Budget | None = None,
 ) -> Verdict:
     """Decide on a request by the rights that are applied here now. `budget`: of its request; None: one of its own.
 
@@ -64,7 +69,12 @@ async def decide_now(
 
 
 def decide_at_once(
-    ports: Ports, caller: Principal, action: str, resource: Resource, context: Context, budget: Budget | None = None
+    ports: ObjectPorts,
+    caller: Principal,
+    action: str,
+    resource: Resource,
+    context: Context,
+    budget: Budget | None = None,
 ) -> Verdict:
     """The same for a page that only shows what its visitor may do, and cannot wait. So its budget is small."""
     view, bucket = ports.registry.view(), resource.bucket

@@ -205,12 +205,12 @@ class Consensus:
             try:
                 return await trio.to_thread.run_sync(query, reader, limiter=self._threads)
             except RowDamaged as error:
-                raise self._distrust(error, reader) from error
+                raise self._report_corruption(error, reader) from error
 
-    def distrust(self, damage: RowDamaged) -> Unavailable:
-        return self._distrust(damage, None)
+    def report_corruption(self, damage: RowDamaged) -> Unavailable:
+        return self._report_corruption(damage, None)
 
-    def _distrust(self, damage: RowDamaged, rows: Reader | None) -> Unavailable:
+    def _report_corruption(self, damage: RowDamaged, rows: Reader | None) -> Unavailable:
         if self._store.distrust(str(damage), rows):
             return Unavailable(f"a row was damaged, and the registry is read from another disk now: {damage}")
         self._stand_down(StoreDamaged(str(damage)))

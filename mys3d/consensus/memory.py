@@ -174,9 +174,9 @@ class MemoryRegistry:
         try:
             return query(self.rows)
         except RowDamaged as error:
-            raise self.distrust(error) from error
+            raise self.report_corruption(error) from error
 
-    def distrust(self, damage: RowDamaged) -> Unavailable:
+    def report_corruption(self, damage: RowDamaged) -> Unavailable:
         self.damage = Unavailable(str(damage))
         return self.damage
 

@@ -24,7 +24,7 @@ from mys3d.objects.encrypted import Encrypted
 from mys3d.objects.write import NewObject, Pieces, commit, prepare
 from mys3d.policy.decide import Resource
 from mys3d.policy.delivery import Origin, Service, may_deliver, policy_says
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts, Ports
 from mys3d.ports.requesters import CAUSE
 from mys3d.registry import queries
 from mys3d.registry.encryption import default_of
@@ -38,7 +38,7 @@ async def each(pieces: Iterable[bytes]) -> AsyncIterator[bytes]:
         yield piece
 
 
-def target_now(ports: Ports, service: Service, origin: Origin, name: BucketName, key: str) -> Bucket:
+def target_now(ports: ObjectPorts, service: Service, origin: Origin, name: BucketName, key: str) -> Bucket:
     """The bucket to write to. Raises Rejected: NO_SUCH_BUCKET, LOCKED (its owner does not allow it)."""
     view = ports.registry.view()
     found = queries.bucket(view, name)

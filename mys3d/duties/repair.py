@@ -80,8 +80,8 @@ class MissingCopies:
         self._repairing: Final = Duty(ports, "repair", self._repair, 0.0)
         self.duties: Final = (self._reconciling, self._giving_up, self._repairing)
         ports.registry.subscribe(self._on_applied)
-        ports.registry.on_replaced(self.doubt)
-        ports.blobs.subscribe_losses(self.doubt)
+        ports.registry.on_replaced(self.request_rescan)
+        ports.blobs.subscribe_losses(self.request_rescan)
 
     @property
     def blobs_missing(self) -> int:
@@ -121,7 +121,7 @@ class MissingCopies:
         """True while a copy is queued or being fetched."""
         return blob.digest in self._known
 
-    def doubt(self) -> None:
+    def request_rescan(self) -> None:
         """Request a scan of all references: a blob may be missing, and it is not known which."""
         self.is_in_doubt = True
         self._look_again()
@@ -201,7 +201,7 @@ class MissingCopies:
         self._forget(blob.digest)
         self._has_dropped = True
         if not self.reconciling:
-            self.doubt()
+            self.request_rescan()
 
     async def _forget_given_up(self) -> None:
         """Stop counting missing blobs that nothing names any more. Else they count until the next attempt to fetch
@@ -228,7 +228,7 @@ class MissingCopies:
                 return
             layout = queries.layout(self._ports.registry.view())
         except Unavailable:  # the rows are damaged: they are rebuilt, or this life ends
-            self.doubt()
+            self.request_rescan()
             return
         if layout is None or not is_home(self._ports, layout, partition_of(blob.digest)):
             return
@@ -236,7 +236,7 @@ class MissingCopies:
             if self._overflows():  # scans are repeated anyway, and other nodes keep asking for what no one has
                 self._drop(blob)
             else:
-                self.doubt()
+                self.request_rescan()
             return
         self._known.add(blob.digest)
         delay = 0.0 if pushed_for is None else limits.repair_grace_seconds

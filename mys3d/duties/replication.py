@@ -124,7 +124,7 @@ class Replicator:
         except* (Unavailable, OutcomeUnknown, Rejected) as errors:
             log.info("replication.interrupted", bucket=due.bucket, why=str(_first(errors)))
         except* RowDamaged as errors:
-            self._ports.registry.distrust(RowDamaged(str(_first(errors))))
+            self._ports.registry.report_corruption(RowDamaged(str(_first(errors))))
         longer = max(limits.replication_tick_seconds, 2 * schedule.pause_seconds)
         schedule.pause_seconds = 0.0 if is_well else min(longer, limits.replication_pause_seconds_max)
         if not is_well:

@@ -67,7 +67,7 @@ class Service:
         try:
             return await read_here(self._ports, digest, start, stop)
         except Damaged as error:
-            self._missing.doubt()  # the length of the blob is not known here, so a scan has to name it
+            self._missing.request_rescan()  # the length of the blob is not known here, so a scan has to name it
             raise Damaged(digest, self._ports.node, str(error)) from error
 
     async def on_have(self, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:

@@ -20,7 +20,7 @@ from mys3d.errors import S3Error, Unavailable
 from mys3d.model.body import BlobRef, Body, InlineBlobs
 from mys3d.model.digest import digest_of
 from mys3d.model.names import Epoch, GcEpoch
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.registry import queries
 
 
@@ -33,7 +33,13 @@ class Known:
 
 
 async def store_range(
-    ports: Ports, budget: BufferBudget, body: Body, start: int, stop: int, wanted: frozenset[str], known: Known | None
+    ports: ObjectPorts,
+    budget: BufferBudget,
+    body: Body,
+    start: int,
+    stop: int,
+    wanted: frozenset[str],
+    known: Known | None,
 ) -> StoredBody:
     """Make a body of bytes [start, stop) of another one. Its blobs are durable, and staged if there are many.
 
@@ -64,7 +70,7 @@ async def store_range(
 class _Copying:
     """Stores ranges of blobs as new blobs. Ensures that its share of the budget is given back."""
 
-    def __init__(self, ports: Ports, budget: BufferBudget, hashes: BodyHashes | None) -> None:
+    def __init__(self, ports: ObjectPorts, budget: BufferBudget, hashes: BodyHashes | None) -> None:
         self._ports: Final = ports
         self._budget: Final = budget
         self._hashes: Final = hashes  # None: nothing has to be hashed

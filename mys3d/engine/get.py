@@ -23,7 +23,7 @@ from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch, NodeId
 from mys3d.model.uploads import Part, PartTable
-from mys3d.ports import SPENT, Bytes, Ports
+from mys3d.ports import SPENT, Bytes, ObjectPorts
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.transaction import Reader
@@ -37,7 +37,7 @@ class RegistryView(Protocol):
 
     def view(self) -> Reader: ...
 
-    def distrust(self, damage: RowDamaged) -> Unavailable: ...
+    def report_corruption(self, damage: RowDamaged) -> Unavailable: ...
 
 
 class HasRegistry(Protocol):
@@ -47,7 +47,7 @@ class HasRegistry(Protocol):
     def registry(self) -> RegistryView: ...
 
 
-def read_body(ports: Ports, body: Body, start: int, stop: int) -> AsyncIterator[Bytes]:
+def read_body(ports: ObjectPorts, body: Body, start: int, stop: int) -> AsyncIterator[Bytes]:
     """Yield bytes [start, stop) of `body` in pieces of 256 KiB, or up to 1 MiB while they are taken fast.
 
     Raises Unavailable when a blob has no reachable holder: before the first piece nothing was sent, later the
@@ -59,13 +59,13 @@ def read_body(ports: Ports, body: Body, start: int, stop: int) -> AsyncIterator[
     return _Stream(ports, cut_body(ports, body, start, stop))
 
 
-async def read_blob(ports: Ports, blob: BlobRef) -> Bytes:
+async def read_blob(ports: ObjectPorts, blob: BlobRef) -> Bytes:
     """Return one whole verified blob, from here or from another holder. Raises Unavailable."""
     local = await read_local(ports, blob, 0, blob.length)
     return local if local is not None else await fetch_blob(ports, blob)
 
 
-async def fetch_blob(ports: Ports, blob: BlobRef) -> Bytes:
+async def fetch_blob(ports: ObjectPorts, blob: BlobRef) -> Bytes:
     """Return one whole blob from another holder, verified here. Raises Unavailable when none has it."""
     return await RemoteBlob(ports, blob).read(0, blob.length)
 
@@ -135,7 +135,7 @@ def _row(
     try:
         row = query(ports.registry.view(), *args, **more)
     except RowDamaged as error:  # the head was sent long ago: this can no longer become an error response
-        raise ports.registry.distrust(error) from error
+        raise ports.registry.report_corruption(error) from error
     if row is None:
         raise Unavailable(f"body {args[0]} is gone, it was removed and reaped")
     return row
@@ -161,7 +161,7 @@ class _Pace:
 class _Stream:
     """Pieces of some ranges, in order. Not a generator, so that it may be dropped half read."""
 
-    def __init__(self, ports: Ports, cut: Iterator[list[Stretch]]) -> None:
+    def __init__(self, ports: ObjectPorts, cut: Iterator[list[Stretch]]) -> None:
         self._ports: Final = ports
         self._cut: Final = cut
         self._left: list[Stretch] = []  # last first
@@ -242,13 +242,13 @@ class _Stream:
             self._remote = None
 
 
-async def read_here(ports: Ports, digest: Digest, start: int, stop: int) -> Bytes | None:
+async def read_here(ports: ObjectPorts, digest: Digest, start: int, stop: int) -> Bytes | None:
     """As `Blobs.read`, also for a small body that is not in a volume yet."""
     carried = ports.carrier.find(digest)
     return await ports.blobs.read(digest, start, stop) if carried is None else carried[start:stop]
 
 
-async def read_local(ports: Ports, blob: BlobRef, start: int, stop: int) -> Bytes | None:
+async def read_local(ports: ObjectPorts, blob: BlobRef, start: int, stop: int) -> Bytes | None:
     """Return verified local bytes, or None. A blob that should be here and is missing is queued for repair."""
     began = perf_counter()
     try:
@@ -266,7 +266,7 @@ async def read_local(ports: Ports, blob: BlobRef, start: int, stop: int) -> Byte
 class RemoteBlob:
     """One blob read from other nodes. Remembers the failures, so that no holder is tried twice."""
 
-    def __init__(self, ports: Ports, blob: BlobRef) -> None:
+    def __init__(self, ports: ObjectPorts, blob: BlobRef) -> None:
         self._ports: Final = ports
         self._blob: Final = blob
         self._left: Final = list(holders(ports, partition_of(blob.digest)))

@@ -16,14 +16,14 @@ from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.members import Layout
 from mys3d.model.names import GcEpoch, NodeId
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.registry import queries
 
 
 class Holdings:
     """Which homes hold which blobs, durable and touched."""
 
-    def __init__(self, ports: Ports, touch: GcEpoch) -> None:
+    def __init__(self, ports: ObjectPorts, touch: GcEpoch) -> None:
         self.held: Final[set[tuple[NodeId, BlobRef]]] = set()
         self._ports: Final = ports
         self._touch: Final = touch
@@ -58,14 +58,14 @@ class Holdings:
         return answers
 
 
-async def keep_unnamed(ports: Ports, blobs: Sequence[BlobRef]) -> None:
+async def keep_unnamed(ports: ObjectPorts, blobs: Sequence[BlobRef]) -> None:
     """Touch those of `blobs` that nothing names any more, on every home that answers in time, so that a download can
     continue."""
     view = ports.registry.view()
     await _touch(ports, [blob for blob in blobs if queries.references_count(view, blob.digest) == 0])
 
 
-async def _touch(ports: Ports, blobs: Sequence[BlobRef]) -> None:
+async def _touch(ports: ObjectPorts, blobs: Sequence[BlobRef]) -> None:
     """Touch `blobs` at the present epoch, on every home that has them and answers in time."""
     view = ports.registry.view()
     layout = queries.layout(view)
@@ -74,7 +74,7 @@ async def _touch(ports: Ports, blobs: Sequence[BlobRef]) -> None:
             await Holdings(ports, queries.gc_epoch(view)).ask(layout, blobs)
 
 
-async def keep_touched(ports: Ports, due: Callable[[GcEpoch], Sequence[BlobRef]]) -> None:
+async def keep_touched(ports: ObjectPorts, due: Callable[[GcEpoch], Sequence[BlobRef]]) -> None:
     """Touch the blobs that are `due` in the present epoch, until cancelled or the registry cannot be read here."""
     with suppress(Unavailable):
         while True:
@@ -82,10 +82,10 @@ async def keep_touched(ports: Ports, due: Callable[[GcEpoch], Sequence[BlobRef]]
             await _touch(ports, due(queries.gc_epoch(ports.registry.view())))
 
 
-def period_seconds(ports: Ports) -> float:
+def period_seconds(ports: ObjectPorts) -> float:
     return queries.settings(ports.registry.view()).gc_period_ms / 1000
 
 
-def look_seconds(ports: Ports) -> float:
+def look_seconds(ports: ObjectPorts) -> float:
     """How long to wait between two checks of the epoch, so that none is missed."""
     return min(period_seconds(ports) / limits.gc_looks_per_period, limits.gc_look_seconds_max)

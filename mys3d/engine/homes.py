@@ -13,11 +13,11 @@ from mys3d.errors import Unavailable, WritesPaused
 from mys3d.model.members import Layout, Member
 from mys3d.model.names import NodeId, Partition
 from mys3d.placement import write_quorum
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts, Ports
 from mys3d.registry import queries, single_machine
 
 
-def present_layout(ports: Ports) -> Layout:
+def present_layout(ports: ObjectPorts) -> Layout:
     """The layout as applied here. Raises Unavailable before the cluster has one."""
     layout = queries.layout(ports.registry.view())
     if layout is None:
@@ -25,7 +25,7 @@ def present_layout(ports: Ports) -> Layout:
     return layout
 
 
-def refuse_without_quorum(ports: Ports) -> None:
+def refuse_without_quorum(ports: ObjectPorts) -> None:
     """Raise Unavailable when no blob can become durable now: fewer nodes than a write needs are within reach.
 
     Called before a body is read, so that no client sends gigabytes in vain. The final decision is made by each push.
@@ -45,14 +45,14 @@ def refuse_without_quorum(ports: Ports) -> None:
     raise Unavailable(f"{len(up)} of the {needed} nodes that a write needs are within reach of this one")
 
 
-def remaining_machine(ports: Ports, homes: Sequence[NodeId]) -> NodeId | None:
+def remaining_machine(ports: ObjectPorts, homes: Sequence[NodeId]) -> NodeId | None:
     """The one of two homes that is within reach, if the other one is not and the settings let it write alone."""
     pair = single_machine.pair(ports.registry.view())
     up = _within_reach(ports, pair)
     return up[0] if len(up) == 1 and set(pair) == set(homes) else None
 
 
-def single_writer(ports: Ports, homes: Sequence[NodeId]) -> NodeId | None:
+def single_writer(ports: ObjectPorts, homes: Sequence[NodeId]) -> NodeId | None:
     """The home whose copy alone acknowledges a write now: the remaining machine, once the registry names it.
 
     Ask this after the layout was read whose epoch the commit will name. Then the commit is counted, or refused.
@@ -61,11 +61,11 @@ def single_writer(ports: Ports, homes: Sequence[NodeId]) -> NodeId | None:
     return remaining if remaining is not None and remaining == queries.single_writer(ports.registry.view()) else None
 
 
-def _within_reach(ports: Ports, nodes: Iterable[NodeId]) -> list[NodeId]:
+def _within_reach(ports: ObjectPorts, nodes: Iterable[NodeId]) -> list[NodeId]:
     return [node for node in nodes if node == ports.node or ports.peers.reachable(node)]
 
 
-def quorum_of(ports: Ports, homes: Sequence[NodeId]) -> int:
+def quorum_of(ports: ObjectPorts, homes: Sequence[NodeId]) -> int:
     """How many durable copies acknowledge a write to these homes, as the cluster's settings have it."""
     return write_quorum(len(homes), queries.settings(ports.registry.view()).write_quorum)
 
@@ -77,7 +77,7 @@ def others(members: tuple[Member, ...], homes: tuple[NodeId, ...], partition: Pa
     return tuple(rest[turn:] + rest[:turn])
 
 
-def holders(ports: Ports, partition: Partition) -> tuple[NodeId, ...]:
+def holders(ports: ObjectPorts, partition: Partition) -> tuple[NodeId, ...]:
     """Every other node that may hold a blob of `partition`, most likely first: slow homes after the others, known
     unreachable nodes last."""
     layout = present_layout(ports)
@@ -92,17 +92,17 @@ def holders(ports: Ports, partition: Partition) -> tuple[NodeId, ...]:
     return tuple(sorted(order, key=lambda node: not ports.peers.reachable(node)))
 
 
-def _is_slow(ports: Ports, node: NodeId) -> bool:
+def _is_slow(ports: ObjectPorts, node: NodeId) -> bool:
     speed = ports.pace.bytes_per_second(node, trio.current_time())
     return speed is not None and speed * limits.fetch_piece_seconds < limits.blob_bytes_max
 
 
-def is_home(ports: Ports, layout: Layout, partition: Partition) -> bool:
+def is_home(ports: ObjectPorts, layout: Layout, partition: Partition) -> bool:
     """True when this node should hold the blobs of `partition`, now or after the running transition."""
     return ports.node in layout.readable(partition)
 
 
-def is_witness(ports: Ports) -> bool:
+def is_witness(ports: ObjectPorts) -> bool:
     own = queries.member(ports.registry.view(), ports.node)
     return own is not None and own.is_witness
 
@@ -112,7 +112,7 @@ def is_in_charge(ports: Ports) -> bool:
     return ports.registry.status().is_leader and not is_witness(ports)
 
 
-def disks_min(ports: Ports) -> int:
+def disks_min(ports: ObjectPorts) -> int:
     """On how many of its disks this node keeps a pushed blob at least: on two while its copy may be the only one."""
     pair = single_machine.pair(ports.registry.view())
     if ports.node not in pair:

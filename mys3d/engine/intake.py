@@ -25,7 +25,7 @@ from mys3d.errors import S3Error, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.members import Layout
 from mys3d.model.names import Epoch, GcEpoch
-from mys3d.ports import Buffer, Ports
+from mys3d.ports import Buffer, ObjectPorts
 from mys3d.registry import queries
 
 
@@ -99,7 +99,7 @@ class DurableBlobs(msgspec.Struct, frozen=True):
 class Intake:
     """Cuts a source into blobs. Ensures that every reserved byte is given back once."""
 
-    def __init__(self, ports: Ports, budget: BufferBudget, source: Source, hashes: BodyHashes) -> None:
+    def __init__(self, ports: ObjectPorts, budget: BufferBudget, source: Source, hashes: BodyHashes) -> None:
         self.is_complete = False
         self.size = 0  # bytes of the body that were read for blobs
         self.stored_size = 0  # bytes of all blobs: encryption adds some

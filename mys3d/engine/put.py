@@ -21,7 +21,7 @@ from mys3d.engine.staging import Staging, abandon, name_blobs
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.body import InlineBlobs, SimpleBody
 from mys3d.model.names import Epoch, GcEpoch
-from mys3d.ports import SPENT, Ports
+from mys3d.ports import SPENT, ObjectPorts
 from mys3d.registry.commands import Command
 from mys3d.registry.outcomes import Applied
 
@@ -41,7 +41,7 @@ class StoredBody(msgspec.Struct, frozen=True):
 Check = Callable[[], Awaitable[None]]  # raises S3Error or Unavailable to keep a stored body from being committed
 
 
-async def store_body(ports: Ports, budget: BufferBudget, source: Source, hashes: BodyHashes) -> StoredBody:
+async def store_body(ports: ObjectPorts, budget: BufferBudget, source: Source, hashes: BodyHashes) -> StoredBody:
     """Read `source` to its end and make its blobs durable; stage them if there are many. Raises S3Error, Unavailable.
 
     Memory holds the names of one extent and the blobs being pushed, however long the body is.
@@ -73,7 +73,7 @@ async def store_body(ports: Ports, budget: BufferBudget, source: Source, hashes:
 
 
 async def commit_body(
-    ports: Ports, stored: StoredBody, finish: Callable[[StoredBody], Command], check: Check | None = None
+    ports: ObjectPorts, stored: StoredBody, finish: Callable[[StoredBody], Command], check: Check | None = None
 ) -> Applied:
     """Propose the command that names a body. A staged body that was certainly not committed is dropped.
 

@@ -25,7 +25,7 @@ from mys3d.model.digest import Digest, partition_of
 from mys3d.model.members import Layout
 from mys3d.model.names import Epoch, GcEpoch, NodeId
 from mys3d.placement import write_quorum
-from mys3d.ports import Buffer, Ports
+from mys3d.ports import Buffer, GatewayPorts, ObjectPorts, Ports
 from mys3d.registry import queries
 
 _PERCENTILE_FACTOR: Final = 4
@@ -33,11 +33,11 @@ LATE: Final = Counter("mys3d_late_copies_total", "Copies that a write did not wa
 
 
 async def replicate(
-    ports: Ports, layout: Layout, digest: Digest, data: Sequence[Buffer], touch: GcEpoch
+    ports: ObjectPorts, layout: Layout, digest: Digest, data: Sequence[Buffer], touch: GcEpoch
 ) -> tuple[NodeId, ...]:
     """Push a verified blob to all its homes and return who holds it. Raises Unavailable below the write quorum."""
     homes = layout.homes(partition_of(digest))
-    if ports.copier is not None:
+    if isinstance(ports, GatewayPorts):
         return await ports.copier.copy(homes, digest, data, touch)
     return await copy_to(ports, homes, digest, data, touch)
 
@@ -215,7 +215,7 @@ class _Pushes:
         return others(members, self._homes, partition_of(self._blob[0]))
 
 
-async def reaffirm(ports: Ports, blobs: Sequence[BlobRef]) -> tuple[Epoch, GcEpoch]:
+async def reaffirm(ports: ObjectPorts, blobs: Sequence[BlobRef]) -> tuple[Epoch, GcEpoch]:
     """Make `blobs` durable under the current epochs, sending only the bytes that are missing. Raises Unavailable."""
     await ports.registry.barrier()
     layout = present_layout(ports)
@@ -228,14 +228,14 @@ async def reaffirm(ports: Ports, blobs: Sequence[BlobRef]) -> tuple[Epoch, GcEpo
     return layout.epoch, touch
 
 
-def _has_quorum(ports: Ports, layout: Layout, holdings: Holdings, blob: BlobRef) -> bool:
+def _has_quorum(ports: ObjectPorts, layout: Layout, holdings: Holdings, blob: BlobRef) -> bool:
     homes = layout.homes(partition_of(blob.digest))
     holders = [node for node in homes if (node, blob) in holdings.held]
     return len(holders) >= quorum_of(ports, homes) or single_writer(ports, homes) in holders
 
 
 async def _push_again(
-    ports: Ports, layout: Layout, lacking: Sequence[BlobRef], kept: Sequence[BlobRef], touch: GcEpoch
+    ports: ObjectPorts, layout: Layout, lacking: Sequence[BlobRef], kept: Sequence[BlobRef], touch: GcEpoch
 ) -> None:
     """Push one blob after the other. That may take several epochs, in which `kept` must not be collected."""
     failure: Unavailable | None = None

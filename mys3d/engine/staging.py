@@ -16,7 +16,7 @@ from mys3d.engine.replicate import reaffirm
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.body import SimpleBody, StagedBody
 from mys3d.model.names import BodyId, Instant
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.registry.commands import AbandonBody, Command, StageExtent
 from mys3d.registry.outcomes import Applied, BodyStaged
 
@@ -26,7 +26,7 @@ OLD_EPOCHS: Final = (Reason.LAYOUT_EPOCH_OLD, Reason.GC_EPOCH_OLD)
 class Staging:
     """One body being staged. Ensures that its extents are in order."""
 
-    def __init__(self, ports: Ports) -> None:
+    def __init__(self, ports: ObjectPorts) -> None:
         self.blobs_count = 0
         self._ports: Final = ports
         self._body: BodyId | None = None  # None: nothing was staged yet
@@ -54,7 +54,7 @@ class Staging:
         return StageExtent(self._body, self._sequence, named.blobs, named.layout_epoch, named.gc_epoch, expires_at)
 
 
-async def name_blobs(ports: Ports, named: DurableBlobs, command: Callable[[DurableBlobs], Command]) -> Applied:
+async def name_blobs(ports: ObjectPorts, named: DurableBlobs, command: Callable[[DurableBlobs], Command]) -> Applied:
     """Propose a command that names new blobs, and renew epochs that became too old.
 
     Raises Rejected, Unavailable, OutcomeUnknown.
@@ -70,7 +70,7 @@ async def name_blobs(ports: Ports, named: DurableBlobs, command: Callable[[Durab
     raise Unavailable(f"the layout or the garbage epoch changed {count} times during one commit")
 
 
-async def abandon(ports: Ports, body: SimpleBody | None) -> None:
+async def abandon(ports: ObjectPorts, body: SimpleBody | None) -> None:
     """Drop a staged body early. If that fails, the leader does it when the body expires."""
     if isinstance(body, StagedBody):
         with trio.move_on_after(limits.abandon_seconds), suppress(Rejected, Unavailable, OutcomeUnknown):

@@ -16,11 +16,11 @@ from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.digest import Digest
 from mys3d.model.members import Member, MemberState
 from mys3d.model.names import GcEpoch
-from mys3d.ports import DiskUsage, Ports
+from mys3d.ports import DiskUsage, ObjectPorts
 from mys3d.registry import queries
 
 
-async def verdict(ports: Ports, blob: BlobRef, why: Unavailable) -> Rejected | Unavailable:
+async def verdict(ports: ObjectPorts, blob: BlobRef, why: Unavailable) -> Rejected | Unavailable:
     """The error for a client when no node has the bytes: retryable only if a retry may succeed."""
     is_named = queries.references_count(ports.registry.view(), blob.digest) > 0  # else its object was removed meanwhile
     if not is_named or ports.blobs.holds(blob.digest):  # held: it could not be read just now
@@ -54,7 +54,7 @@ class Survey:
         self.is_complete &= not is_checking and len(unfound) < limits.unfound_listed_max
 
 
-async def survey_members(ports: Ports, unfound: Sequence[Unfound] = (), *, is_checking: bool = False) -> Survey:
+async def survey_members(ports: ObjectPorts, unfound: Sequence[Unfound] = (), *, is_checking: bool = False) -> Survey:
     """Ask every member but a witness, at once. `unfound` and `is_checking` are what this node would answer itself."""
     survey = Survey()
 
@@ -78,7 +78,7 @@ async def survey_members(ports: Ports, unfound: Sequence[Unfound] = (), *, is_ch
     return survey
 
 
-async def is_held_here(ports: Ports, blob: BlobRef, touch: GcEpoch) -> bool:
+async def is_held_here(ports: ObjectPorts, blob: BlobRef, touch: GcEpoch) -> bool:
     """As `Blobs.have`. Raises Unavailable for a copy that cannot be read now: after a "no" it may count as lost."""
     is_held = await ports.blobs.have(blob.digest, touch)
     if not is_held and ports.blobs.holds(blob.digest):
@@ -86,7 +86,7 @@ async def is_held_here(ports: Ports, blob: BlobRef, touch: GcEpoch) -> bool:
     return is_held
 
 
-async def held_by_no_one(ports: Ports, survey: Survey, blobs: Sequence[BlobRef]) -> set[Digest]:
+async def held_by_no_one(ports: ObjectPorts, survey: Survey, blobs: Sequence[BlobRef]) -> set[Digest]:
     """Those of `blobs` that no member holds. A member that does not answer counts as away."""
     lost = {blob.digest for blob in blobs}
     touch = queries.gc_epoch(ports.registry.view())

@@ -191,6 +191,7 @@ class Node:
         self.access_logs, self.own_budget = AccessLogs(), BufferBudget()  # of objects that the store writes itself
         self.recent = Recent(clock, config.slow_request_ms)
         self.listeners = Listeners()
+        self.listeners.follow(ports.registry)
         self.collector = Collector(ports, self.missing)
         self.reclaimer = Reclaimer(ports, self.collector, self._busy_seconds)
         self.duties = self._background()
@@ -408,7 +409,8 @@ class Node:
     def _gateways(self, services: Services) -> Pool | None:
         if self.config.gateways == 0 or not machine.IS_SUPPORTED:
             return None
-        self.pool = Pool(self.config, Parts(services, self.audit, self.recent, self.blobs.locate), self.store)
+        parts = Parts(self.ports, services, self.audit, self.recent, self.blobs.locate)
+        self.pool = Pool(self.config, parts, self.store)
         return self.pool
 
     def _busy_seconds(self) -> float:

@@ -14,7 +14,7 @@ from mys3d.auth.vault import Vault
 from mys3d.config import Address, NodeConfig
 from mys3d.engine.budget import BufferBudget
 from mys3d.model.cors import ConsolePlace
-from mys3d.ports import Clock, Ports
+from mys3d.ports import Clock, ObjectPorts
 from mys3d.s3 import cors
 from mys3d.web.fetching import fetch, fetch_from_kubernetes
 
@@ -45,7 +45,7 @@ def issuers_of(config: NodeConfig, clock: Clock) -> Issuers:
     return Issuers(clock, fetch, {} if api is None else {api.issuer: partial(fetch_from_kubernetes, api)})
 
 
-def services_of(config: S3Settings, ports: Ports, budget: BufferBudget, vault: Vault) -> Services:
+def services_of(config: S3Settings, ports: ObjectPorts, budget: BufferBudget, vault: Vault) -> Services:
     """What the S3 operations of this node may use, and the settings that they obey."""
     return Services(
         ports,

@@ -19,7 +19,7 @@ from mys3d.model.objects import Checksum, Version
 from mys3d.objects.codec import PLAIN, Codec
 from mys3d.objects.read import OpenObject, open_object
 from mys3d.objects.write import NewObject, NewPart, Pieces, Prepared, commit, prepare
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.registry import queries
 from mys3d.registry.commands import CopyObject, RenameObject
 from mys3d.registry.outcomes import Applied
@@ -44,7 +44,7 @@ class Copy:
 
 
 async def copy_object(
-    ports: Ports,
+    ports: ObjectPorts,
     budget: BufferBudget,
     source: Place,
     describe: Callable[[Version], Awaitable[Copy]],
@@ -100,7 +100,7 @@ async def prepare_range(
 
 
 async def rename_object(
-    ports: Ports,
+    ports: ObjectPorts,
     source: Place,
     target: Place,
     accept: Callable[[Version, Version | None], Awaitable[None]],

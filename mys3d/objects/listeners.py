@@ -50,7 +50,6 @@ class Listeners:
 
     def __init__(self) -> None:
         self._by_bucket: Final[dict[BucketId | None, list[Listener]]] = {}
-        self._is_subscribed = False
         self._is_closed = False
 
     def has_room(self, account: str) -> bool:
@@ -58,12 +57,12 @@ class Listeners:
         accounts = [each.account for each in self._all()]
         return len(accounts) < limits.listeners_max and 2 * accounts.count(account) < limits.listeners_max
 
+    def follow(self, registry: Registry) -> None:
+        registry.subscribe(self._on_applied)
+        registry.on_replaced(self._end_all)
+
     @contextmanager
-    def feeding(self, registry: Registry, listener: Listener) -> Iterator[None]:
-        if not self._is_subscribed:
-            self._is_subscribed = True
-            registry.subscribe(self._on_applied)
-            registry.on_replaced(self._end_all)
+    def feeding(self, listener: Listener) -> Iterator[None]:
         listener.is_ended = self._is_closed
         others = self._by_bucket.setdefault(listener.bucket, [])
         others.append(listener)

@@ -14,7 +14,7 @@ from mys3d.model.objects import Checksum, Replica
 from mys3d.model.uploads import Part, Upload, runs_of
 from mys3d.objects.copy import Place
 from mys3d.objects.write import NewObject
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.registry import queries
 from mys3d.registry.commands import CompleteUpload, CreateUpload, Precondition
 from mys3d.registry.outcomes import UploadBegun, VersionPut
@@ -46,7 +46,7 @@ Decide = Callable[[Seen], Completion | Completed]
 
 
 async def begin(
-    ports: Ports, new: NewObject, token: bytes, owner: UserId, algorithm: str, is_composite: bool
+    ports: ObjectPorts, new: NewObject, token: bytes, owner: UserId, algorithm: str, is_composite: bool
 ) -> UploadId:
     """Raises Rejected, Unavailable, OutcomeUnknown."""
     fields = token, owner, new.content, algorithm, is_composite, new.acl, new.lock, new.codec.sealing
@@ -55,7 +55,9 @@ async def begin(
     return begun.upload
 
 
-async def complete(ports: Ports, place: Place, upload: UploadId, numbers: Sequence[int], decide: Decide) -> VersionPut:
+async def complete(
+    ports: ObjectPorts, place: Place, upload: UploadId, numbers: Sequence[int], decide: Decide
+) -> VersionPut:
     """Complete an upload as `decide` says. It raises when that is impossible, or returns the earlier answer.
 
     It sees the parts of these ascending `numbers` at least.

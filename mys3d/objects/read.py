@@ -15,13 +15,13 @@ from mys3d.engine.hashing import BodyHashes
 from mys3d.model.body import InlineBlobs, PartsBody
 from mys3d.model.objects import Version
 from mys3d.objects.codec import PLAIN, Codec, ReadStored, part_table
-from mys3d.ports import Bytes, Ports
+from mys3d.ports import Bytes, ObjectPorts
 
 
 class OpenObject(msgspec.Struct, frozen=True, gc=False):
     """A version and its codec. Reads raise as `engine.get.read_body` does, and Damaged if bytes do not decode."""
 
-    ports: Ports
+    ports: ObjectPorts
     version: Version
     codec: Codec
 
@@ -47,7 +47,7 @@ class OpenObject(msgspec.Struct, frozen=True, gc=False):
         return hashes.wanted()[name]
 
 
-def open_object(ports: Ports, version: Version, key: Codec = PLAIN) -> OpenObject:
+def open_object(ports: ObjectPorts, version: Version, key: Codec = PLAIN) -> OpenObject:
     """`key`: the codec with the object's key, if it has one."""
     return OpenObject(ports, version, key.of(version))
 

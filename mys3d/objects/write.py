@@ -27,7 +27,7 @@ from mys3d.model.locks import Lock
 from mys3d.model.names import ObjectKey, UploadId
 from mys3d.model.objects import Checksum, Content, Replica
 from mys3d.objects.codec import PLAIN, Codec
-from mys3d.ports import Bytes, Ports
+from mys3d.ports import Bytes, ObjectPorts
 from mys3d.registry import queries
 from mys3d.registry.commands import Precondition, PutObject, PutPart
 from mys3d.registry.outcomes import Applied
@@ -97,7 +97,7 @@ class Pieces:
 
 
 async def prepare(
-    ports: Ports,
+    ports: ObjectPorts,
     budget: BufferBudget,
     target: NewObject | NewPart,
     source: Source,
@@ -122,7 +122,7 @@ async def prepare(
     return Prepared(target, StoredBody(body, size, hashes.md5(), hashes.wanted(), *epochs, size), data)
 
 
-async def commit(ports: Ports, prepared: Prepared, check: Check | None = None) -> Applied:
+async def commit(ports: ObjectPorts, prepared: Prepared, check: Check | None = None) -> Applied:
     """Make it visible, unless `check` raises. Raises S3Error, Rejected, Unavailable, OutcomeUnknown."""
     stored, data = prepared.stored, prepared.data
     if data:

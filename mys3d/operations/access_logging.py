@@ -174,18 +174,18 @@ _SIMPLE: Final[xml.Node] = {"SimplePrefix": None}
 
 def watch(services: Services, request: Request, event: Event, response: Response) -> None:
     """Have a request logged when its answer was sent, if its bucket wants that. Never raises."""
-    if event.place is None and (not event.bucket or event.code in ("", "NoSuchBucket")):
+    if event.bucket_row is None and (not event.bucket or event.code in ("", "NoSuchBucket")):
         return
     try:  # a request that was refused before its bucket was looked up is logged too
         view = services.ports.registry.view()
-        bucket = event.place or queries.bucket(view, BucketName(event.bucket))
+        bucket = event.bucket_row or queries.bucket(view, BucketName(event.bucket))
         target = None if bucket is None or LOGGING.kind not in bucket.heeded else LOGGING.of(view, bucket.id)
         if bucket is not None and target is not None:
             response.on_sent = _noting(services, view, request, event, bucket, target)
     except Unavailable:  # there are no rows to ask: the answer says so
         return
     except RowDamaged as error:
-        services.ports.registry.distrust(error)
+        services.ports.registry.report_corruption(error)
 
 
 def _noting(

@@ -46,7 +46,7 @@ class HttpExchange(Exchange[Response]):
     def refuse(self, error: Exception) -> Response:
         services, event = self.services, self.event
         if isinstance(error, RowDamaged):
-            error = services.ports.registry.distrust(error)
+            error = services.ports.registry.report_corruption(error)
         refusal = self.translate(error)
         event.code, event.message = refusal.code, refusal.message or event.message
         if isinstance(error, S3Error):
@@ -75,7 +75,7 @@ class HttpExchange(Exchange[Response]):
         answer.operation = event.operation
         event.status, event.headers = answer.status, answer.headers
         services.ports.audit.note(event)
-        if event.place is None or event.place.heeded:
+        if event.bucket_row is None or event.bucket_row.heeded:
             access_logging.watch(services, request, event, answer)
 
 

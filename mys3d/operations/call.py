@@ -202,7 +202,7 @@ def bucket_known(call: Call, name: str) -> Bucket:
     if call.expected_owner is not None and owner_element(view, found.owner)["ID"] != call.expected_owner:
         raise S3Error("AccessDenied")
     if found.name == call.event.bucket:  # and not the source of a copy
-        call.event.place = found
+        call.event.bucket_row = found
     if found.heeded and found.charges_requesters:
         _check_payer(call, found)
     return found

@@ -144,7 +144,7 @@ def answered(services: Services, request: Request, origin: str) -> list[tuple[by
     except (S3Error, Unavailable):  # the target is none, or there are no rows to ask: the answer says so
         return []
     except RowDamaged as error:
-        services.ports.registry.distrust(error)
+        services.ports.registry.report_corruption(error)
         return []
     return cors.answered(rules, origin, request.header(_METHOD) or request.method)
 

@@ -76,7 +76,7 @@ def _response(call: Call, request: ListenNotification, bucket: Bucket | None) ->
 async def _stream(call: Call, listener: Listener, bucket: Bucket | None, ping_seconds: int) -> AsyncIterator[bytes]:
     registry, waiting = call.services.ports.registry, listener.waiting
     generation = call.services.vault.generation
-    with call.services.listeners.feeding(registry, listener):
+    with call.services.listeners.feeding(listener):
         yield _PING  # with it the head is sent, and the client knows that it misses nothing from now on
         ping_at = trio.current_time() + ping_seconds
         while waiting or not listener.is_ended:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from mys3d import limits
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import NULL_VERSION, BucketId, ObjectKey, UploadId
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.registry import buckets, parts, queries
 from mys3d.registry.quotas import refusal_of_growth
 from mys3d.registry.transaction import Reader
@@ -19,7 +19,7 @@ def is_large(length: int | None) -> bool:
     return length is None or length >= limits.quota_early_bytes_min
 
 
-async def check_object(ports: Ports, bucket: BucketId, key: ObjectKey, length: int | None) -> None:
+async def check_object(ports: ObjectPorts, bucket: BucketId, key: ObjectKey, length: int | None) -> None:
     """Raises Rejected QUOTA_EXCEEDED, Unavailable."""
 
     def freed(reader: Reader) -> int | None:
@@ -30,7 +30,7 @@ async def check_object(ports: Ports, bucket: BucketId, key: ObjectKey, length: i
     await _check(ports, bucket, length, freed)
 
 
-async def check_part(ports: Ports, bucket: BucketId, upload: UploadId, number: int, length: int | None) -> None:
+async def check_part(ports: ObjectPorts, bucket: BucketId, upload: UploadId, number: int, length: int | None) -> None:
     """Raises Rejected QUOTA_EXCEEDED, Unavailable."""
 
     def freed(reader: Reader) -> int:
@@ -40,7 +40,9 @@ async def check_part(ports: Ports, bucket: BucketId, upload: UploadId, number: i
     await _check(ports, bucket, length, freed)
 
 
-async def _check(ports: Ports, bucket: BucketId, length: int | None, freed: Callable[[Reader], int | None]) -> None:
+async def _check(
+    ports: ObjectPorts, bucket: BucketId, length: int | None, freed: Callable[[Reader], int | None]
+) -> None:
     """`freed`: the bytes that the write replaces; None: it adds an object.
 
     LIMIT: a body of unknown length is taken for one byte here, so it is read to its end unless the quota is used up.

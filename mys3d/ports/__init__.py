@@ -2,6 +2,7 @@
 drivers.
 
 Law: code above this page sees only these Protocols; `node.py` alone decides which driver implements each.
+`ObjectPorts` is the subset that requests on the S3 port may use, because gateways serve them too.
 Every method that waits has a deadline from `limits/` and fails with one of the five error kinds.
 """
 
@@ -67,7 +68,7 @@ class AppliedEntry(msgspec.Struct, frozen=True):
     changes: Sequence[Happened] = ()  # of objects
 
 
-class Registry(Protocol):
+class ObjectRegistry(Protocol):
     """The replicated metadata, as this node sees it."""
 
     async def propose(self, command: Command) -> Applied:
@@ -84,7 +85,7 @@ class Registry(Protocol):
     def view(self) -> Reader:
         """Return the rows as applied now, for point reads on the loop. Valid until the next await.
 
-        Code that turns an exception into a response passes a RowDamaged to `distrust`.
+        Code that turns an exception into a response passes a RowDamaged to `report_corruption`.
         """
         ...
 
@@ -95,11 +96,13 @@ class Registry(Protocol):
         """
         ...
 
-    def distrust(self, damage: RowDamaged) -> Unavailable:
+    def report_corruption(self, damage: RowDamaged) -> Unavailable:
         """A row read from a view does not decode: this node stands down and rebuilds its rows. Returns what the
         caller raises instead."""
         ...
 
+
+class Registry(ObjectRegistry, Protocol):
     async def prove(self) -> None:
         """Read all rows of this node again from its disk, past every cache.
 
@@ -153,22 +156,9 @@ class Verification:
     damaged: tuple[BlobRef, ...]  # quarantined: not held any more
 
 
-class Blobs(Protocol):
+class ObjectBlobs(Protocol):
     """The blobs of this node. A directory that is offline holds nothing: its remaining blobs can be read, but do not
     count."""
-
-    async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:
-        """Make the blob durable (fdatasynced) before returning; `data` is its pieces in order, already verified to
-        be `digest` by the caller, whose bytes no one changes afterwards: a put that is cancelled may go on being
-        written. A blob that is held and was verified is not written again. Raises Unavailable (disk full, directory
-        offline).
-
-        It is kept on `Disks.copies_count` disks, or on `disks_min` if that is more; on all, if fewer are in service."""
-        ...
-
-    async def put_many(self, blobs: Sequence[tuple[Digest, bytes]], touch: GcEpoch) -> None:
-        """As `put` for each of up to `limits.commit_blobs_max` small blobs. If it raises, some may be held."""
-        ...
 
     async def read(self, digest: Digest, start: int, stop: int) -> Bytes | None:
         """Return verified bytes [start, stop) of a blob, cut to its length, or None when it is not held. What is more
@@ -182,6 +172,25 @@ class Blobs(Protocol):
     async def have(self, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
         """True when the blob is held, durable and verified within the last 24 h (it is verified now when it was not),
         on as many disks as after a `put`: lacking copies are made now. A held blob is touched at `touch`."""
+        ...
+
+    def holds(self, digest: Digest) -> bool: ...
+
+    def usage(self) -> DiskUsage: ...
+
+
+class Blobs(ObjectBlobs, Protocol):
+    async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:
+        """Make the blob durable (fdatasynced) before returning; `data` is its pieces in order, already verified to
+        be `digest` by the caller, whose bytes no one changes afterwards: a put that is cancelled may go on being
+        written. A blob that is held and was verified is not written again. Raises Unavailable (disk full, directory
+        offline).
+
+        It is kept on `Disks.copies_count` disks, or on `disks_min` if that is more; on all, if fewer are in service."""
+        ...
+
+    async def put_many(self, blobs: Sequence[tuple[Digest, bytes]], touch: GcEpoch) -> None:
+        """As `put` for each of up to `limits.commit_blobs_max` small blobs. If it raises, some may be held."""
         ...
 
     def forget(self, digest: Digest, touch_max: GcEpoch) -> bool:
@@ -219,8 +228,6 @@ class Blobs(Protocol):
         went offline. It must not raise, block or await."""
         ...
 
-    def holds(self, digest: Digest) -> bool: ...
-
     async def missing(self, blobs: Sequence[BlobRef]) -> list[BlobRef]:
         """Those of `blobs` that are not held; for long lists in digest order, compared off the loop."""
         ...
@@ -230,23 +237,12 @@ class Blobs(Protocol):
         record is left. May be called in any thread."""
         ...
 
-    def usage(self) -> DiskUsage: ...
 
-
-class Peers(Protocol):
+class ObjectPeers(Protocol):
     """The other nodes. Every call raises Unavailable when the node cannot be reached, or misses its deadline. The time
     that a call spends on a slow link does not count, for as long as the link makes progress."""
 
     def reachable(self, node: NodeId) -> bool: ...
-
-    async def push(self, node: NodeId, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
-        """Return once the blob is durable on `node`. If this is cancelled, a blob that has begun to leave still
-        arrives, and one that waits for the link is not sent."""
-        ...
-
-    def incoming(self) -> frozenset[Digest]:
-        """The blobs whose push to this node has begun to arrive, and is not stored yet. A hint only."""
-        ...
 
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> Bytes | None:
         """Return bytes [start, stop) of a blob as `node` read and verified them; None: it does not hold the blob.
@@ -258,6 +254,17 @@ class Peers(Protocol):
         ...
 
     async def status(self, node: NodeId) -> NodeStatus: ...
+
+
+class Peers(ObjectPeers, Protocol):
+    async def push(self, node: NodeId, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
+        """Return once the blob is durable on `node`. If this is cancelled, a blob that has begun to leave still
+        arrives, and one that waits for the link is not sent."""
+        ...
+
+    def incoming(self) -> frozenset[Digest]:
+        """The blobs whose push to this node has begun to arrive, and is not stored yet. A hint only."""
+        ...
 
     async def scrub(self, node: NodeId, action: ScrubAction) -> ScrubReport:
         """Start, pause or query the scrub of `node`; returns its state."""
@@ -404,7 +411,7 @@ class NoRepairs:
         return
 
 
-class Carrier(Protocol):
+class ObjectCarrier(Protocol):
     """Small bodies that travel in the log. Every method raises Unavailable."""
 
     def bytes_max(self) -> int:
@@ -415,6 +422,8 @@ class Carrier(Protocol):
         """The verified bytes of a body that is applied here and may not be in a volume yet."""
         ...
 
+
+class Carrier(ObjectCarrier, Protocol):
     async def store(self) -> None:
         """Write all such bodies to volumes now."""
         ...
@@ -462,7 +471,7 @@ class Event(msgspec.Struct):
     keys: Sequence[tuple[str, str, str]] = ()  # of DeleteObjects: key, version, error code
     fields: dict[str, object] = {}  # of a call of the admin API, without secrets
     claimed_key: str = ""  # the access key of a request that no caller could be found for
-    place: Bucket | None = None  # the row of its bucket; None: it was not looked up, or is not there
+    bucket_row: Bucket | None = None  # None: it was not looked up, or is not there
     is_charged: bool = False  # the bucket is Requester Pays, and the caller agreed
     budget: Budget = msgspec.field(default_factory=Budget)  # of all its access decisions
     is_read: bool = False  # its call declares that it changes nothing, whatever its method
@@ -483,13 +492,15 @@ class Spent(msgspec.Struct):
 SPENT: Final[ContextVar[Spent]] = ContextVar("spent", default=Spent())  # noqa: B039 # it is meant to be shared
 
 
-class Audit(Protocol):
+class ObjectAudit(Protocol):
     """The audit log of this node."""
 
     def note(self, event: Event) -> None:
         """Keep an event, if events like it are kept. Never waits, never raises."""
         ...
 
+
+class Audit(ObjectAudit, Protocol):
     async def find(self, question: Question) -> Answer:
         """Answer from the files, what was noted before included. Raises Unavailable."""
         ...
@@ -518,7 +529,7 @@ class NoHttp:
 
 @dataclass(frozen=True, slots=True)
 class Ports:
-    """Everything the engine may use, in one frozen record."""
+    """Everything that the code of a node may use, in one frozen record."""
 
     node: NodeId
     registry: Registry
@@ -540,5 +551,25 @@ class Ports:
     http: Http = field(default_factory=NoHttp)
     publisher: Callable[[], Publisher] = _no_publisher  # makes one for a message broker
     backups: Backups = field(default_factory=NoBackups)
-    copier: Copier | None = None  # None: this process makes copies itself
     key_server: KeyServer | None = None  # None: the key ring wraps data keys
+
+
+@dataclass(frozen=True, slots=True)
+class GatewayPorts:
+    """The ports of a gateway, which has neither disks nor peers of its own."""
+
+    node: NodeId
+    registry: ObjectRegistry
+    blobs: ObjectBlobs
+    peers: ObjectPeers
+    clock: Clock
+    entropy: Entropy
+    repairs: Repairs
+    carrier: ObjectCarrier
+    audit: ObjectAudit
+    key_server: KeyServer | None
+    copier: Copier
+    pace: Pace = field(default_factory=Pace)
+
+
+ObjectPorts = Ports | GatewayPorts

@@ -19,7 +19,7 @@ T = TypeVar("T")
 
 
 class RowDamaged(Exception):
-    """A row of this node is not what was written. Its other rows are not trusted from then on: `Registry.distrust`."""
+    """A row of this node is not what was written. Pass it to `Registry.report_corruption`: no row is trusted then."""
 
 
 _encode: Final = msgspec.msgpack.Encoder().encode

@@ -282,7 +282,7 @@ async def test_the_plan_of_a_maintenance_says_when_requests_will_fail(make_grid,
 async def test_a_node_may_not_stop_while_the_others_check_their_copies(make_grid: MakeGrid) -> None:
     grid = await voting(make_grid, 3)
     for node in grid.nodes[1:]:
-        node.missing.doubt()
+        node.missing.request_rescan()
     assert (await asked(grid)).reasons == ("other nodes lack copies, which may be on it",)
 
 

@@ -113,7 +113,7 @@ async def test_copies_on_their_way_to_a_new_home_are_not_missed(make_grid: MakeG
     assert (grid[1].missing.blobs_missing, grid[1].missing.blobs_coming) == (1, 1)
     told = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
     assert (told.health, told.copies.missing_blobs) == ("healthy", 0)
-    grid[1].missing.doubt()
+    grid[1].missing.request_rescan()
     told = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
     assert told.health == "degraded"
 

@@ -191,7 +191,7 @@ async def test_a_full_queue_drops_the_events_of_who_filled_it(audit: AuditLog, m
     [
         Event("flood", "DELETE", "::1", "DeleteObject", BOB, "b", "k", 204),
         Event("flood", "PUT", "::1", "PutObject", BOB, "b", "k", 503),
-        Event("flood", "PUT", "::1", "PutObject", ANONYMOUS, "b", "k", 200, place=bucket_of(ANN.user)),
+        Event("flood", "PUT", "::1", "PutObject", ANONYMOUS, "b", "k", 200, bucket_row=bucket_of(ANN.user)),
         Event("flood", "DELETE", "::1", "DeleteObject", replace(ANN, member="umember"), "b", "k", 204),
         Event("flood", "DELETE", "::1", "DeleteObject", replace(ANN, access_key=AccessKey("ANN2")), "b", "k", 204),
         Event("flood", "PUT", "::1", "PutObject", ANN, "b", "k", 200),

@@ -286,7 +286,7 @@ async def test_a_node_that_reads_a_row_which_does_not_decode_stands_down(builder
                 with pytest.raises(StoreDamaged, match="row x"):
                     await alone.scan(misread)
             else:
-                assert isinstance(alone.distrust(RowDamaged("row x")), StoreDamaged)
+                assert isinstance(alone.report_corruption(RowDamaged("row x")), StoreDamaged)
             with pytest.raises(StoreDamaged):
                 await alone.barrier()
             await trio.sleep(30)

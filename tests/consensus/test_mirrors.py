@@ -84,7 +84,7 @@ async def test_a_row_that_does_not_decode_in_one_mirror_is_read_from_the_next_on
         with pytest.raises(Unavailable, match="another disk") as raised:
             await node.scan(queries.applied)
         assert not isinstance(raised.value, StoreDamaged)
-        assert not isinstance(node.distrust(RowDamaged("the same row")), StoreDamaged)
+        assert not isinstance(node.report_corruption(RowDamaged("the same row")), StoreDamaged)
         await node.propose(bucket("third"))
     assert disks.listed == (disks.c,)
 

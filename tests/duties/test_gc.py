@@ -178,7 +178,7 @@ async def test_a_full_node_collects_although_it_reconciles_and_its_partitions_mo
     collector = await collector_of(grid)
     await grid[0].ports.registry.propose(UpdateMember(node_id(1), state=MemberState.ACTIVE))
     await grid[0].ports.registry.propose(BeginLayout(2, (node_id(0), node_id(1)), ((0, 1),) * 1024))
-    grid[0].missing.doubt()
+    grid[0].missing.request_rescan()
     grid[0].blobs.refusal = "full"
     await pass_epochs(grid, collector, 1)
     assert grid.holders(garbage) == {0}

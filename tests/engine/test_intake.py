@@ -162,7 +162,9 @@ async def test_a_body_of_known_length_is_cut_and_hashed_as_any_other(
             await intake.push(blob)
             if intake.is_complete:
                 break
-        made.append((intake.take_named().blobs, intake.size, intake._hashes.md5(), intake._hashes.wanted(), budget.free_bytes))
+        made.append(
+            (intake.take_named().blobs, intake.size, intake._hashes.md5(), intake._hashes.wanted(), budget.free_bytes)
+        )
     assert made[0] == made[1]
     assert b"".join([await grid[0].blobs.read(ref.digest, 0, ref.length) for ref in made[0][0]]) == body
 

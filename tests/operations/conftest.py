@@ -209,7 +209,9 @@ async def open_store(nursery: trio.Nursery, clock: FakeClock | None = None) -> C
         user, access_key = UserId(name[0] * 64), AccessKey(name.upper())
         await registry.propose(CreateUser(user, name, ""))
         await registry.propose(CreateKey(access_key, vault.seal(access_key, SECRET, ports.entropy.token(12)), user))
-    return Client(Services(ports, BufferBudget(), vault, "us-east-1", "host", Issuers(ports.clock, _no_page)), blobs)
+    services = Services(ports, BufferBudget(), vault, "us-east-1", "host", Issuers(ports.clock, _no_page))
+    services.listeners.follow(registry)
+    return Client(services, blobs)
 
 
 @pytest.fixture

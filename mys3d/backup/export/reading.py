@@ -146,7 +146,7 @@ class _Registry:
     def view(self) -> Reader:
         return self.rows
 
-    def distrust(self, damage: RowDamaged) -> Unavailable:
+    def report_corruption(self, damage: RowDamaged) -> Unavailable:
         return Unavailable(str(damage))
 
 

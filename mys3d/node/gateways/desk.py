@@ -27,7 +27,7 @@ from mys3d.node.gateways.calls import Client, GatewaySide, Load, Lookups, NodeSi
 from mys3d.node.gateways.feed import Feed
 from mys3d.node.gateways.line import Bulk, Line
 from mys3d.policy.delivery import Origin
-from mys3d.ports import DiskUsage, NodeStatus, WrappingKey
+from mys3d.ports import DiskUsage, NodeStatus, Ports, WrappingKey
 from mys3d.ports.requesters import CAUSE
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command
@@ -42,6 +42,7 @@ Relay = Callable[[socket, Client], Awaitable[bool | None]]
 class Parts:
     """Of the node."""
 
+    ports: Ports
     services: Services
     audit: AuditLog
     recent: Recent
@@ -57,7 +58,7 @@ class Desk(NodeSide, Lookups):
         self.is_ready = False  # it has reported
         self.silent_ticks = 0
         self._parts: Final = parts
-        self._ports: Final = parts.services.ports
+        self._ports: Final = parts.ports
         self._relay: Final = relay
         self._wanted: dict[bytes, bool] = {}  # rows for the next frame, as `barrier` takes them
         self._in_flight = 0.0
@@ -126,8 +127,8 @@ class Desk(NodeSide, Lookups):
         data = await read_here(self._ports, digest, start, stop)
         return None if data is None else Bulk([data])
 
-    async def have(self, digest: Digest, touch: GcEpoch) -> bool:
-        return await self._ports.blobs.have(digest, touch)
+    async def have(self, digest: Digest, touch: GcEpoch, disks_min: int) -> bool:
+        return await self._ports.blobs.have(digest, touch, disks_min)
 
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> Bulk | None:
         data = await self._ports.peers.fetch(node, digest, start, stop)
@@ -154,8 +155,8 @@ class Desk(NodeSide, Lookups):
     def want(self, blob: BlobRef) -> None:
         self._ports.repairs.want(blob)
 
-    def distrust(self, why: str) -> None:
-        self._ports.registry.distrust(RowDamaged(why))
+    def report_corruption(self, why: str) -> None:
+        self._ports.registry.report_corruption(RowDamaged(why))
 
     def audit(self, owner: Owner, lines: list[bytes]) -> None:
         self._parts.audit.add(owner, lines)

@@ -66,7 +66,7 @@ class Pool:
         self.is_attentive = False
         self._config: Final = config
         self._parts: Final = parts
-        self._ports: Final = parts.services.ports
+        self._ports: Final = parts.ports
         self._store: Final = store
         self._routes: Final = Routes(config.domains, config.websites, Proxies(config.proxies))
         self._machine: Final = machine.Machine()

@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import partial
 from ipaddress import ip_network
 from pathlib import Path
-from typing import Final, cast
+from typing import Final
 
 import msgspec
 import trio
@@ -32,7 +32,7 @@ from mys3d.node.logs import set_up_logging
 from mys3d.node.services import services_of
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.operations.dispatch import dispatch
-from mys3d.ports import Blobs, Peers, Ports, Registry
+from mys3d.ports import GatewayPorts
 from mys3d.web import in_flight
 from mys3d.web.certificate import Certificate, checked_certificate
 from mys3d.web.deadlines import Deadlines
@@ -64,17 +64,17 @@ class Gateway(GatewaySide):
             lambda state, key: lookups.call_now(Lookups.row, state, key),
             lambda state, start, stop, reverse: lookups.call_now(Lookups.page, state, start, stop, reverse),
         )
-        clock, registry = MachineClock(), cast(Registry, remote.RemoteRegistry(line, self._rows, setup.node))
+        clock, registry = MachineClock(), remote.RemoteRegistry(line, self._rows, setup.node)
         self._blobs: Final = remote.RemoteBlobs(line, lookups)
         self._carrier: Final = remote.RemoteCarrier()
         self._peers: Final = remote.RemotePeers(line)
         self._audit: Final = ForwardedAudit(registry, clock, lambda who, texts: line.tell(NodeSide.audit, who, texts))
         self._recent: Final = remote.RemoteRecent(line, clock)
-        ports = Ports(
+        ports = GatewayPorts(
             setup.node,
             registry,
-            cast(Blobs, self._blobs),
-            cast(Peers, self._peers),
+            self._blobs,
+            self._peers,
             clock,
             MachineEntropy(),
             repairs=self._blobs,

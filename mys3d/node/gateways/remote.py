@@ -1,11 +1,11 @@
-"""The ports of a gateway: as much of each as `routes.OPERATIONS` use.        Floor: composition root.
+"""The ports of a gateway: the parts of `ports.GatewayPorts`.        Floor: composition root.
 
 Called by: process.
 Law: the node orders, writes, copies and judges damage. A gateway only reads volume files, verified; whatever goes wrong
 with that, the node reads instead.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from time import perf_counter
 from typing import Final
 
@@ -20,7 +20,7 @@ from mys3d.model.names import BucketName, GcEpoch, Instant, LogIndex, NodeId
 from mys3d.node.gateways.calls import Lookups, NodeSide
 from mys3d.node.gateways.line import Answer, Bulk, Line
 from mys3d.policy.delivery import Origin
-from mys3d.ports import SPENT, Buffer, Bytes, Clock, DiskUsage, NoCarrier, NodeStatus, WrappingKey
+from mys3d.ports import SPENT, Buffer, Bytes, Clock, DiskUsage, NodeStatus, T, WrappingKey
 from mys3d.ports.requesters import requester_of
 from mys3d.registry import keys, queries
 from mys3d.registry.codec import RowDamaged
@@ -72,8 +72,10 @@ class RemoteRegistry:
     async def propose(self, command: Command) -> Applied:
         spent, began = SPENT.get(), perf_counter()
         event, row = spent.event, b""
-        if event is not None and event.place is not None and event.place.heeded:  # the response may say when it expires
-            row = keys.live(event.place.id, event.key)
+        if (
+            event is not None and event.bucket_row is not None and event.bucket_row.heeded
+        ):  # the response may say when it expires
+            row = keys.live(event.bucket_row.id, event.key)
         answer = self._line.call(NodeSide.propose, command, row, requester_of(self._rows, command, self._node))
         self._count_request()
         try:
@@ -81,8 +83,15 @@ class RemoteRegistry:
         finally:
             spent.registry += perf_counter() - began
 
-    def distrust(self, damage: RowDamaged) -> Unavailable:
-        self._line.tell(NodeSide.distrust, str(damage))
+    async def scan(self, query: Callable[[Reader], T]) -> T:
+        """Runs on the loop, where the rows are one state between two awaits. So it suits only short scans."""
+        try:
+            return query(self._rows)
+        except RowDamaged as error:
+            raise self.report_corruption(error) from error
+
+    def report_corruption(self, damage: RowDamaged) -> Unavailable:
+        self._line.tell(NodeSide.report_corruption, str(damage))
         return Unavailable(str(damage))
 
 
@@ -113,8 +122,8 @@ class RemoteBlobs:
         found = await self._line.call(NodeSide.read, digest, start, stop)
         return None if found is None else found.data
 
-    async def have(self, digest: Digest, touch: GcEpoch) -> bool:
-        return await self._line.call(NodeSide.have, digest, touch)
+    async def have(self, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
+        return await self._line.call(NodeSide.have, digest, touch, disks_min)
 
     def holds(self, digest: Digest) -> bool:
         return self._lookups.call_now(Lookups.holds, digest)
@@ -131,13 +140,14 @@ class RemoteBlobs:
         self._line.tell(NodeSide.want, blob)
 
 
-class RemoteCarrier(NoCarrier):
-    """Finds nothing: a body that is not in a volume yet has no location, so the node reads it."""
-
+class RemoteCarrier:
     allowed_bytes = 0
 
     def bytes_max(self) -> int:
         return self.allowed_bytes
+
+    def find(self, digest: Digest) -> bytes | None:
+        return None  # a body that is not in a volume yet has no location, so the node reads it
 
 
 class RemotePeers:

@@ -59,7 +59,7 @@ class Visitor:
 
     @property
     def ports(self) -> Ports:
-        return self.parts.services.ports
+        return self.parts.calls.ports
 
     @property
     def name(self) -> str:

@@ -11,9 +11,12 @@ import trio
 from botocore.exceptions import ClientError
 
 from mys3d import limits
+from mys3d.errors import Reason
 from mys3d.ports import HttpAnswer, HttpRequest
+from mys3d.s3.errors import code_of
 from tests.auth.test_transit import MemoryVault
-from tests.node.gateways.running import Running, running
+from tests.node.gateways.running import KEYS, Running, running
+from tests.operations.test_replicas import header as replica_header
 from tests.system.conftest import eventually
 
 
@@ -39,6 +42,15 @@ def test_parts_old_versions_and_delete_markers_are_found(plain: Running) -> None
         s3.get_object(**place)
     assert missing.value.response["ResponseMetadata"]["HTTPHeaders"]["x-amz-delete-marker"] == "true"
     assert s3.get_object(**place, VersionId=old)["Body"].read() == b"old"
+
+
+def test_a_replica_that_is_sent_twice_is_refused_as_known(plain: Running) -> None:
+    s3, bucket = plain.client(*KEYS), plain.bucket()
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    s3.meta.events.register("before-call.s3.PutObject", lambda params, **_: params["headers"].update(replica_header()))
+    s3.put_object(Bucket=bucket, Key="k", Body=b"x")
+    with pytest.raises(ClientError, match=code_of(Reason.REPLICA_EXISTS)):
+        s3.put_object(Bucket=bucket, Key="k", Body=b"x")
 
 
 def test_damaged_bytes_are_not_served_and_the_node_learns_of_them(plain: Running) -> None:
