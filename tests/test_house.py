@@ -14,6 +14,7 @@ PACKAGE = ROOT / "mys3d"
 LINES_MAX = 600
 FUNCTION_LINES_MAX = 60
 STORING = ("PutObject", "PutPart", "CopyObject", "RenameObject", "CreateUpload", "CompleteUpload")
+DELETING = ("DeleteObject", "DeleteObjects")
 
 
 @dataclass
@@ -24,7 +25,7 @@ class Source:
     lines: int
     functions: dict[str, int]  # name and place -> lines
     plate: str
-    stores: set[str]  # the commands that store an object, among those that it builds
+    stores: set[str]  # the commands that store or delete an object, among those that it builds
     has_code: bool  # False: it only declares, as imports, constants and classes without methods do
 
     def __str__(self) -> str:
@@ -40,7 +41,7 @@ def statements(node: ast.AST) -> Iterator[ast.AST]:
 
 
 def stores_of(text: str) -> set[str]:
-    return {name for name in STORING if f"{name}(" in text and re.search(rf"(?<!class )\b{name}\(", text)}
+    return {name for name in STORING + DELETING if f"{name}(" in text and re.search(rf"(?<!class )\b{name}\(", text)}
 
 
 def read(path: Path) -> Source:
@@ -81,7 +82,7 @@ def test_every_module_has_its_door_plate() -> None:
     assert bare == [], "the docstring of a module names its floor"
 
 
-def test_only_the_object_layer_builds_commands_that_store_an_object() -> None:
+def test_only_the_object_layer_builds_commands_that_store_or_delete_an_object() -> None:
     outside = [module for module in modules() if module.path.parent != PACKAGE / "objects"]
     assert {str(module): module.stores for module in outside if module.stores} == {}
 

@@ -6,12 +6,11 @@ the console (`caller`) also needs the S3 permissions for the same work, or gets 
 """
 
 import base64
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from functools import partial
 from typing import Final, TypeVar
 
 import msgspec
-import trio
 from blake3 import blake3
 
 from mys3d import limits
@@ -21,17 +20,16 @@ from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
 from mys3d.duties.trends import Trend
 from mys3d.duties.usage import Usage
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket, BucketConfiguration
 from mys3d.model.names import NULL_VERSION, BucketName, LogIndex, UserId, parse_bucket_name
+from mys3d.objects.bulk_delete import Progress, Result, delete_page, resume
 from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
 from mys3d.registry import contents, counters, queries
-from mys3d.registry.commands import AbortUpload, Command, CreateBucket, DeleteBucket, DeleteObjects
+from mys3d.registry.commands import CreateBucket, DeleteBucket
 from mys3d.registry.contents import Place, Tally
-from mys3d.registry.outcomes import Applied, VersionsRemoved
-from mys3d.registry.removals import batches, rows_of
 from mys3d.registry.transaction import Reader
 
 _CHECK_BYTES: Final = 8
@@ -144,17 +142,7 @@ class _Counting(msgspec.Struct, array_like=True):
     tally: Tally
 
 
-class _Emptying(msgspec.Struct, array_like=True):
-    """How far a bucket is emptied. It is passed through all its rows until a round finds nothing to remove."""
-
-    until: LogIndex
-    left_count: int
-    after: bytes = b""
-    removed_count: int = 0  # in this round
-    kept_count: int = 0  # in this round
-
-
-State = TypeVar("State", _Counting, _Emptying)
+State = TypeVar("State", _Counting, Progress)
 
 
 async def count_contents(ports: Ports, request: calls.CountContents, caller: Author | None = None) -> Contents:
@@ -187,7 +175,7 @@ async def count_contents(ports: Ports, request: calls.CountContents, caller: Aut
         found.uploads_count,
         found.bytes_count,
         after="" if is_done else _sealed(state, bucket, request.prefix),
-        confirm=_sealed(_Emptying(state.until, left), bucket, request.prefix) if is_done else "",
+        confirm=_sealed(Progress(state.until, left), bucket, request.prefix) if is_done else "",
         trash_days=bucket.trash_days,
     )
 
@@ -197,22 +185,19 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
     was deleted is deleted, and the same call goes on."""
     if request.with_bucket and request.prefix:
         raise Rejected(Reason.INVALID_COMMAND, "a bucket is deleted with all that it holds: leave the prefix out")
-    until_seconds = ports.clock.monotonic() + limits.contents_call_seconds
     await ports.registry.barrier()
     bucket = bucket_of(ports.registry.view(), request.bucket)
-    state = _opened(request.confirm, _Emptying, bucket, request.prefix)
+    state = _opened(request.confirm, Progress, bucket, request.prefix)
     whole = [Need("s3:DeleteBucket", Resource(bucket))] if request.with_bucket else []
     await authors.check(ports, caller, [needs.to_list(bucket, request.prefix), *whole])
-    removed_count, why = 0, ""
-    while True:
-        count, refusal = await _remove_page(ports, bucket, request.prefix, state, caller)
-        removed_count, why = removed_count + count, refusal or why
-        is_done = not state.after and state.removed_count == 0
-        if not state.after and not is_done:  # what was replaced meanwhile may lie where this round has been
-            state.removed_count = state.kept_count = 0
-        if is_done or ports.clock.monotonic() >= until_seconds:
-            break
-    if not is_done:
+
+    async def delete(page: contents.Page) -> Result:
+        await authors.check(ports, caller, _needs_to_remove(ports, bucket, page))
+        return await delete_page(ports, bucket, page)
+
+    removed_count = await resume(ports, bucket, request.prefix, state, delete, repeats=True)
+    why, state.why = state.why, ""  # each answer names the refusals of its own call
+    if not state.is_done:
         return Emptied(removed_count, state.left_count, _sealed(state, bucket, request.prefix), why)
     is_deleted = False
     if request.with_bucket:
@@ -226,36 +211,6 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
     return Emptied(removed_count, state.kept_count, "", why, is_deleted)
 
 
-async def _remove_page(
-    ports: Ports, bucket: Bucket, prefix: str, state: _Emptying, caller: Author | None
-) -> tuple[int, str]:
-    """Remove what the next rows say. Returns how much was there, and why something stays."""
-    place = Place(bucket.id, prefix, state.until)
-    step = partial(contents.removable, place=place, after=state.after, limit=limits.removed_rows_max)
-    page = await ports.registry.scan(step)
-    await authors.check(ports, caller, _needs_to_remove(ports, bucket, page))
-    rows_counts = await ports.registry.scan(partial(rows_of, bucket=bucket, removals=page.removals))
-    commands: list[Command] = [
-        DeleteObjects(bucket.id, tuple(each.key for each in batch), tuple(each.wanted for each in batch))
-        for batch in batches(page.removals, rows_counts, bucket.versioning)
-    ]
-    commands += [AbortUpload(bucket.id, upload.key, upload.id) for upload in page.uploads]
-    removed_count, why = 0, ""
-    for outcome in await _propose_all(ports, commands):
-        if outcome is None:  # an upload that was just completed or aborted
-            continue
-        removed = outcome.detail.removed if isinstance(outcome.detail, VersionsRemoved) else ()
-        removed_count += sum(each.existed and each.reason is None for each in removed) if removed else 1
-        for each in removed:
-            if each.reason not in (None, Reason.PRECONDITION_FAILED):  # that one: it was replaced a moment ago
-                state.kept_count += 1
-                why = f"{each.key}: {each.reason}"
-    state.after = page.after
-    state.removed_count += removed_count
-    state.left_count = max(0, state.left_count - removed_count)
-    return removed_count, why
-
-
 def _needs_to_remove(ports: Ports, bucket: Bucket, page: contents.Page) -> Iterator[Need]:
     for each in page.removals:
         version = queries.version(ports.registry.view(), bucket.id, each.key, each.wanted.version or NULL_VERSION)
@@ -263,34 +218,7 @@ def _needs_to_remove(ports: Ports, bucket: Bucket, page: contents.Page) -> Itera
     yield from (Need("s3:AbortMultipartUpload", Resource(bucket, upload.key)) for upload in page.uploads)
 
 
-async def _propose_all(ports: Ports, commands: Sequence[Command]) -> list[Applied | None]:
-    """Propose some at a time, so that they share syncs of the log. None: there is no such upload any more. Raises what
-    the first failure raised."""
-    places = trio.CapacityLimiter(limits.removals_together_max)
-    found: list[Applied | None] = []
-    failures: list[Rejected | Unavailable | OutcomeUnknown] = []
-
-    async def propose(command: Command) -> None:
-        async with places:
-            if failures:
-                return
-            try:
-                found.append(await ports.registry.propose(command))
-            except (Rejected, Unavailable, OutcomeUnknown) as error:
-                if isinstance(error, Rejected) and error.reason is Reason.NO_SUCH_UPLOAD:
-                    found.append(None)
-                else:
-                    failures.append(error)
-
-    async with trio.open_nursery() as nursery:
-        for command in commands:
-            nursery.start_soon(propose, command)
-    if failures:
-        raise failures[0]
-    return found
-
-
-def _sealed(state: _Counting | _Emptying, bucket: Bucket, prefix: str) -> str:
+def _sealed(state: _Counting | Progress, bucket: Bucket, prefix: str) -> str:
     """As text that is good for this bucket and prefix alone."""
     data = msgspec.msgpack.encode(state)
     return base64.urlsafe_b64encode(_check(data, bucket, prefix) + data).decode()

@@ -25,10 +25,11 @@ from mys3d.model.digest import Digest
 from mys3d.model.members import Member
 from mys3d.model.names import NULL_VERSION, BucketId, BucketName, Instant, NodeId, ObjectKey, VersionId
 from mys3d.model.scrub import ScrubReport
+from mys3d.objects.bulk_delete import delete_one
 from mys3d.ports import Ports
 from mys3d.registry import invariants, queries, trash
 from mys3d.registry.cluster import not_returned
-from mys3d.registry.commands import DeleteObject, GiveUpVersion, Precondition, PurgeObjects
+from mys3d.registry.commands import GiveUpVersion, Precondition, PurgeObjects, Wanted
 from mys3d.registry.naming import Naming, namings
 from mys3d.registry.replication import REPLICATION
 from mys3d.registry.transaction import Reader
@@ -190,7 +191,7 @@ async def _remove(ports: Ports, lost: LostObject) -> bool:
         if REPLICATION.kind in bucket.heeded:
             await ports.registry.propose(GiveUpVersion(bucket.id, ObjectKey(lost.key), VersionId(lost.version)))
         else:  # older software knows this command too
-            await ports.registry.propose(DeleteObject(bucket.id, ObjectKey(lost.key), version, same))
+            await delete_one(ports, bucket, ObjectKey(lost.key), Wanted(version, same))
     except Rejected:
         return False
     await _purge(ports, bucket.id, lost)  # in the trash it would still name its blobs

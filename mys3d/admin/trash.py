@@ -10,7 +10,6 @@ from heapq import nlargest
 from itertools import islice
 
 import msgspec
-import trio
 
 from mys3d import limits
 from mys3d.admin import calls
@@ -18,10 +17,11 @@ from mys3d.admin.contents import bucket_of
 from mys3d.admin.usage import Used, used_by
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketName, Instant, ObjectKey, UserId, VersionId, parse_bucket_name
+from mys3d.objects.proposals import propose_all
 from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
 from mys3d.registry import deleted_buckets, queries, trash, undo
@@ -199,25 +199,12 @@ async def _check_undo(ports: Ports, caller: Author | None, bucket: Bucket, entry
 
 async def _propose_undos(ports: Ports, commands: list[UndoObject]) -> dict[Item, str]:
     """Returns why some were refused. Raises Unavailable, OutcomeUnknown."""
-    refused: dict[Item, str] = {}
-    failures: list[Unavailable | OutcomeUnknown] = []
-    left = iter(commands)
-
-    async def propose() -> None:
-        while not failures and (command := next(left, None)) is not None:
-            try:
-                await ports.registry.propose(command)
-            except Rejected as refusal:
-                refused[command.item] = refusal.detail or f"{command.item.key}: {refusal.reason}"
-            except (Unavailable, OutcomeUnknown) as error:
-                failures.append(error)
-
-    async with trio.open_nursery() as nursery:
-        for _ in range(min(len(commands), limits.undos_together_max)):
-            nursery.start_soon(propose)
-    if failures:
-        raise failures[0]
-    return refused
+    outcomes = await propose_all(ports, commands, limits.undos_together_max)
+    return {
+        command.item: outcome.detail or f"{command.item.key}: {outcome.reason}"
+        for command, outcome in zip(commands, outcomes, strict=True)
+        if isinstance(outcome, Rejected)
+    }
 
 
 async def undo_bucket(ports: Ports, request: calls.UndoBucket, caller: Author | None = None) -> Used:

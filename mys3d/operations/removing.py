@@ -1,16 +1,14 @@
 """Objects: remove, one or many.        Floor: operations. Called by: dispatch.
 
 Law: each key of DeleteObjects is decided and answered separately; a key without "Deleted" in the response may still
-exist. Conditions are decided inside apply, each for its own key. A command stays within its bytes, its keys and its
-rows, whatever the request lists; the order is that of the request. All keys are decided before the first is removed,
-so a request that exhausts its budget removes nothing. The event of a request names a key before its removal is
-proposed, so a client that hangs up removes none that the audit log does not name.
+exist. Conditions are decided inside apply, each for its own key, in the order of the request. All keys are decided
+before the first is removed, so a request that exhausts its budget removes nothing. The event of a request names a key
+before its removal is proposed, so a client that hangs up removes none that the audit log does not name.
 Source: S3 API, DeleteObject, DeleteObjects.
 """
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
 from typing import Annotated, Final
 
 import msgspec
@@ -19,25 +17,17 @@ from mys3d import limits
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import Instant
+from mys3d.objects.bulk_delete import delete_batch, delete_one, split
 from mys3d.operations.answers import XML_TYPE, header
-from mys3d.operations.call import (
-    TAGS_KEPT,
-    Call,
-    asks,
-    bucket_for_write,
-    is_decided_by_key,
-    propose_for,
-    tags_kept,
-)
+from mys3d.operations.call import TAGS_KEPT, Call, asks, bucket_for_write, is_decided_by_key, tags_kept, writing_to
 from mys3d.operations.locking import check_bypass
 from mys3d.operations.objects import object_key
 from mys3d.operations.storing import precondition_of
 from mys3d.policy.decide import Resource
 from mys3d.policy.work import Exhausted
-from mys3d.registry import commands
 from mys3d.registry.commands import Precondition, Wanted
-from mys3d.registry.outcomes import VersionRemoved, VersionsRemoved
-from mys3d.registry.removals import UNCONDITIONAL, Removal, batches, rows_of
+from mys3d.registry.contents import Removal
+from mys3d.registry.outcomes import VersionRemoved
 from mys3d.s3 import dates, errors, version_ids, xml
 from mys3d.s3.message import Response
 from mys3d.s3.schema import Element
@@ -70,10 +60,9 @@ async def delete_object(call: Call, request: DeleteObject) -> Response:
     )
     bucket = await bucket_for_write(call if version is None else call.acting(_OF_VERSIONS), request.bucket)
     await check_bypass(call, bucket, bypasses=request.bypasses)
-    command = commands.DeleteObject(bucket.id, key, version, precondition, request.bypasses)
-    applied = await propose_for(call, bucket, command)
-    assert isinstance(applied.detail, VersionRemoved)
-    return Response(204, _headers_of(applied.detail))
+    with writing_to(call, bucket):
+        removed = await delete_one(call.services.ports, bucket, key, Wanted(version, precondition, request.bypasses))
+    return Response(204, _headers_of(removed))
 
 
 _OF_VERSIONS: Final = "s3:DeleteObjectVersion"
@@ -166,9 +155,8 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
         except S3Error as error:
             refused.append(_error_row(each.key, each.version_id, error))
             keys.append((each.key, each.version_id or "", error.code))
-    rows_counts = await call.services.ports.registry.scan(partial(rows_of, bucket=bucket, removals=wanted))
     removed: list[str] = []
-    for batch in batches(wanted, rows_counts, bucket.versioning):
+    for batch in await split(call.services.ports, bucket, wanted):
         for removal, found in zip(batch, await _remove_noted(call, bucket, batch, keys), strict=True):
             if isinstance(found, VersionRemoved) and found.reason is None:
                 removed.append(_removed_row(found))
@@ -224,9 +212,9 @@ _UNKNOWN: Final = "ServiceUnavailable"  # the code of a key that may have been r
 
 async def _remove(call: Call, bucket: Bucket, batch: Sequence[Removal]) -> Sequence[VersionRemoved | S3Error]:
     """Remove some keys by one command; return the result for each. The other batches of the request continue."""
-    command = commands.DeleteObjects(bucket.id, tuple(each.key for each in batch), _wanted(batch))
     try:
-        applied = await propose_for(call, bucket, command)
+        with writing_to(call, bucket):
+            return await delete_batch(call.services.ports, bucket, batch)
     except Unavailable:
         return [S3Error("SlowDown")] * len(batch)
     except OutcomeUnknown:
@@ -235,14 +223,6 @@ async def _remove(call: Call, bucket: Bucket, batch: Sequence[Removal]) -> Seque
         if refusal.reason is not Reason.TOO_LARGE:  # versions are kept since a moment ago: fewer keys fit a command
             raise
         return [S3Error("SlowDown")] * len(batch)
-    assert isinstance(applied.detail, VersionsRemoved)
-    return applied.detail.removed
-
-
-def _wanted(batch: Sequence[Removal]) -> tuple[Wanted, ...]:
-    """The versions and conditions for a command; empty when no key has any."""
-    wanted = tuple(each.wanted for each in batch)
-    return wanted if any(each != UNCONDITIONAL for each in wanted) else ()
 
 
 def _removed_row(removed: VersionRemoved) -> str:

@@ -17,16 +17,17 @@ from mys3d.model.locks import Lock
 from mys3d.model.names import NULL_VERSION, ObjectKey
 from mys3d.model.objects import Version
 from mys3d.model.replication import Replication
+from mys3d.objects.bulk_delete import delete_one
 from mys3d.operations.answers import XML_TYPE, header
 from mys3d.operations.authoring import author_of, check_author
-from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for, tags_kept
+from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for, tags_kept, writing_to
 from mys3d.operations.locking import with_lock
 from mys3d.operations.objects import object_key
 from mys3d.operations.replicas import check_fields, refuse_known
 from mys3d.operations.storing import STORAGE_CLASSES
 from mys3d.operations.tagging import with_tags
 from mys3d.policy.decide import Resource
-from mys3d.registry.commands import DeleteObject, EditReplica, MarkReplica, SetReplication
+from mys3d.registry.commands import EditReplica, MarkReplica, SetReplication, Wanted
 from mys3d.registry.outcomes import VersionRemoved
 from mys3d.registry.replicas import TIME_STOP, find
 from mys3d.registry.replication import REPLICATION, usable_targets
@@ -111,7 +112,7 @@ async def change_replica(call: Call, request: ChangeReplica) -> Response:
     await registry.barrier()
     found = await registry.scan(lambda rows: find(rows, bucket, key, change.replica.origin, hint))
     if found is not None:
-        await propose_for(call, bucket, await _allowed_command(call, bucket, key, change, found))
+        await _change(call, bucket, key, change, found)
     return Response(200)
 
 
@@ -125,22 +126,23 @@ async def _mark(call: Call, bucket: Bucket, key: ObjectKey, change: ReplicaChang
     return Response(200, [header("x-amz-version-id", version_ids.text_of(made.marker))])
 
 
-async def _allowed_command(
-    call: Call, bucket: Bucket, key: ObjectKey, change: ReplicaChange, found: Version
-) -> DeleteObject | EditReplica:
-    """Raises S3Error AccessDenied, InvalidTag, InvalidRequest."""
+async def _change(call: Call, bucket: Bucket, key: ObjectKey, change: ReplicaChange, found: Version) -> None:
+    """Delete or edit a replica. Raises S3Error AccessDenied, InvalidTag, InvalidRequest."""
     place, edits = Resource(bucket, key, tags=found.content.tags), change.replica.edits
     bypasses = await call.acting("s3:BypassGovernanceRetention").may(place)
     if change.what == "delete":
         await call.acting("s3:ReplicateDelete").check(place)
         await call.acting("s3:DeleteObjectVersion").check(place)
-        return DeleteObject(bucket.id, key, NULL_VERSION if found.is_null else found.id, bypasses=bypasses)
+        wanted = Wanted(NULL_VERSION if found.is_null else found.id, bypasses=bypasses)
+        with writing_to(call, bucket):
+            await delete_one(call.services.ports, bucket, key, wanted)
+        return
     if not 0 <= change.lock.until < TIME_STOP:
         raise S3Error("InvalidRequest", "The end of the retention is not a date.")
     kept = tags.checked(change.tags, limits.object_tags_max)
     command = EditReplica(bucket.id, key, found.id, edits, kept, change.lock, bypasses)
     await _check_edit(call, place, command, found)
-    return command
+    await propose_for(call, bucket, command)
 
 
 async def _check_edit(call: Call, place: Resource, edit: EditReplica, found: Version) -> None:

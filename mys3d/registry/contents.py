@@ -1,4 +1,4 @@
-"""What a bucket holds below a prefix: counted, and listed for removal.        Floor: registry (pure). Called by: admin.
+"""What a bucket holds below a prefix: counted, and listed for removal.        Floor: registry (pure).
 
 Law: only what was there at one log index counts; what came later is neither counted nor removed. Versions go before
 the marker or version that hides them, so nothing that was deleted or replaced is visible again on the way.
@@ -16,8 +16,10 @@ from mys3d.model.objects import Sealing
 from mys3d.registry import keys
 from mys3d.registry.codec import decoder
 from mys3d.registry.objects import Precondition, Wanted
-from mys3d.registry.removals import Removal
 from mys3d.registry.transaction import Reader
+from mys3d.registry.uploads import decode_upload
+
+UNCONDITIONAL: Final = Wanted()  # the visible version, on no condition
 
 
 class Tally(msgspec.Struct, array_like=True):
@@ -80,11 +82,19 @@ def count(reader: Reader, place: Place, after: bytes, limit: int, tally: Tally) 
     return last or keys.UPLOADS
 
 
+class Removal(NamedTuple):
+    """One key to delete, or one version of it."""
+
+    key: ObjectKey
+    wanted: Wanted = UNCONDITIONAL
+
+
 class Upload(NamedTuple):
     """An upload to abort."""
 
     key: ObjectKey
     id: UploadId
+    token: bytes
 
 
 class Page(NamedTuple):
@@ -107,8 +117,9 @@ def removable(reader: Reader, place: Place, after: bytes, limit: int) -> Page:
     page, last = Page([], [], b""), b""
     for last, row in islice(reader.scan(table + max(start, _next(after)), table + stop), limit):
         if table == keys.UPLOADS:
-            if _index(last) <= place.until:
-                page.uploads.append(Upload(ObjectKey(keys.upload_place(last)[1]), UploadId(_index(last))))
+            _, key, upload = keys.upload_place(last)
+            if upload <= place.until:
+                page.uploads.append(Upload(ObjectKey(key), upload, decode_upload(row).token))
             continue
         found = _head(row)
         if found.id <= place.until and (table == keys.LIVE or (turn == _MARKERS) == (not found.etag)):

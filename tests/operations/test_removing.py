@@ -11,7 +11,7 @@ from mys3d.model.names import NULL_VERSION, ObjectKey
 from mys3d.operations.dispatch import dispatch
 from mys3d.operations.removing import named
 from mys3d.registry.commands import DeleteObjects, SetVersioning, Wanted
-from mys3d.registry.removals import Removal
+from mys3d.registry.contents import Removal
 from tests.operations.conftest import Body, read_answer
 
 

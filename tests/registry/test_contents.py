@@ -62,7 +62,7 @@ def test_removing_page_by_page_leaves_nothing_and_shows_nothing_again(machine, f
             assert [key for key in found if key not in visible] == []
             visible = found
         for upload in page.uploads:
-            machine.done(AbortUpload(full, *upload))
+            machine.done(AbortUpload(full, upload.key, upload.id))
         after, is_first = page.after, False
     assert counted(machine, Place(full, "", now(machine))) == Tally()
 

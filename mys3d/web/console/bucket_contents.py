@@ -12,13 +12,14 @@ from quart import Response
 from mys3d.admin.calls import CountContents
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.buckets import Versioning
-from mys3d.model.names import BucketName
+from mys3d.model.names import BucketName, LogIndex
+from mys3d.objects.bulk_delete import Progress
 from mys3d.registry import queries
-from mys3d.web.console.emptying import Progress, go_on, right_to_list
+from mys3d.web.console.emptying import go_on, right_to_list
 from mys3d.web.console.frame import Visit, page
 
 _NUMBER: Final = re.compile(r"[0-9]{1,18}")
-_HEX: Final = re.compile(r"([0-9a-f]{2})*")
+_CURSOR: Final = re.compile(r"(0[0-3]([0-9a-f]{2})*)?")  # of `contents.removable`, in hex
 
 
 @page("/bucket-contents")
@@ -55,15 +56,15 @@ async def empty(visit: Visit) -> Response:
     if typed != name:
         why = visit.t("This is not the name of the bucket. Nothing was deleted.")
         raise S3Error("InvalidRequest", why)
-    progress = _progress(visit)
-    if with_bucket and progress.prefix:
+    prefix, progress = given.get("prefix", ""), _progress(visit)
+    if with_bucket and prefix:
         raise S3Error("InvalidRequest", visit.t("A bucket is deleted as a whole, and not with a folder."))
-    values: dict[str, Any] = {"name": name, "prefix": progress.prefix, "typed": typed, "with_bucket": with_bucket}
+    values: dict[str, Any] = {"name": name, "prefix": prefix, "typed": typed, "with_bucket": with_bucket}
     if "pause" in given:
         return _show(visit, progress=progress, is_paused=True, **values)
     try:
-        progress = await go_on(visit.visitor, progress)
-        if progress.is_done and with_bucket and not progress.kept:
+        await go_on(visit.visitor, name, prefix, progress)
+        if progress.is_done and with_bucket and not progress.kept_count:
             await visit.visitor.s3("DELETE", name)
             return visit.go("buckets", visit.t("{name} was deleted.", name=name))
     except (S3Error, Unavailable) as error:
@@ -78,17 +79,9 @@ def _words(error: S3Error | Unavailable) -> str:
 def _progress(visit: Visit) -> Progress:
     """As the page before sent it. Raises S3Error InvalidRequest."""
     given = visit.given
-    numbers = [given.get(name, "0") for name in ("until", "total", "removed", "kept")]
-    if not all(map(_NUMBER.fullmatch, numbers)) or not _HEX.fullmatch(given.get("after", "")):
+    numbers = [given["until"], given["total"], given.get("removed", "0"), given.get("kept", "0")]
+    if not all(map(_NUMBER.fullmatch, numbers)) or not _CURSOR.fullmatch(given.get("after", "")):
         raise S3Error("InvalidRequest", visit.t("This form is damaged: load the page again."))
-    return Progress(
-        given["name"],
-        given.get("prefix", ""),
-        int(given["until"]),
-        int(given["total"]),
-        int(given.get("removed", 0)),
-        int(given.get("kept", 0)),
-        given.get("why", ""),
-        given.get("after", ""),
-        is_at_uploads=given.get("is_at_uploads", "") != "",
-    )
+    until, total, removed, kept = map(int, numbers)
+    after = bytes.fromhex(given.get("after", ""))
+    return Progress(LogIndex(until), total - removed, after, removed, kept, given.get("why", ""))

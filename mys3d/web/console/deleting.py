@@ -13,18 +13,10 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.errors import S3Error
-from mys3d.s3 import dates, xml
+from mys3d.s3 import dates
 from mys3d.web.console import listing
+from mys3d.web.console.emptying import Target, delete_targets
 from mys3d.web.console.frame import Visit, page
-from mys3d.web.console.replies import Refusal
-
-
-@dataclass(frozen=True, slots=True)
-class Target:
-    """`version`: empty: the object as such."""
-
-    key: str
-    version: str = ""
 
 
 @dataclass(slots=True)
@@ -115,26 +107,7 @@ def _said(visit: Visit, done: Done) -> str:
 
 
 async def _delete(visit: Visit, bucket: str, targets: Sequence[Target], done: Done) -> None:
-    """One request for all whose keys XML can hold, and one for each other."""
-    named = [target for target in targets if xml.is_holdable(target.key)]
-    if named:
-        rows = [xml.row("Object", _fields(target)) for target in named]
-        body = xml.write_list("Delete", {"Quiet": "true"}, rows)
-        errors = (await visit.visitor.s3("POST", bucket, query={"delete": ""}, body=body)).tree.get("Error", ())
-        done.deleted_count += len(named) - len(errors)
-        done.kept_count += len(errors)
-        done.reason = done.reason or next((each["Message"] or each["Code"] for each in errors), "")
-    for target in targets:
-        if xml.is_holdable(target.key):
-            continue
-        try:
-            version = {"versionId": target.version} if target.version else {}
-            await visit.visitor.s3("DELETE", bucket, target.key, version)
-            done.deleted_count += 1
-        except Refusal as error:
-            done.kept_count += 1
-            done.reason = done.reason or error.message or error.code
-
-
-def _fields(target: Target) -> list[tuple[str, str]]:
-    return [("Key", target.key), *([("VersionId", target.version)] if target.version else [])]
+    result = await delete_targets(visit.visitor, bucket, targets)
+    done.deleted_count += result.removed_count
+    done.kept_count += len(result.refused)
+    done.reason = done.reason or next((reason for _, reason in result.refused), "")

@@ -92,6 +92,7 @@ async def test_an_error_of_a_part_stays_on_the_page_with_a_way_on(
     assert "Go on" in answer.text
     assert fields_of(answer)["total"] == "2"
     assert (await root.post("empty-bucket", **{**fields, "total": "x"})).status == 400
+    assert (await root.post("empty-bucket", **{**fields, "after": "ff"})).status == 400
 
 
 async def test_a_user_empties_its_own_bucket_and_does_not_learn_what_others_hold(root: Any, photos: Any) -> None:

@@ -1,13 +1,19 @@
-"""Removals are cut into commands of a bounded size."""
+"""A bulk delete continues from its progress, in commands of a bounded size."""
 
+from functools import partial
+from typing import Any
+
+import msgspec
 import pytest
 
 from mys3d import limits
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import ObjectKey, VersionId
-from mys3d.registry import commands
-from mys3d.registry.commands import DeleteObjects, Precondition, Proposal, Wanted
-from mys3d.registry.removals import Removal, batches
+from mys3d.objects.bulk_delete import Progress, Result, batches, delete_page, resume
+from mys3d.registry import commands, queries
+from mys3d.registry.commands import DeleteObjects, Precondition, Proposal, SetVersioning, Wanted
+from mys3d.registry.contents import Page, Removal
+from tests.admin.test_contents import put
 
 CONDITION = Precondition("e" * limits.entity_tag_bytes_max, if_modified_at=2**62, if_size=2**62)
 
@@ -44,3 +50,33 @@ def test_a_key_that_gets_two_markers_gets_them_by_two_commands() -> None:
     assert list(batches(twice, [5] * 3, Versioning.NEVER)) == [twice]
     versions = [Removal(ObjectKey("a"), Wanted(VersionId(number + 1))) for number in range(3)]
     assert list(batches(versions, [5] * 3, Versioning.ENABLED)) == [versions]
+
+
+async def test_a_version_that_moves_behind_the_cursor_is_deleted_by_the_next_round(make_grid: Any) -> None:
+    grid = await make_grid(1)
+    ports = grid[0].ports
+    await ports.registry.propose(SetVersioning(grid.bucket, Versioning.ENABLED))
+    await put(grid, "a", "b")
+    bucket = queries.bucket_by_id(ports.registry.view(), grid.bucket)
+    progress = Progress(queries.applied(ports.registry.view())[0], 2)
+    replacements = ["a"]
+
+    async def delete(page: Page) -> Result:
+        if page.after == b"\x02" and replacements:  # the hidden versions were read, the visible ones are next
+            await put(grid, replacements.pop())
+        return await delete_page(ports, bucket, page)
+
+    while not progress.is_done:
+        await resume(ports, bucket, "", progress, delete, repeats=True)
+    assert (replacements, progress.left_count, progress.kept_count) == ([], 0, 0)
+    assert queries.live(ports.registry.view(), bucket.id, "a").id > progress.until
+
+
+async def test_the_progress_of_release_0_2_is_continued(make_grid: Any) -> None:
+    grid = await make_grid(1)
+    ports = grid[0].ports
+    await put(grid, "a")
+    view = ports.registry.view()
+    bucket = queries.bucket_by_id(view, grid.bucket)
+    progress = msgspec.convert([queries.applied(view)[0], 1, b"\x02", 0, 0], Progress)
+    assert await resume(ports, bucket, "", progress, partial(delete_page, ports, bucket)) == 1
