@@ -16,7 +16,7 @@ from mys3d.model.body import InlineBlobs
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.names import LogIndex, ObjectKey
 from mys3d.objects.proposals import propose_all
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.registry import queries
 from mys3d.registry.commands import AbortUpload, DeleteObject, DeleteObjects, Wanted
 from mys3d.registry.contents import UNCONDITIONAL, Page, Place, Removal, removable
@@ -46,7 +46,7 @@ class Result(NamedTuple):
 
 
 async def resume(
-    ports: Ports,
+    ports: ObjectPorts,
     bucket: Bucket,
     prefix: str,
     progress: Progress,
@@ -77,7 +77,7 @@ async def resume(
             return removed_count
 
 
-async def delete_page(ports: Ports, bucket: Bucket, page: Page) -> Result:
+async def delete_page(ports: ObjectPorts, bucket: Bucket, page: Page) -> Result:
     """Raises Rejected, Unavailable, OutcomeUnknown: some of the page may be deleted then."""
     deletes = [_command(bucket, batch) for batch in await split(ports, bucket, page.removals)]
     aborts = [AbortUpload(bucket.id, upload.key, upload.id) for upload in page.uploads]
@@ -96,7 +96,7 @@ async def delete_page(ports: Ports, bucket: Bucket, page: Page) -> Result:
     return Result(aborted_count + sum(each.existed and each.reason is None for each in versions), refused)
 
 
-async def delete_one(ports: Ports, bucket: Bucket, key: ObjectKey, wanted: Wanted) -> VersionRemoved:
+async def delete_one(ports: ObjectPorts, bucket: Bucket, key: ObjectKey, wanted: Wanted) -> VersionRemoved:
     """Raises Rejected (NO_SUCH_BUCKET, PRECONDITION_FAILED, LOCKED), Unavailable, OutcomeUnknown."""
     command = DeleteObject(bucket.id, key, wanted.version, wanted.precondition, wanted.bypasses)
     removed = (await ports.registry.propose(command)).detail
@@ -104,14 +104,14 @@ async def delete_one(ports: Ports, bucket: Bucket, key: ObjectKey, wanted: Wante
     return removed
 
 
-async def delete_batch(ports: Ports, bucket: Bucket, batch: Sequence[Removal]) -> Sequence[VersionRemoved]:
+async def delete_batch(ports: ObjectPorts, bucket: Bucket, batch: Sequence[Removal]) -> Sequence[VersionRemoved]:
     """Delete one batch of `split`; return the outcome of each key. Raises Rejected, Unavailable, OutcomeUnknown."""
     outcome = (await ports.registry.propose(_command(bucket, batch))).detail
     assert isinstance(outcome, VersionsRemoved)
     return outcome.removed
 
 
-async def split(ports: Ports, bucket: Bucket, removals: Sequence[Removal]) -> Iterator[Sequence[Removal]]:
+async def split(ports: ObjectPorts, bucket: Bucket, removals: Sequence[Removal]) -> Iterator[Sequence[Removal]]:
     """Cut removals into batches that each fit into one command."""
     rows_counts = await ports.registry.scan(partial(_rows_of, bucket=bucket, removals=removals))
     return batches(removals, rows_counts, bucket.versioning)

@@ -5,12 +5,12 @@ from collections.abc import Sequence
 import trio
 
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
-from mys3d.ports import Ports
+from mys3d.ports import ObjectPorts
 from mys3d.registry.commands import Command
 from mys3d.registry.outcomes import Outcome
 
 
-async def propose_all(ports: Ports, commands: Sequence[Command], concurrency: int) -> list[Outcome]:
+async def propose_all(ports: ObjectPorts, commands: Sequence[Command], concurrency: int) -> list[Outcome]:
     """Return the outcomes in the order of the commands. Raises Unavailable, OutcomeUnknown, and then starts no more."""
     outcomes: dict[int, Outcome] = {}
     failures: list[Unavailable | OutcomeUnknown] = []
