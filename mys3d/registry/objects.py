@@ -23,7 +23,6 @@ from mys3d.registry import bodies, buckets, carried, encryption, faults, members
 from mys3d.registry.codec import FORMAT
 from mys3d.registry.outcomes import Applied, Moment, Outcome, VersionRemoved, VersionsRemoved
 from mys3d.registry.transaction import Transaction
-from mys3d.registry.versions import make_visible, remove_visible
 
 
 class Precondition(msgspec.Struct, frozen=True, array_like=True):
@@ -102,7 +101,7 @@ class PutObject(msgspec.Struct, frozen=True, array_like=True, tag="put"):
             version = admitted
         if self.data:
             carried.add(tx, carried.body_of(self.body, self.data))
-        return versions.make_visible(tx, at, self.bucket, self.key, before, version, what=self.what)
+        return versions.create(tx, at, self.bucket, self.key, before, version, what=self.what)
 
 
 class CopyObject(msgspec.Struct, frozen=True, array_like=True, tag="cp"):
@@ -154,7 +153,7 @@ class CopyObject(msgspec.Struct, frozen=True, array_like=True, tag="cp"):
             lock=buckets.lock_of_new(tx, self.bucket, self.lock, at.now),
             history=None,
         )
-        return make_visible(tx, at, self.bucket, self.key, before, version, what=What.COPY)
+        return versions.create(tx, at, self.bucket, self.key, before, version, what=What.COPY)
 
 
 class RenameObject(msgspec.Struct, frozen=True, array_like=True, tag="mv"):
@@ -193,8 +192,8 @@ class RenameObject(msgspec.Struct, frozen=True, array_like=True, tag="mv"):
         version = msgspec.structs.replace(source, id=VersionId(at.index), is_null=True, lock=lock, history=None)
         if versioning is not Versioning.NEVER and members.lowest_level(tx) >= members.TIMES_OF_RENAMES:
             version = msgspec.structs.replace(version, renamed_at=at.now)
-        made = make_visible(tx, at, self.bucket, self.key, before, version, what=What.COPY)
-        remove_visible(tx, at, self.bucket, self.source_key, versioning, bodies.Room(1), is_renamed=True)
+        made = versions.create(tx, at, self.bucket, self.key, before, version, what=What.COPY)
+        versions.remove_visible(tx, at, self.bucket, self.source_key, versioning, bodies.Room(1), is_renamed=True)
         return made
 
 

@@ -14,9 +14,7 @@ from mys3d.errors import Reason, Rejected
 from mys3d.model.buckets import Versioning
 from mys3d.model.changes import What
 from mys3d.model.names import BucketId, BucketName, Instant, UserId, VersionId
-from mys3d.model.objects import Version
 from mys3d.registry import buckets, counters, deleted_buckets, faults, keys, references, trash, users, versions
-from mys3d.registry.codec import FORMAT
 from mys3d.registry.documents import POLICY
 from mys3d.registry.outcomes import Applied, BucketMade, Moment, Outcome
 from mys3d.registry.replication import REPLICATION
@@ -50,23 +48,8 @@ class UndoObject(msgspec.Struct, frozen=True, array_like=True, tag="undo"):
             lost = before if before is not None and before.is_null else versions.hidden_null(tx, bucket.id, key)
             if lost is not None and not lost.is_marker:
                 return Rejected(Reason.STILL_NEEDED, f"what {key} holds now would be lost: turn the trash on first")
-        old = kept.version
-        acl = buckets.list_of_new(tx, bucket.id, old.acl)
-        version = Version(
-            FORMAT,
-            VersionId(at.index),
-            is_null=True,
-            modified_at=at.now,
-            size=old.size,
-            etag=old.etag,
-            body=old.body,
-            content=old.content,
-            checksums=old.checksums,
-            acl=None if isinstance(acl, Rejected) else acl,  # public grants are blocked by now: it comes back private
-            lock=buckets.lock_of_new(tx, bucket.id, None, at.now),
-            sealing=old.sealing,
-        )
-        made = versions.make_visible(tx, at, bucket.id, key, before, version, what=What.COPY)
+        version = versions.revived(tx, at, bucket.id, kept.version)
+        made = versions.create(tx, at, bucket.id, key, before, version, what=What.COPY)
         trash.take(tx, self.item, kept)
         references.change(tx, removed=references.blobs_of(version.body))  # a body with rows just changes its owner
         return made

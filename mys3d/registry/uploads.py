@@ -273,7 +273,7 @@ class CompleteUpload(msgspec.Struct, frozen=True, array_like=True, tag="complete
             if isinstance(admitted, Rejected):
                 return admitted
             version = admitted
-        made = versions.make_visible(tx, at, self.bucket, self.key, before, version, what=What.COMPLETE)
+        made = versions.create(tx, at, self.bucket, self.key, before, version, what=What.COMPLETE)
         assert isinstance(made.detail, VersionPut), f"a version was put, found {made.detail}"
         _remember(tx, at, self, found, made.detail)
         return made

@@ -1,10 +1,9 @@
 """The versions of a key: the visible one, those after it, and how they appear and vanish.    Floor: registry (pure).
 
 Law: the visible version is the live row and nothing else; every other version and every delete marker is a row of its
-own, newest first; the null version among these has a pointer. Every new version becomes visible through
-`make_visible`, and every marker is made and every version removed here. So what follows from a change is decided here
-as well: counters, the trash and the outbox. Each touches at most `version_rows_max` rows, those of one body, and
-those that follow.
+own, newest first; the null version among these has a pointer. Every version appears through `create` and
+ends through `retire`, and every marker is made here. So what follows from a change is decided here as well: counters,
+the trash and the outbox. Each touches at most `version_rows_max` rows, those of one body, and those that follow.
 Source: S3 User Guide, "How S3 Versioning works", "Working with delete markers".
 """
 
@@ -13,7 +12,9 @@ from itertools import groupby
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
+from mys3d.errors import Rejected
 from mys3d.model.body import InlineBlobs
 from mys3d.model.buckets import Versioning
 from mys3d.model.changes import What
@@ -111,7 +112,7 @@ def _hidden(reader: Reader, bucket: BucketId, key: ObjectKey, version: VersionId
     return None if row is None else decode_version(row)
 
 
-def make_visible(
+def create(
     tx: Transaction,
     at: Moment,
     bucket: BucketId,
@@ -128,19 +129,35 @@ def make_visible(
     versioning = buckets.versioning(tx, bucket)
     assert versioning is not None, f"bucket {bucket} is there"
     if versioning is Versioning.ENABLED:
-        version = msgspec.structs.replace(version, is_null=False)
+        version = replace(version, is_null=False)
         replaced = None
     else:
         replaced = _take_null(tx, bucket, key, before, versioning)
     if before is not None and before is not replaced:
         hide(tx, bucket, key, before)
-    body = None if replaced is None or trash.keep(tx, at, bucket, key, replaced, Cause.OVERWRITTEN) else replaced.body
-    bodies.disown(tx, at, body)
-    references.change(tx, references.blobs_of(body), references.blobs_of(version.body))
+    references.change(tx, added=references.blobs_of(version.body))
     put_live(tx, bucket, key, version)
+    if replaced is not None:
+        retire(tx, at, bucket, key, replaced, Cause.OVERWRITTEN, bodies.Room(1))
     counters.change(tx, bucket, key, made=version, gone=replaced, before=before, after=version)
     outbox.note(tx, at, bucket, key, what, version)
     return Applied(at.index, VersionPut(version.id, version.modified_at, version.is_null))
+
+
+def revived(tx: Transaction, at: Moment, bucket: BucketId, old: Version) -> Version:
+    """A former version as a new write, for `create`. It is private if its grants are public and those are blocked."""
+    acl = buckets.list_of_new(tx, bucket, old.acl)
+    acl, lock = None if isinstance(acl, Rejected) else acl, buckets.lock_of_new(tx, bucket, None, at.now)
+    new = replace(old, id=VersionId(at.index), is_null=True, modified_at=at.now, renamed_at=None, history=None)
+    return replace(new, acl=acl, lock=lock)
+
+
+def retire(
+    tx: Transaction, at: Moment, bucket: BucketId, key: ObjectKey, gone: Version, cause: Cause | None, room: bodies.Room
+) -> None:
+    """Move a version whose row was removed to the trash, or else release its body. `cause` None: it was renamed."""
+    if cause is None or not trash.keep(tx, at, bucket, key, gone, cause):
+        room.forget(tx, at, gone)
 
 
 def change(
@@ -176,31 +193,28 @@ def remove_visible(
     by_rule: bool = False,
     is_renamed: bool = False,
 ) -> VersionRemoved:
-    """Have a key be visible no more: by a marker on top of it, unless its bucket never kept versions. `by_rule`: no
+    """Delete the current version, or add a delete marker if the bucket has ever kept versions. `by_rule`: no
     client wanted it, but the bucket's lifecycle. `is_renamed`: it has another key now, and needs no trash."""
     before = live(tx, bucket, key)
     if versioning is Versioning.NEVER:
         if before is None:
             return VersionRemoved(key, existed=False)
-        if is_renamed or not trash.keep(tx, at, bucket, key, before, _CAUSES[by_rule]):
-            room.forget(tx, at, before)
         drop_live(tx, bucket, key)
+        retire(tx, at, bucket, key, before, None if is_renamed else _CAUSES[by_rule], room)
         counters.change(tx, bucket, key, gone=before, before=before, after=None)
         outbox.note(tx, at, bucket, key, What.EXPIRE if by_rule else What.DELETE, before)
         return VersionRemoved(key, existed=True)
     is_null = versioning is Versioning.SUSPENDED
     replaced = _take_null(tx, bucket, key, before, versioning) if is_null else None
-    if replaced is not None:
-        has_moved = is_renamed and replaced is before
-        if has_moved or not trash.keep(tx, at, bucket, key, replaced, _CAUSES[by_rule]):
-            room.forget(tx, at, replaced)
     if before is not None:
         drop_live(tx, bucket, key)
         if before is not replaced:
             hide(tx, bucket, key, before)
+    if replaced is not None:
+        retire(tx, at, bucket, key, replaced, None if is_renamed and replaced is before else _CAUSES[by_rule], room)
     made = marker(FORMAT, VersionId(at.index), is_null, at.now)
     if by_rule:
-        made = msgspec.structs.replace(made, history=History(is_local=True))
+        made = replace(made, history=History(is_local=True))
     hide(tx, bucket, key, made)
     counters.change(tx, bucket, key, made=made, gone=replaced, before=before, after=None)
     outbox.note(tx, at, bucket, key, What.EXPIRE_MARK if by_rule else What.MARK, made)
@@ -227,8 +241,7 @@ def remove_version(
         visible = None
     else:
         drop_hidden(tx, bucket, key, found)
-    if not trash.keep(tx, at, bucket, key, found, _CAUSES[by_rule]):
-        room.forget(tx, at, found)
+    retire(tx, at, bucket, key, found, _CAUSES[by_rule], room)
     if visible is None:
         visible = _promote(tx, bucket, key)
     counters.change(tx, bucket, key, gone=found, before=before, after=visible)
