@@ -72,6 +72,8 @@ class Reason(enum.StrEnum):
     BYTES_LOST = "bytes-lost"
     TOO_MANY = "too-many"
     DISKS_UNFIT = "disks-unfit"
+    NO_SUCH_SNAPSHOT = "no-such-snapshot"
+    HAS_SNAPSHOTS = "has-snapshots"
 
 
 class Rejected(Exception):

@@ -47,7 +47,7 @@ log = structlog.get_logger("mys3d.consensus")
 _END: Final = b"\xff" * 8  # after every row
 _FAILURES: Final = "rocksdb.background-errors"  # counts failed flushes and compactions
 _ROWS_AT_ONCE: Final = 1_000
-_LISTED: Final = (keys.LIVE, keys.VERSIONS, keys.UPLOADS, keys.TRASH)
+_LISTED: Final = (keys.LIVE, keys.VERSIONS, keys.UPLOADS, keys.TRASH, keys.SAVED)
 # Rows have checksums where blocks have none: in the write buffer and in the cache. Each new file is read back.
 _PROTECTION: Final = {
     "memtable_protection_bytes_per_key": "8",

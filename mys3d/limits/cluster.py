@@ -10,6 +10,9 @@ from mys3d.limits.units import KIB, MIB
 command_bytes_max: Final = 128 * KIB
 command_rows_max: Final = 4096
 removal_rows_max: Final = 1024  # of these, for bodies and versions; all releases have to decide alike
+snapshots_max: Final = 256  # of a bucket; as many deleted ones may wait for their sweep
+snapshot_name_chars_max: Final = 40
+sweep_rows_max: Final = 1024  # that one step of a sweep touches; more than the saved rows that one key can have
 count_rows_max: Final = 500  # rows that one step of the first count of a bucket reads: 2 ms
 count_tick_seconds: Final = 60.0  # between two looks for buckets that are not counted
 count_buckets_max: Final = 1000  # of one look

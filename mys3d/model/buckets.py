@@ -53,6 +53,8 @@ class Bucket(msgspec.Struct, frozen=True, array_like=True):
     lock: LockRules | None = None  # None: objects in it cannot be locked
     heeded: tuple[str, ...] = ()  # the kinds of its documents that requests have to know of, sorted
     trash_days: int = 0  # for which it keeps what is deleted or overwritten; 0: it has no trash
+    newest_snapshot: int = 0  # its id; 0: it has no snapshots
+    highest_snapshot: int = 0  # the highest id that saved rows may have, also of a deleted snapshot; 0: there are none
 
     @property
     def charges_requesters(self) -> bool:

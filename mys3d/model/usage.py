@@ -1,7 +1,7 @@
 """What a bucket or a user holds, and how much it may.        Floor: model (pure). Called by: registry, admin, minio.
 
-Law: a quota counts everything that takes space: all versions, unfinished uploads and the trash. Bytes are those that
-clients see, without copies and without what encryption adds.
+Law: a quota counts everything that takes space: all versions, unfinished uploads, the trash and snapshots. Bytes are
+those that clients see, without copies and without what encryption adds.
 """
 
 from typing import Final
@@ -27,15 +27,17 @@ class Held(msgspec.Struct, array_like=True):
     trash_count: int = 0
     trash_bytes: int = 0
     sizes: list[int] = msgspec.field(default_factory=lambda: [0] * (len(SIZES) + 1))  # objects below each, and above
+    snapshot_count: int = 0  # versions that only snapshots still hold
+    snapshot_bytes: int = 0
 
     @property
     def total_count(self) -> int:
         """What a limit of objects is compared with."""
-        return self.versions_count + self.uploads_count + self.trash_count
+        return self.versions_count + self.uploads_count + self.trash_count + self.snapshot_count
 
     @property
     def total_bytes(self) -> int:
-        return self.bytes_count + self.uploads_bytes + self.trash_bytes
+        return self.bytes_count + self.uploads_bytes + self.trash_bytes + self.snapshot_bytes
 
     def add(self, other: "Held", sign: int = 1) -> None:
         self.objects_count += sign * other.objects_count
@@ -46,6 +48,8 @@ class Held(msgspec.Struct, array_like=True):
         self.uploads_bytes += sign * other.uploads_bytes
         self.trash_count += sign * other.trash_count
         self.trash_bytes += sign * other.trash_bytes
+        self.snapshot_count += sign * other.snapshot_count
+        self.snapshot_bytes += sign * other.snapshot_bytes
         self.sizes = [own + sign * more for own, more in zip(self.sizes, other.sizes, strict=True)]
 
 

@@ -33,6 +33,8 @@ class BucketNameRow(msgspec.Struct, frozen=True, array_like=True):
     lock: LockRules | None = None
     heeded: tuple[str, ...] = ()
     trash_days: int = 0
+    newest_snapshot: int = 0
+    highest_snapshot: int = 0
 
 
 class OrphansRow(msgspec.Struct, frozen=True, array_like=True):
@@ -90,6 +92,15 @@ def trash_days(reader: Reader, bucket_id: BucketId) -> int:
     return 0 if row is None else _bucket_name(row).trash_days
 
 
+def snapshot_ids(reader: Reader, bucket_id: BucketId) -> tuple[int, int]:
+    """`newest_snapshot` and `highest_snapshot` of a bucket."""
+    row = reader.get(keys.bucket_name(bucket_id))
+    if row is None:
+        return 0, 0
+    bucket = _bucket_name(row)
+    return bucket.newest_snapshot, bucket.highest_snapshot
+
+
 def heeded_by(reader: Reader, bucket_id: BucketId) -> tuple[str, ...] | None:
     """The kinds of documents that requests to a bucket have to read. None: there is no such bucket."""
     row = reader.get(keys.bucket_name(bucket_id))
@@ -144,7 +155,10 @@ def buckets_of(reader: Reader, owner: UserId, after: str, limit: int) -> list[Bu
 
 def put_bucket(tx: Transaction, record: Bucket) -> None:
     tx.put(keys.bucket(record.name), encode(record))
-    row = BucketNameRow(FORMAT, record.name, record.versioning, record.lock, record.heeded, record.trash_days)
+    snapshots = record.newest_snapshot, record.highest_snapshot
+    row = BucketNameRow(
+        FORMAT, record.name, record.versioning, record.lock, record.heeded, record.trash_days, *snapshots
+    )
     tx.put(keys.bucket_name(record.id), encode(row))
 
 
@@ -258,7 +272,7 @@ class CreateBucket(msgspec.Struct, frozen=True, array_like=True, tag="mb"):
 
 
 class DeleteBucket(msgspec.Struct, frozen=True, array_like=True, tag="rb"):
-    """A bucket with a trash can come back. Refused: NO_SUCH_BUCKET, BUCKET_NOT_EMPTY."""
+    """A bucket with a trash can come back. Refused: NO_SUCH_BUCKET, BUCKET_NOT_EMPTY, HAS_SNAPSHOTS."""
 
     bucket: BucketId
     name: BucketName
@@ -272,6 +286,8 @@ class DeleteBucket(msgspec.Struct, frozen=True, array_like=True, tag="rb"):
             return Rejected(Reason.NO_SUCH_BUCKET, self.name)
         if not is_empty(tx, self.bucket):
             return Rejected(Reason.BUCKET_NOT_EMPTY, self.name)
+        if found.newest_snapshot:
+            return Rejected(Reason.HAS_SNAPSHOTS, self.name)
         if has_uploads(tx, self.bucket):  # S3 API: only directory buckets refuse to go for them
             put_orphans(tx, self.bucket)
         if not deleted_buckets.keep(tx, at, found):

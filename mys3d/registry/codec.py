@@ -10,8 +10,10 @@ from operator import attrgetter
 from typing import Final, Generic, TypeVar
 
 import msgspec
+from msgspec.structs import astuple
 
 from mys3d.model.objects import Version
+from mys3d.model.usage import Held
 
 FORMAT: Final = 1  # of every record and proposal written today
 
@@ -48,6 +50,9 @@ _GROWN: Final[Mapping[str, int]] = {
 _ARRAY: Final = 0x90  # MessagePack: an array of at most 15 begins with this and its length, and None is one byte
 _LATER: Final = attrgetter(*Version.__struct_fields__[_GROWN["Version"] :])
 _NONES: Final = (None,) * (len(Version.__struct_fields__) - _GROWN["Version"])
+_HELD_FIELDS: Final = 9
+_LATER_HELD: Final = attrgetter(*Held.__struct_fields__[_HELD_FIELDS:])
+_ZEROS: Final = _LATER_HELD(Held())
 _SHORTEST: Final = bytes((_ARRAY + _GROWN["Version"],))
 
 
@@ -58,6 +63,14 @@ def encode(record: msgspec.Struct) -> bytes:
     if type(record) is Version:  # each write to an object makes some
         return _without_ends(record, count)
     return _encode(_shortened(record, count))
+
+
+def encode_counters(record: msgspec.Struct, held: Held) -> bytes:
+    """For a row whose second field is `held`, which has grown in the same way as the rows in `_GROWN`."""
+    if _LATER_HELD(held) != _ZEROS:
+        return _encode(record)
+    format_number, _, *rest = astuple(record)
+    return _encode((format_number, astuple(held)[:_HELD_FIELDS], *rest))
 
 
 def _without_ends(record: Version, count: int) -> bytes:

@@ -78,6 +78,7 @@ from mys3d.registry.schedules import (
 )
 from mys3d.registry.sign_outs import SignOut
 from mys3d.registry.single_machine import ReportCopied, SetSingleWriter
+from mys3d.registry.snapshots import CreateSnapshot, DeleteBucketWithSnapshots, DeleteSnapshot, SweepSnapshots
 from mys3d.registry.targets import PutTarget, RemoveTarget, ResealTarget
 from mys3d.registry.trash import PurgeObjects, SetTrash
 from mys3d.registry.undo import UndoBucket, UndoObject
@@ -184,6 +185,10 @@ Command = (
     | PurgeBucket
     | UndoObject
     | UndoBucket
+    | CreateSnapshot
+    | DeleteSnapshot
+    | DeleteBucketWithSnapshots
+    | SweepSnapshots
     | CountBucket
     | ReportStored
     | SetSingleWriter
@@ -252,13 +257,16 @@ __all__ = [
     "CountBucket",
     "CreateBucket",
     "CreateKey",
+    "CreateSnapshot",
     "CreateToken",
     "CreateUpload",
     "CreateUser",
     "DeleteBucket",
+    "DeleteBucketWithSnapshots",
     "DeleteKey",
     "DeleteObject",
     "DeleteObjects",
+    "DeleteSnapshot",
     "DeleteUser",
     "DropChanges",
     "DropRefused",
@@ -326,6 +334,7 @@ __all__ = [
     "SignOut",
     "StageExtent",
     "StartRun",
+    "SweepSnapshots",
     "TagBucket",
     "TagVersion",
     "UndoBucket",

@@ -19,7 +19,7 @@ from mys3d.model.names import BucketId, ObjectKey, UserId, VersionId
 from mys3d.model.objects import Version
 from mys3d.model.usage import SIZES, Held, Quota
 from mys3d.registry import keys, members
-from mys3d.registry.codec import FORMAT, decoder, encode
+from mys3d.registry.codec import FORMAT, decoder, encode_counters
 from mys3d.registry.transaction import Reader, Transaction
 
 
@@ -68,7 +68,7 @@ def held(reader: Reader, bucket: BucketId) -> Held | None:
 
 
 def put(tx: Transaction, bucket: BucketId, record: Counters) -> None:
-    tx.put(keys.counters(bucket), encode(record))
+    tx.put(keys.counters(bucket), encode_counters(record, record.held))
 
 
 def of_user(reader: Reader, user: UserId) -> UserCounters:
@@ -78,7 +78,7 @@ def of_user(reader: Reader, user: UserId) -> UserCounters:
 
 def put_of_user(tx: Transaction, user: UserId, record: UserCounters) -> None:
     if record.buckets_count or record.quota is not None:
-        tx.put(keys.user_counters(user), encode(record))
+        tx.put(keys.user_counters(user), encode_counters(record, record.held))
     else:
         tx.delete(keys.user_counters(user))
 

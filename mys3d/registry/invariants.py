@@ -29,6 +29,7 @@ from mys3d.registry import (
     schedules,
     sign_outs,
     single_machine,
+    snapshots,
     targets,
     trash,
     uploads,
@@ -67,6 +68,7 @@ _KEY_BYTES: Final = {  # tables whose keys have one length
     keys.CORS: 9,
     keys.COUNTERS: 9,
     keys.SIGN_OUTS: 17,
+    keys.SWEEPS: 9,
 } | dict.fromkeys(_SINGLES, 1)
 _NAMED: Final = (
     keys.BUCKETS, keys.CREDENTIALS, keys.DOCUMENTS, keys.ENCRYPTION_KEYS, keys.LIVE, keys.MEMBERS, keys.NULLS,
@@ -74,7 +76,7 @@ _NAMED: Final = (
     keys.TOKENS, keys.UPLOADS, keys.VERSIONS, keys.ACCOUNT_DOCUMENTS, keys.PASSWORDS,
     keys.POLICIES, keys.POLICY_USES, keys.RIGHTS, keys.USER_BUCKETS, keys.USER_KEYS, keys.USER_NAMES, keys.USERS,
     keys.SET_ASIDE, keys.TRASH, keys.TRASH_QUEUE, keys.USER_COUNTERS,
-    keys.REPLICATION_LINKS, keys.SINGLE_COPIES,
+    keys.REPLICATION_LINKS, keys.SINGLE_COPIES, keys.SNAPSHOTS, keys.SAVED,
 )  # fmt: skip
 
 
@@ -108,6 +110,7 @@ def _all(reader: Reader) -> Iterator[str]:
         buckets.check_buckets,
         usage.check_counters,
         trash.check_trash,
+        snapshots.check_snapshots,
         deleted_buckets.check_deleted_buckets,
         cluster.check_members,
         layout.check_layout,

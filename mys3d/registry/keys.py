@@ -88,6 +88,9 @@ CARRIED_QUEUE: Final = b"7"
 ENCRYPTION_KEYS: Final = b"F"
 SINGLE_MACHINE: Final = b"9"
 SINGLE_COPIES: Final = b"0"
+SNAPSHOTS: Final = b"#"
+SAVED: Final = b"$"
+SWEEPS: Final = b"%"
 
 # Laid out in docs/formats/registry.md for operations that come later; no row of them exists yet.
 STAGED: Final = b"j"
@@ -354,6 +357,19 @@ def trashed(bucket: BucketId, key: str, index: VersionId) -> bytes:
 
 def trash_queue(expires_at: int, trashed_key: bytes) -> bytes:
     return TRASH_QUEUE + number(expires_at) + trashed_key
+
+
+def snapshot(bucket: BucketId, name: str) -> bytes:
+    return SNAPSHOTS + number(bucket) + name.encode()
+
+
+def saved(name_of_key: bytes, snapshot_id: int) -> bytes:
+    """What a key held when snapshots were taken, oldest first."""
+    return SAVED + name_of_key + number(snapshot_id)
+
+
+def sweep(bucket: BucketId) -> bytes:
+    return SWEEPS + number(bucket)
 
 
 def deleted_bucket(bucket: BucketId) -> bytes:

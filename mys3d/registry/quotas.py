@@ -100,6 +100,6 @@ def _exceeded(whose: str, quota: Quota | None, held: Held, count: int, size: int
         if most is not None and more > 0 and used + more > most:
             return (
                 f"The quota of {whose} is {most} {unit}, and this request would exceed it. "
-                "Old versions, unfinished uploads and the trash count too."
+                "Old versions, unfinished uploads, the trash and snapshots count too."
             )
     return ""

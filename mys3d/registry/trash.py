@@ -18,7 +18,7 @@ from mys3d.model.buckets import Versioning
 from mys3d.model.names import BucketId, Instant, ObjectKey, VersionId
 from mys3d.model.objects import Version
 from mys3d.model.usage import Held
-from mys3d.registry import bodies, buckets, counters, deleted_buckets, faults, keys
+from mys3d.registry import bodies, buckets, counters, deleted_buckets, faults, keys, snapshot_rows
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
@@ -140,6 +140,7 @@ def take(tx: Transaction, item: Item, kept: Kept) -> None:
     tx.delete(item.row_key)
     tx.delete(keys.trash_queue(kept.expires_at, item.row_key))
     counters.add(tx, item.bucket, Held(trash_count=-1, trash_bytes=-kept.version.length))
+    snapshot_rows.count_if_saved(tx, item.bucket, item.key, kept.version)
 
 
 class SetTrash(msgspec.Struct, frozen=True, array_like=True, tag="trash"):

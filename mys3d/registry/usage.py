@@ -12,7 +12,7 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import BucketId, BucketName, UserId
 from mys3d.model.usage import Held
-from mys3d.registry import buckets, counters, deleted_buckets, faults, keys, trash, uploads, users
+from mys3d.registry import buckets, counters, deleted_buckets, faults, keys, snapshots, trash, uploads, users
 from mys3d.registry.codec import FORMAT
 from mys3d.registry.counters import Counters, UserCounters
 from mys3d.registry.outcomes import Applied, Moment, Outcome
@@ -90,7 +90,7 @@ def check_counters(reader: Reader) -> Iterator[str]:
 
 
 def recount(reader: Reader, bucket: BucketId, found: Counters) -> Held:
-    """What the versions, uploads and trash of a bucket add up to, from their rows."""
+    """What the versions, uploads, trash and snapshots of a bucket add up to, from their rows."""
     there = counters.recount(reader, bucket, found.reached)
     for _, row in reader.scan(*keys.uploads(bucket)):
         counted = uploads.decode_upload(row).counted_bytes
@@ -99,4 +99,5 @@ def recount(reader: Reader, bucket: BucketId, found: Counters) -> Held:
     for entry in trash.entries(reader, trash.Scope(bucket)):
         there.trash_count += 1
         there.trash_bytes += entry.kept.version.length
+    there.add(snapshots.recount(reader, bucket))
     return there

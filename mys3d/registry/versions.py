@@ -3,7 +3,8 @@
 Law: the visible version is the live row and nothing else; every other version and every delete marker is a row of its
 own, newest first; the null version among these has a pointer. Every version appears through `create` and
 ends through `retire`, and every marker is made here. So what follows from a change is decided here as well: counters,
-the trash and the outbox. Each touches at most `version_rows_max` rows, those of one body, and those that follow.
+the trash, snapshots and the outbox. Each touches at most `version_rows_max` rows, those of one body, and those that
+follow.
 Source: S3 User Guide, "How S3 Versioning works", "Working with delete markers".
 """
 
@@ -20,7 +21,7 @@ from mys3d.model.buckets import Versioning
 from mys3d.model.changes import What
 from mys3d.model.names import NULL_VERSION, BucketId, ObjectKey, VersionId
 from mys3d.model.objects import History, Version, marker
-from mys3d.registry import bodies, buckets, counters, keys, outbox, references, trash
+from mys3d.registry import bodies, buckets, counters, keys, outbox, references, snapshot_rows, trash
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.outcomes import Applied, Moment, VersionPut, VersionRemoved
 from mys3d.registry.transaction import Reader, Transaction
@@ -47,10 +48,12 @@ def live(reader: Reader, bucket_id: BucketId, key: ObjectKey) -> Version | None:
 
 
 def put_live(tx: Transaction, bucket_id: BucketId, key: ObjectKey, record: Version) -> None:
+    snapshot_rows.save(tx, bucket_id, key, record)
     tx.put(keys.live(bucket_id, key), encode(record))
 
 
 def drop_live(tx: Transaction, bucket_id: BucketId, key: ObjectKey) -> None:
+    snapshot_rows.save(tx, bucket_id, key, None)
     tx.delete(keys.live(bucket_id, key))
 
 
@@ -157,6 +160,7 @@ def retire(
 ) -> None:
     """Move a version whose row was removed to the trash, or else release its body. `cause` None: it was renamed."""
     if cause is None or not trash.keep(tx, at, bucket, key, gone, cause):
+        snapshot_rows.count_if_saved(tx, bucket, key, gone)
         room.forget(tx, at, gone)
 
 
@@ -271,8 +275,8 @@ def _promote(tx: Transaction, bucket: BucketId, key: ObjectKey) -> Version | Non
 
 
 def all_versions(reader: Reader) -> Iterator[tuple[bytes, Version]]:
-    """Every version and marker with the key of its row: visible ones, hidden ones, then those in the trash."""
-    for table in (keys.LIVE, keys.VERSIONS):
+    """Every version and marker with the key of its row: visible ones, hidden and saved ones, those in the trash."""
+    for table in (keys.LIVE, keys.VERSIONS, keys.SAVED):
         for key, row in reader.scan(*keys.stretch(table)):
             yield key, decode_version(row)
     for item, kept in trash.all_entries(reader):

@@ -166,6 +166,8 @@ _CODES: Final[Mapping[Reason, str]] = {
     Reason.BUCKET_EXISTS: "BucketAlreadyExists",
     Reason.BUCKET_OWNED_BY_YOU: "BucketAlreadyOwnedByYou",
     Reason.BUCKET_NOT_EMPTY: "BucketNotEmpty",
+    Reason.HAS_SNAPSHOTS: "BucketNotEmpty",
+    Reason.NO_SUCH_SNAPSHOT: "NoSuchBucket",
     Reason.NO_SUCH_BUCKET: "NoSuchBucket",
     Reason.NO_SUCH_KEY: "NoSuchKey",
     Reason.NO_SUCH_VERSION: "NoSuchVersion",

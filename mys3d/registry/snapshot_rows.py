@@ -1,0 +1,133 @@
+"""What keys held before they changed, and a bucket as a snapshot shows it.        Floor: registry (pure).
+
+Called by: versions, trash, snapshots. Law: at the first change of a key that the newest snapshot would notice, its live
+row is saved under the id of that snapshot, and owns the body as a copy would. Snapshot S reads the key's first saved
+row at or after S, or else the live row; a version that is newer than S means that the key held nothing. So a new key
+saves nothing. Source: docs/decisions/0070-snapshots-save-rows-on-change.md.
+"""
+
+from collections.abc import Iterator
+from heapq import merge
+from itertools import groupby
+from typing import Final
+
+import msgspec
+
+from mys3d.model.names import BucketId, Instant, ObjectKey, VersionId
+from mys3d.model.objects import Version, marker
+from mys3d.model.snapshots import SnapshotId
+from mys3d.model.usage import Held
+from mys3d.registry import bodies, buckets, counters, keys, references
+from mys3d.registry.codec import FORMAT, decoder, encode
+from mys3d.registry.transaction import Reader, Transaction
+
+
+class _Head(msgspec.Struct, frozen=True, array_like=True):
+    """The first fields of a `Version`."""
+
+    format: int
+    id: VersionId
+
+
+_version: Final = decoder(Version).decode
+_head: Final = decoder(_Head).decode
+
+
+def nothing(snapshot: int) -> Version:
+    """The saved row of a key that held nothing: a delete marker that is newer than all who read it."""
+    return marker(FORMAT, VersionId(snapshot + 1), True, Instant(0))
+
+
+def save(tx: Transaction, bucket: BucketId, key: ObjectKey, after: Version | None) -> None:
+    """Call it before the live row of a key becomes `after`."""
+    newest, highest = buckets.snapshot_ids(tx, bucket)
+    if not newest:
+        return
+    row = tx.get(keys.live(bucket, key))
+    before = None if row is None else _version(row)
+    if before is None or before.id > newest:
+        if after is None or after.id > newest:
+            return
+        before = nothing(newest)  # an older version becomes visible again
+    name = keys.name(bucket, key)
+    if highest == newest:
+        is_saved = tx.get(keys.saved(name, newest)) is not None
+    else:  # rows that were saved for a deleted snapshot serve the older ones
+        is_saved = next(saved_rows(tx, name, newest), None) is not None
+    if is_saved:
+        return
+    if before.body is not None:
+        bodies.share(tx, before.body)
+        references.change(tx, added=references.blobs_of(before.body))
+    tx.put(keys.saved(name, newest), encode(before))
+
+
+def count_if_saved(tx: Transaction, bucket: BucketId, key: ObjectKey, gone: Version) -> None:
+    """A version has left its key and the trash: from now on it counts as held by snapshots, if they have it."""
+    newest, highest = buckets.snapshot_ids(tx, bucket)
+    if gone.is_marker or (gone.id > highest and buckets.has_bucket(tx, bucket)):
+        return
+    name = keys.name(bucket, key)
+    row = tx.get(keys.saved(name, newest))  # as a rule it was saved by this command
+    if (row is not None and _is_same(_version(row), gone)) or any(
+        _is_same(version, gone) for _, version in saved_rows(tx, name, gone.id)
+    ):
+        counters.add(tx, bucket, held_of(gone))
+
+
+def held_of(version: Version, sign: int = 1) -> Held:
+    """What a version adds to the counters while only snapshots have it."""
+    return Held(snapshot_count=sign, snapshot_bytes=sign * version.length)
+
+
+def _is_same(saved: Version, version: Version) -> bool:
+    return saved.id == version.id and not saved.is_marker
+
+
+def saved_rows(reader: Reader, name: bytes, start: int = 0) -> Iterator[tuple[int, Version]]:
+    """The saved rows of one key from a snapshot on, oldest first, each with the snapshot for which it was saved."""
+    for key, row in reader.scan(keys.saved(name, start), keys.after(keys.SAVED + name)):
+        yield int.from_bytes(key[-8:], "big"), _version(row)
+
+
+class SnapshotView:
+    """Rows in which a bucket has the objects of one snapshot, and no older versions. All other rows are unchanged.
+
+    Valid only over a reader in which the snapshot exists. Implements `Reader`, without reverse scans of these objects.
+    """
+
+    def __init__(self, reader: Reader, bucket: BucketId, snapshot: SnapshotId) -> None:
+        self._reader: Final = reader
+        self._snapshot: Final = snapshot
+        self._live: Final = keys.LIVE + keys.number(bucket)
+        self._hidden: Final = (keys.VERSIONS + keys.number(bucket), keys.NULLS + keys.number(bucket))
+
+    def get(self, key: bytes, /) -> bytes | None:
+        if not key.startswith(self._live):
+            return None if key.startswith(self._hidden) else self._reader.get(key)
+        saved = self._reader.scan(keys.saved(key[1:], self._snapshot), keys.after(keys.SAVED + key[1:]))
+        return self._shown(next((row for _, row in saved), None) or self._reader.get(key))
+
+    def scan(self, start: bytes, stop: bytes, /, *, reverse: bool = False) -> Iterator[tuple[bytes, bytes]]:
+        """`start` lies among the rows of one bucket."""
+        if not start.startswith(self._live):
+            return iter(()) if start.startswith(self._hidden) else self._reader.scan(start, stop, reverse=reverse)
+        assert not reverse, "a snapshot is listed in the order of its keys"
+        return ((keys.LIVE + name, row) for name, row in self.rows(start[1:], stop[1:]) if row is not None)
+
+    def rows(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes | None]]:
+        """Each name in [start, stop) that has a live or saved row, with the row in the snapshot; None: it has none."""
+        first = keys.number(self._snapshot)
+        saved = self._reader.scan(keys.SAVED + start, keys.SAVED + stop)
+        live = self._reader.scan(keys.LIVE + start, keys.LIVE + stop)
+        both = merge(
+            ((key[1:-8], 0, row if key[-8:] >= first else None) for key, row in saved),
+            ((key[1:], 1, row) for key, row in live),
+            key=lambda each: each[:2],
+        )
+        for name, own in groupby(both, key=lambda each: each[0]):
+            if name >= start:  # the saved rows of a key are longer than its name
+                yield name, self._shown(next((row for _, _, row in own if row is not None), None))
+
+    def _shown(self, row: bytes | None) -> bytes | None:
+        return row if row is not None and _head(row).id < self._snapshot else None

@@ -1,0 +1,236 @@
+"""Snapshots of buckets: take one, delete one, and release what none reads any more.        Floor: registry (pure).
+
+Called by: admin, operations, duties. Law: taking or deleting a snapshot touches no row of an object. After a deletion,
+a sweep goes through the bucket's saved rows in bounded steps, and each step leaves all other snapshots as they were.
+"""
+
+from bisect import bisect
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from mys3d import limits
+from mys3d.errors import Reason, Rejected
+from mys3d.model.names import BucketId, BucketName, ObjectKey
+from mys3d.model.objects import Version
+from mys3d.model.snapshots import Snapshot, SnapshotId, fault_of_name
+from mys3d.model.usage import Held
+from mys3d.registry import bodies, buckets, counters, faults, keys, references, snapshot_rows, versions
+from mys3d.registry.buckets import DeleteBucket
+from mys3d.registry.codec import FORMAT, decoder, encode
+from mys3d.registry.outcomes import Applied, Moment, Outcome
+from mys3d.registry.transaction import Reader, Transaction
+
+
+class Sweep(msgspec.Struct, frozen=True, array_like=True):
+    """A bucket has saved rows that no snapshot may read any more."""
+
+    format: int
+    cursor: bytes = b""  # the name of the last key that is done; empty: the pass has not begun
+    deleted_count: int = 0  # snapshots for which this pass runs
+    waiting_count: int = 0  # deleted since it began: they need another pass
+
+
+_snapshot: Final = decoder(Snapshot).decode
+_sweep: Final = decoder(Sweep).decode
+_ROWS_OF_RELEASE: Final = 8  # that are touched to release a saved version, beside those of its blobs
+
+
+def find(reader: Reader, bucket: BucketId, name: str) -> Snapshot | None:
+    row = reader.get(keys.snapshot(bucket, name))
+    return None if row is None else _snapshot(row)
+
+
+def of_bucket(reader: Reader, bucket: BucketId) -> list[Snapshot]:
+    """Oldest first; at most `limits.snapshots_max`."""
+    rows = reader.scan(*keys.stretch(keys.snapshot(bucket, "")))
+    return sorted((_snapshot(row) for _, row in rows), key=lambda snapshot: snapshot.id)
+
+
+def sweep_of(reader: Reader, bucket: BucketId) -> Sweep | None:
+    row = reader.get(keys.sweep(bucket))
+    return None if row is None else _sweep(row)
+
+
+def sweeping(reader: Reader) -> Iterator[BucketId]:
+    """The buckets with an unfinished sweep, also deleted ones."""
+    return (BucketId(keys.body_id(key)) for key, _ in reader.scan(*keys.stretch(keys.SWEEPS)))
+
+
+class CreateSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
+    """Take a snapshot; its id is the log index. Refused: NO_SUCH_BUCKET, NAME_TAKEN, TOO_MANY."""
+
+    bucket: BucketId
+    name: str
+    schedule: str = ""  # as in `Snapshot`
+
+    def fault(self) -> str:
+        return (
+            faults.number(self.bucket) or fault_of_name(self.name) or (self.schedule and fault_of_name(self.schedule))
+        )
+
+    def apply(self, tx: Transaction, at: Moment) -> Outcome:
+        bucket = buckets.bucket_by_id(tx, self.bucket)
+        if bucket is None:
+            return Rejected(Reason.NO_SUCH_BUCKET)
+        if find(tx, bucket.id, self.name) is not None:
+            return Rejected(Reason.NAME_TAKEN, f"{bucket.name} already has a snapshot named {self.name}")
+        if len(of_bucket(tx, bucket.id)) >= limits.snapshots_max:
+            return Rejected(Reason.TOO_MANY, f"{bucket.name} has {limits.snapshots_max} snapshots: delete one first")
+        sweep = sweep_of(tx, bucket.id)
+        if sweep is not None and sweep.deleted_count + sweep.waiting_count >= limits.snapshots_max:
+            return Rejected(Reason.TOO_MANY, f"deleted snapshots of {bucket.name} are still being removed: try later")
+        counters.ensure(tx, bucket)
+        held, snapshot = counters.held(tx, bucket.id), SnapshotId(at.index)
+        count = None if held is None else held.objects_count
+        size = held.bytes_count if held is not None and held.versions_count == count else None
+        record = Snapshot(FORMAT, snapshot, self.name, at.now, count, size, self.schedule)
+        tx.put(keys.snapshot(bucket.id, self.name), encode(record))
+        buckets.put_bucket(tx, replace(bucket, newest_snapshot=snapshot, highest_snapshot=snapshot))
+        return Applied(at.index)
+
+
+class DeleteSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="rmsnap"):
+    """Refused: NO_SUCH_SNAPSHOT, also if another snapshot has this name by now."""
+
+    bucket: BucketId
+    name: str
+    snapshot: SnapshotId
+
+    def fault(self) -> str:
+        return faults.number(self.bucket) or fault_of_name(self.name) or faults.number(self.snapshot)
+
+    def apply(self, tx: Transaction, at: Moment) -> Outcome:
+        snapshot = find(tx, self.bucket, self.name)
+        if snapshot is None or snapshot.id != self.snapshot:
+            return Rejected(Reason.NO_SUCH_SNAPSHOT, self.name)
+        _delete(tx, self.bucket, [snapshot])
+        return Applied(at.index)
+
+
+class DeleteBucketWithSnapshots(msgspec.Struct, frozen=True, array_like=True, tag="rbsnap"):
+    """As DeleteBucket, for a caller who may delete snapshots. If it is refused, they all stay."""
+
+    bucket: BucketId
+    name: BucketName
+
+    def fault(self) -> str:
+        return faults.number(self.bucket) or faults.names(self.name)
+
+    def apply(self, tx: Transaction, at: Moment) -> Outcome:
+        if snapshots := of_bucket(tx, self.bucket):
+            _delete(tx, self.bucket, snapshots)
+        return DeleteBucket(self.bucket, self.name).apply(tx, at)
+
+
+def _delete(tx: Transaction, bucket_id: BucketId, snapshots: Sequence[Snapshot]) -> None:
+    for snapshot in snapshots:
+        tx.delete(keys.snapshot(bucket_id, snapshot.name))
+    bucket, left = buckets.bucket_by_id(tx, bucket_id), of_bucket(tx, bucket_id)
+    assert bucket is not None, "the bucket of a snapshot exists"
+    buckets.put_bucket(tx, replace(bucket, newest_snapshot=left[-1].id if left else 0))
+    sweep = sweep_of(tx, bucket_id) or Sweep(FORMAT)
+    if sweep.cursor:
+        sweep = replace(sweep, waiting_count=sweep.waiting_count + len(snapshots))
+    else:
+        sweep = replace(sweep, deleted_count=sweep.deleted_count + len(snapshots))
+    tx.put(keys.sweep(bucket_id), encode(sweep))
+
+
+class SweepSnapshots(msgspec.Struct, frozen=True, array_like=True, tag="sweepsnap"):
+    """Do the next step of a bucket's sweep, if it has one."""
+
+    bucket: BucketId
+
+    def fault(self) -> str:
+        return faults.number(self.bucket)
+
+    def apply(self, tx: Transaction, at: Moment) -> Outcome:
+        sweep = sweep_of(tx, self.bucket)
+        if sweep is None:
+            return Applied(at.index)
+        ids = [snapshot.id for snapshot in of_bucket(tx, self.bucket)]
+        cursor, left = sweep.cursor, limits.sweep_rows_max
+        while (name := _next_name(tx, self.bucket, cursor)) is not None:
+            left = _sweep_key(tx, at, self.bucket, name, ids, left)
+            if left <= 0:  # the next step reads this key again: it may not be done
+                tx.put(keys.sweep(self.bucket), encode(replace(sweep, cursor=cursor)))
+                return Applied(at.index)
+            cursor = name
+        tx.delete(keys.sweep(self.bucket))
+        bucket = buckets.bucket_by_id(tx, self.bucket)
+        if sweep.waiting_count:
+            tx.put(keys.sweep(self.bucket), encode(Sweep(FORMAT, deleted_count=sweep.waiting_count)))
+        elif bucket is not None and not ids:
+            buckets.put_bucket(tx, replace(bucket, highest_snapshot=0))
+        return Applied(at.index)
+
+
+def _next_name(reader: Reader, bucket: BucketId, after: bytes) -> bytes | None:
+    start, stop = keys.stretch(keys.SAVED + keys.number(bucket))
+    return next((key[1:-8] for key, _ in reader.scan(keys.after(keys.SAVED + after) if after else start, stop)), None)
+
+
+def _sweep_key(tx: Transaction, at: Moment, bucket: BucketId, name: bytes, ids: Sequence[int], left: int) -> int:
+    """Remove the saved rows of a key that no snapshot in `ids` needs. Returns how many rows may still be touched."""
+    key, rows = ObjectKey(keys.key_of(name)), list(snapshot_rows.saved_rows(tx, name))
+    following = versions.live(tx, bucket, key)  # what snapshots would read without the row that is looked at
+    left -= len(rows) + 1
+    for index in reversed(range(len(rows))):
+        (saved_for, version), earlier = rows[index], rows[index - 1][0] if index else 0
+        place = bisect(ids, saved_for)
+        newest_reader = ids[place - 1] if place and ids[place - 1] > earlier else 0
+        hides_following = following is not None and following.id < newest_reader
+        if version.id < newest_reader or (hides_following and version.is_marker):
+            following = version
+            continue
+        if left <= 0:
+            break
+        rows[index] = saved_for, snapshot_rows.nothing(saved_for)
+        tx.delete(keys.saved(name, saved_for))
+        if hides_following:
+            following = rows[index][1]
+            tx.put(keys.saved(name, saved_for), encode(following))
+        if not version.is_marker:
+            blobs = references.blobs_of(version.body)
+            bodies.disown(tx, at, version.body)
+            references.change(tx, removed=blobs)
+            left -= len(blobs) + _ROWS_OF_RELEASE
+            is_saved = any(other.id == version.id and not other.is_marker for _, other in rows)
+            if not is_saved and not _is_in_bucket(tx, bucket, key, version):
+                counters.add(tx, bucket, snapshot_rows.held_of(version, -1))
+    return left
+
+
+def _is_in_bucket(reader: Reader, bucket: BucketId, key: ObjectKey, version: Version) -> bool:
+    """True while its key or the trash has a version."""
+    is_trashed = reader.get(keys.trashed(bucket, key, version.id)) is not None
+    return is_trashed or versions.made_at(reader, bucket, key, version.id) is not None
+
+
+def recount(reader: Reader, bucket: BucketId) -> Held:
+    """The versions that only snapshots hold, from their rows. For checks: it reads them all."""
+    held = Held()
+    for name, own in groupby(reader.scan(*keys.stretch(keys.SAVED + keys.number(bucket))), lambda row: row[0][1:-8]):
+        saved = {version.id: version for _, row in own if not (version := versions.decode_version(row)).is_marker}
+        for version in saved.values():
+            if not _is_in_bucket(reader, bucket, ObjectKey(keys.key_of(name)), version):
+                held.add(snapshot_rows.held_of(version))
+    return held
+
+
+def check_snapshots(reader: Reader) -> Iterator[str]:
+    """A bucket knows its newest snapshot, and saved rows belong to a bucket with snapshots or with a sweep."""
+    newest: dict[BucketId, int] = {}
+    for key, row in reader.scan(*keys.stretch(keys.SNAPSHOTS)):
+        bucket = BucketId(keys.body_id(key))
+        newest[bucket] = max(newest.get(bucket, 0), _snapshot(row).id)
+    known = {bucket: ids[0] for bucket, _ in buckets.names(reader) if (ids := buckets.snapshot_ids(reader, bucket))[0]}
+    if known != newest:
+        yield f"the newest snapshots of buckets are {newest}, and their rows say {known}"
+    for owner, _ in groupby(reader.scan(*keys.stretch(keys.SAVED)), lambda row: keys.body_id(row[0])):
+        if BucketId(owner) not in newest and sweep_of(reader, BucketId(owner)) is None:
+            yield f"bucket {owner}: has saved rows, and neither a snapshot nor a sweep"
