@@ -9,10 +9,13 @@ from typing import Final, NewType
 import msgspec
 
 from mys3d import limits
-from mys3d.model.names import Instant
+from mys3d.model.buckets import Bucket
+from mys3d.model.names import BucketId, BucketName, Instant, parse_bucket_name
 
 SnapshotId = NewType("SnapshotId", int)  # log index of the command that took it
 _NAME: Final = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*")
+BUCKET_SUFFIX: Final = "-s3alias"  # S3 reserves it, and no release has ever allowed it in the name of a bucket
+_BY_IDS: Final = re.compile(r"snapshot-([1-9][0-9]{0,17})-([1-9][0-9]{0,17})")
 
 
 class Snapshot(msgspec.Struct, frozen=True, array_like=True):
@@ -33,3 +36,30 @@ def fault_of_name(name: str) -> str:
         return ""
     most = limits.snapshot_name_chars_max
     return f"a snapshot name has 1 to {most} lower-case letters and digits, with single hyphens between them"
+
+
+class Address(msgspec.Struct, frozen=True):
+    """Which snapshot a bucket name refers to: by two names, or by two ids."""
+
+    bucket: BucketName | BucketId
+    snapshot: str | SnapshotId
+
+
+def bucket_name_of(bucket: Bucket, snapshot: Snapshot) -> str:
+    """The name under which S3 clients read a snapshot. Where the two names are too long for it, it has their ids."""
+    name = f"{bucket.name}--{snapshot.name}{BUCKET_SUFFIX}"
+    return name if len(name) <= limits.bucket_name_max else f"snapshot-{bucket.id}-{snapshot.id}{BUCKET_SUFFIX}"
+
+
+def address_of(name: str) -> Address | None:
+    """The inverse of `bucket_name_of`. None: no snapshot can have this bucket name."""
+    stem = name.removesuffix(BUCKET_SUFFIX)
+    if stem == name:
+        return None
+    if ids := _BY_IDS.fullmatch(stem):
+        return Address(BucketId(int(ids[1])), SnapshotId(int(ids[2])))
+    bucket, _, snapshot = stem.rpartition("--")  # only the name of the bucket can have two hyphens in a row
+    try:
+        return None if fault_of_name(snapshot) else Address(parse_bucket_name(bucket), snapshot)
+    except ValueError:
+        return None
