@@ -3,6 +3,7 @@
 Law: a file is there whole or not at all, and durable and verified when `put` returns.
 """
 
+import base64
 import errno
 import hashlib
 import os
@@ -17,6 +18,7 @@ from mys3d import limits
 from mys3d.backup.format import HEAD, LOCKS
 from mys3d.backup.loop_thread import LoopThread
 from mys3d.durable import sync_folder, write_aside
+from mys3d.engine.hashing import off_loop
 from mys3d.errors import Unavailable
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.remote.client import S3Client, etag_of
@@ -39,7 +41,8 @@ class Place(Protocol):
     """Files by name. Names have slashes."""
 
     def get(self, name: str) -> bytes | None:
-        """None: there is no such file. Raises Unavailable."""
+        """None: there is no such file. Callers verify the bytes: those that a working destination cannot read are
+        missing or zero. Raises Unavailable."""
         ...
 
     def get_range(self, name: str, start: int, stop: int) -> bytes | None:
@@ -262,10 +265,11 @@ class Bucket:
 
     async def _upload(self, data: bytes, key: str) -> None:
         """Unless the ETag confirms the file, read it back."""
-        md5 = hashlib.md5(data, usedforsecurity=False).hexdigest()
+        md5 = await off_loop(partial(hashlib.md5, data, usedforsecurity=False), len(data))
+        headers = {"content-md5": base64.b64encode(md5.digest()).decode()}
         for _ in range(limits.backup_write_attempts_max):
             with suppress(ChecksumMismatch):  # reading it back decides
-                if etag_of(await self._client.send("PUT", key, body=data)) == md5:
+                if etag_of(await self._client.send("PUT", key, headers=headers, body=data)) == md5.hexdigest():
                     return
             if await self._download(key) == data:
                 return

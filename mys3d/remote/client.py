@@ -147,7 +147,7 @@ class S3Client:
         address = urlsplit(self.address.url)
         path = address.path + (f"/{encode(key.encode(), safe='/')}" if key else "")
         url = f"{address.scheme}://{address.netloc}{path or '/'}?{query_of(query)}"
-        given = {"host": address.netloc, **await _checksums(method, body), **headers}
+        given = {"host": address.netloc, **await _checksums(method, body, headers), **headers}
         is_completion = method == "POST" and "uploadId" in query
         seconds = limits.replication_complete_seconds if is_completion else limits.outbound_seconds
         request = HttpRequest(method, url, given, body, seconds, answer_bytes_max, self.address.authority)
@@ -198,13 +198,13 @@ def etag_of(answer: HttpAnswer) -> str:
     return answer.headers.get("etag", "").strip('"').lower()
 
 
-async def _checksums(method: str, body: bytes | Streamed) -> dict[str, str]:
+async def _checksums(method: str, body: bytes | Streamed, given: Mapping[str, str]) -> dict[str, str]:
     """A streamed body is not read twice for its SHA-256: the signature covers its MD5."""
     if isinstance(body, Streamed):
         return {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
     sha256 = await off_loop(partial(hashlib.sha256, body), len(body))
     headers = {"x-amz-content-sha256": sha256.hexdigest()}
-    if body or method == "PUT":
+    if (body or method == "PUT") and "content-md5" not in given:
         md5 = await off_loop(partial(hashlib.md5, body, usedforsecurity=False), len(body))
         headers["content-md5"] = base64.b64encode(md5.digest()).decode()
     return headers
