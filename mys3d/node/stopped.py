@@ -1,7 +1,6 @@
 """The blobs and rows of a node that does not run.        Floor: composition root. Called by: backup, recovering, cli.
 
-Law: as for a running node: when `keep` returns, the blobs are durable, and existing ones are not written again. A
-node's own rows are only read.
+Law: as for a running node: when `keep` returns, the blobs are durable, and existing ones are not written again.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -19,7 +18,7 @@ from mys3d.durable import Folder
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch
 from mys3d.peers.identity import Identity
-from mys3d.registry.transaction import Reader, Transaction
+from mys3d.registry.transaction import Transaction
 
 _AT_ONCE = 64  # share one sync
 _TOUCH = GcEpoch(0)
@@ -53,16 +52,6 @@ async def _keep(blobs: BlobStore, batch: Sequence[tuple[BlobRef, bytes]]) -> Non
     async with trio.open_nursery() as nursery:
         for blob, data in batch:
             nursery.start_soon(blobs.put, blob.digest, [data], _TOUCH)
-
-
-@contextmanager
-def opened(path: Path) -> Iterator[Reader]:
-    """The rows of a copy of a registry. Raises Unavailable: they are damaged."""
-    store = RocksStore(path, is_read_only=True)
-    try:
-        yield store.reader()
-    finally:
-        store.close()
 
 
 @contextmanager

@@ -7,6 +7,7 @@ import os
 import subprocess
 import sys
 import zlib
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +16,7 @@ from botocore.exceptions import ClientError
 
 from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
-from mys3d.node import stopped
+from mys3d.consensus.store import RocksStore
 from mys3d.registry import queries
 from tests.system.conftest import DevCluster, clean_environment, eventually, free_port_run, start_dev
 from tests.system.test_backup import running
@@ -65,7 +66,8 @@ def keys_in(node: Path) -> list[bytes]:
     """The keys of the ring and the data keys of all objects, opened as a node does it."""
     vault = Vault((node / "cluster.key").read_bytes())
     (generation,) = (node / "registry").glob("g-*")
-    with stopped.opened(generation) as rows:
+    with closing(RocksStore(generation, is_read_only=True)) as store:
+        rows = store.reader()
         ring = {(key.name, key.number): data_keys.secret_of(vault, key) for key in queries.encryption_keys(rows)}
         found, bucket = list(ring.values()), queries.bucket(rows, "demo")
         for way, by in (("default", ring["SSE-S3", 1]), ("named", ring["team", 1]), ("customer", CUSTOMER_KEY)):
