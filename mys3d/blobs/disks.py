@@ -209,11 +209,6 @@ class StoreDisks:
             await trio.to_thread.run_sync(_delete_files, directory.folder)
         depots.drop(directory.folder)
 
-    def fail(self, path: str, why: str) -> None:
-        for depot in self._depots.each:
-            if depot.offline is None and depot.directory.folder == self._find(Path(path)):
-                depot.directory.take_offline(why)
-
     async def release_failed(self) -> None:
         depots = self._depots
         failed = [depot for depot in depots.each if depot.offline is not None and not depots.may_revive(depot)]

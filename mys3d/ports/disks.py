@@ -82,10 +82,6 @@ class Disks(Protocol):
         """Give up a directory that is leaving, and delete its files. False: it holds blobs, or is not leaving."""
         ...
 
-    def fail(self, path: str, why: str) -> None:
-        """Take a directory out of service. Does nothing for a path that is none in service."""
-        ...
-
     async def release_failed(self) -> None:
         """Close the files of failed directories, so that their disks can be unmounted. They are not read any more."""
         ...
@@ -154,9 +150,6 @@ class NoDisks:
 
     async def finish_removal(self, path: str) -> bool:
         return False
-
-    def fail(self, path: str, why: str) -> None:
-        return
 
     async def release_failed(self) -> None:
         return

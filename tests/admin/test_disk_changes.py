@@ -21,7 +21,7 @@ from mys3d.model.authors import Author
 from mys3d.ports import Mirror, Mirrors
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
-from tests.blobs.machine import Machine
+from tests.blobs.machine import Machine, take_offline
 from tests.reports import machine
 
 COUNT = 8
@@ -130,7 +130,7 @@ async def test_a_disk_is_replaced_in_its_place_once_it_has_failed_and_elsewhere_
         for name in (disks.path("a"), f"{disks.folder('a')}/", f"{tmp_path}/link", f"{tmp_path}/link/../a/blobs"):
             assert f"{disks.folder('a')} is in service" in await operator.refusal(calls.ReplaceDisk(name))
         assert "is not a disk of n1" in await operator.refusal(calls.ReplaceDisk(str(tmp_path / "mnt")))
-        disks.blobs.disks.fail(disks.path("a"), "for the test")
+        take_offline(disks.blobs.disks, disks.path("a"), "for the test")
         assert "mys3d disk replace" in await operator.refusal(calls.AddDisks((disks.path("a"),)))
         shutil.rmtree(disks.folder("a"))
         assert (await operator.do(calls.ReplaceDisk(f"{tmp_path}/link"))).tolerance.disks == 1
@@ -172,14 +172,14 @@ async def test_a_data_directory_without_blobs_is_removed_and_replaced(operating,
         await operator(calls.ReplaceDisk("/data/", dry_run=False))
         assert operator.uses == [False, True]
         operator.mirrors[0] = Mirror("/data", ("z",), True)
-        disks.blobs.disks.fail(disks.path("b"), "for the test")
+        take_offline(disks.blobs.disks, disks.path("b"), "for the test")
         assert "kept on 2 disks, and 1 would be left" in await operator.refusal(calls.RemoveDisk("/data"))
 
 
 async def test_the_data_directory_is_given_up_with_its_failed_disk(operating):
     async with operating("abc", 1) as (operator, disks):
         operator.mirrors.append(Mirror(f"{disks.folder('b')}/mirror", ("b",), True))
-        disks.blobs.disks.fail(disks.path("a"), "for the test")
+        take_offline(disks.blobs.disks, disks.path("a"), "for the test")
         plan = await operator.do(calls.RemoveDisk(disks.path("a")), data=disks.path("a"))
         assert "name a remaining disk" in plan.notes[-1]
         assert (list(disks.states()), operator.uses, operator.copies()) == (["b", "c"], [False], {2})
@@ -189,7 +189,7 @@ async def test_every_plan_that_gives_up_the_only_copies_says_so(operating):
     async with operating("ab", 0) as (operator, disks):
         old = disks.path("a")
         assert "unreadable" not in str((await operator(calls.ReplaceDisk(old, disks.path("c")))).notes)
-        disks.blobs.disks.fail(old, "for the test")
+        take_offline(disks.blobs.disks, old, "for the test")
         assert "unreadable" not in str((await operator(calls.ReplaceDisk(old))).notes), "it is back"
         shutil.rmtree(disks.folder("a"))
         for request in (calls.RemoveDisk(old), calls.ReplaceDisk(old), calls.ReplaceDisk(old, disks.path("c"))):

@@ -13,6 +13,7 @@ import trio
 from mys3d import durable, limits
 from mys3d.blobs import record
 from mys3d.blobs.depot import Depot
+from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
@@ -38,6 +39,13 @@ async def until(is_so: Callable[[], object]) -> None:
     with trio.fail_after(20):
         while not is_so():  # noqa: ASYNC110
             await trio.sleep(0.002)
+
+
+def take_offline(disks: StoreDisks, path: str, why: str) -> None:
+    """As an error of its disk does. Nothing happens to a directory that is out of service already."""
+    for depot in disks._depots.each:
+        if depot.offline is None and Path(path) in (depot.directory.folder, depot.directory.folder.parent):
+            depot.directory.take_offline(why)
 
 
 class Machine:

@@ -8,7 +8,7 @@ import trio
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch
-from tests.blobs.machine import EPOCH, Machine, data_of, name_of, until
+from tests.blobs.machine import EPOCH, Machine, data_of, name_of, take_offline, until
 
 COUNT = 24
 
@@ -18,7 +18,7 @@ async def test_lost_copies_are_made_again_without_a_touch(machine: Machine) -> N
         await machine.fill(COUNT)
         assert await machine.misplaced(COUNT) == []
         lost = {name_of(number) for number in range(COUNT) if "a" in machine.holders(number)}
-        blobs.disks.fail(machine.path("a"), "for the test")
+        take_offline(blobs.disks, machine.path("a"), "for the test")
         found = await machine.misplaced(COUNT)
         assert {(each.blob.digest, *each[1:]) for each in found} == {(name, 1, 1, 0) for name in lost}
         machine.full = {"b", "c"}

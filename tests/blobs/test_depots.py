@@ -16,7 +16,7 @@ from mys3d.blobs.space import reserve_bytes
 from mys3d.duties.filling import room_bytes
 from mys3d.errors import Damaged
 from mys3d.limits import MIB
-from tests.blobs.machine import Machine, name_of, until
+from tests.blobs.machine import Machine, name_of, take_offline, until
 
 
 async def test_no_known_directory_stops_a_start_or_is_filled(machine: Machine) -> None:
@@ -52,7 +52,7 @@ async def test_an_idle_node_notices_a_deleted_directory(machine: Machine) -> Non
 async def test_a_loss_is_reported_before_the_usage_shows_it(machine: Machine) -> None:
     async with machine.started("ab") as blobs:
         heard = machine.suspicions()
-        blobs.disks.fail(machine.path("a"), "its mirror failed")
+        take_offline(blobs.disks, machine.path("a"), "its mirror failed")
         assert (machine.states()["a"], heard) == ("its mirror failed", [(None, 1)])
         await blobs.disks.release_failed()
         released = blobs.usage().directories[1]

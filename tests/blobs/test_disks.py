@@ -8,7 +8,7 @@ import trio
 from mys3d.blobs.record import RECORDS_START
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.ports import DirectoryUsage
-from tests.blobs.machine import Machine, data_of, name_of
+from tests.blobs.machine import Machine, data_of, name_of, take_offline
 
 COUNT = 16
 
@@ -51,14 +51,14 @@ async def test_a_failed_disk_is_replaced_by_itself_by_an_empty_one_or_elsewhere(
     path = machine.path("a")
     async with machine.started("ab") as blobs:
         await machine.put(1)
-        blobs.disks.fail(path, "a cable came loose")
+        take_offline(blobs.disks, path, "a cable came loose")
         await blobs.disks.replace(path, path)
         assert machine.holders(1) == ["a", "b"]
         shutil.rmtree(path)
-        blobs.disks.fail(path, "it died")
+        take_offline(blobs.disks, path, "it died")
         await blobs.disks.replace(path, path)
         assert (machine.states(), machine.holders(1)) == ({"a": "", "b": ""}, ["b"])
-        blobs.disks.fail(path, "it died again")
+        take_offline(blobs.disks, path, "it died again")
         await blobs.disks.replace(path, machine.path("c"))
         await blobs.disks.replace(machine.path("b"), machine.path("d"))
     async with machine.started("ab") as blobs:
@@ -73,11 +73,11 @@ async def test_a_removal_that_would_cost_copies_is_refused_but_a_failed_disk_is_
         with pytest.raises(Rejected, match="there is room for") as refused:
             await blobs.disks.remove(machine.path("a"))
         assert refused.value.reason is Reason.STILL_NEEDED
-        blobs.disks.fail(machine.path("c"), "for the test")
+        take_offline(blobs.disks, machine.path("c"), "for the test")
         await blobs.disks.remove(machine.path("c"))
         with pytest.raises(Rejected, match="kept on 2 disks, and 1 would be left"):
             await blobs.disks.remove(machine.path("a"))
-        blobs.disks.fail(machine.path("b"), "for the test")
+        take_offline(blobs.disks, machine.path("b"), "for the test")
         for name, words in (("a", "no other directory"), ("c", "no directory of this node")):
             with pytest.raises(Rejected, match=words):
                 await blobs.disks.remove(machine.path(name))

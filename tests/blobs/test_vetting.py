@@ -8,7 +8,7 @@ import pytest
 
 from mys3d.blobs.identity import claim
 from mys3d.errors import Reason, Rejected, Unavailable
-from tests.blobs.machine import CLUSTER, Machine
+from tests.blobs.machine import CLUSTER, Machine, take_offline
 
 
 async def test_what_belongs_to_others_is_refused_even_if_the_operator_insists(machine: Machine) -> None:
@@ -49,7 +49,7 @@ async def test_a_likely_mistake_is_refused_unless_the_operator_insists(
         machine.folder("c").mkdir(parents=True)
         claim(machine.folder("c"), CLUSTER).release()
         (machine.folder("c") / "00000001.volume").touch()
-        blobs.disks.fail(machine.path("b"), "for the test")
+        take_offline(blobs.disks, machine.path("b"), "for the test")
         unmounted = machine.root / "unmounted"
         doubts = {machine.path("a2"): "same disk", str(unmounted): "disk mounted", machine.path("c"): "another node"}
         for path, words in doubts.items():

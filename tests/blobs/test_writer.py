@@ -9,7 +9,7 @@ from mys3d import limits
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch
-from tests.blobs.machine import EPOCH, Machine, data_of, name_of, until
+from tests.blobs.machine import EPOCH, Machine, data_of, name_of, take_offline, until
 
 
 async def test_copies_are_on_different_disks_and_on_all_if_there_are_fewer(machine: Machine) -> None:
@@ -20,8 +20,8 @@ async def test_copies_are_on_different_disks_and_on_all_if_there_are_fewer(machi
         assert (blobs.usage().blobs_count, blobs.usage().copies_count) == (62, 2)
         await machine.put(31, disks_min=9)
         assert [name[0] for name in machine.holders(31)] == ["a", "b", "c"]
-        blobs.disks.fail(machine.path("b"), "for the test")
-        blobs.disks.fail(machine.path("c"), "for the test")
+        take_offline(blobs.disks, machine.path("b"), "for the test")
+        take_offline(blobs.disks, machine.path("c"), "for the test")
         await machine.put(32)
         assert (len(machine.holders(32)), blobs.usage().copies_count, blobs.usage().is_writable) == (1, 1, True)
 
@@ -131,7 +131,7 @@ async def test_a_touch_outlasts_the_disk_that_has_it_in_its_row(machine: Machine
         await machine.put(1, touch=3)
         blobs.disks.want(2, 2)
         await machine.put(1, touch=7)
-        blobs.disks.fail(machine.path(machine.preferred(1)[1]), "for the test")
+        take_offline(blobs.disks, machine.path(machine.preferred(1)[1]), "for the test")
         assert not blobs.forget(name_of(1), GcEpoch(6))
         assert blobs.forget(name_of(1), GcEpoch(7))
 

@@ -25,7 +25,7 @@ from mys3d.model.names import GcEpoch
 from mys3d.ports import DiskCopies, Mirror, Mirrors, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import BumpGcEpoch, ChangeSettings, UpdateMember
-from tests.blobs.machine import EPOCH, Machine, data_of, name_of, until
+from tests.blobs.machine import EPOCH, Machine, data_of, name_of, take_offline, until
 from tests.grid import Grid, put_object
 
 MakeGrid = Callable[[int], Awaitable[Grid]]
@@ -86,7 +86,7 @@ async def test_a_loss_lowers_the_count_at_once_until_the_copies_are_back(make_gr
         await until(lambda: ports.copies.least_count == 2)
         assert counts(machine) == {2}
         machine.full = {"a", "b", "c"}
-        blobs.disks.fail(machine.path(machine.holders(0)[0]), "for the test")
+        take_offline(blobs.disks, machine.path(machine.holders(0)[0]), "for the test")
         assert (blobs.usage().copies_count, ports.copies.least_count) == (2, 1)
         await until(lambda: ports.copies.is_stuck)
         assert ("free space" in ports.copies.obstacle, ports.copies.blobs_lacking > 0) == (True, True)
@@ -110,7 +110,7 @@ async def test_work_that_a_change_of_disks_brings_during_a_round_does_not_wait_a
         async def change() -> None:
             path = machine.path(names.pop())
             if step == "copy":
-                blobs.disks.fail(path, "for the test")
+                take_offline(blobs.disks, path, "for the test")
             else:
                 await blobs.disks.add(path)
 
@@ -242,7 +242,7 @@ class Storm:
         machine.full = {name} if kind == 0 else set()
         with suppress(Rejected):
             if kind == 1 and may_lose:
-                disks.fail(machine.path(name), "for the test")
+                take_offline(disks, machine.path(name), "for the test")
                 if self.dice.random() < 0.5:
                     shutil.rmtree(machine.folder(name), ignore_errors=True)
                 await disks.replace(machine.path(name), machine.path(name))
