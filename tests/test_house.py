@@ -13,8 +13,8 @@ ROOT = Path(__file__).resolve().parent.parent
 PACKAGE = ROOT / "mys3d"
 LINES_MAX = 600
 FUNCTION_LINES_MAX = 60
-STORING = ("PutObject", "PutPart", "CopyObject", "RenameObject", "CreateUpload", "CompleteUpload")
-DELETING = ("DeleteObject", "DeleteObjects")
+STORING = ("PutObject", "PutPart", "CopyObject", "RenameObject", "CreateUpload", "CompleteUpload", "UndoObject")
+DELETING = ("DeleteObject", "DeleteObjects", "MarkReplica")
 
 
 @dataclass
@@ -41,7 +41,9 @@ def statements(node: ast.AST) -> Iterator[ast.AST]:
 
 
 def stores_of(text: str) -> set[str]:
-    return {name for name in STORING + DELETING if f"{name}(" in text and re.search(rf"(?<!class )\b{name}\(", text)}
+    """The records of admin calls have some of these names too."""
+    named = [name for name in STORING + DELETING if f"{name}(" in text]
+    return {name for name in named if re.search(rf"(?<!class )(?<!calls\.)\b{name}\(", text)}
 
 
 def read(path: Path) -> Source:

@@ -21,7 +21,7 @@ from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketName, Instant, ObjectKey, UserId, VersionId, parse_bucket_name
-from mys3d.objects.proposals import propose_all
+from mys3d.objects.undelete import undo_all, undo_of
 from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
 from mys3d.registry import deleted_buckets, queries, trash, undo
@@ -147,7 +147,7 @@ async def undo_object(ports: Ports, request: calls.UndoObject, caller: Author | 
         if found is None or (request.id and found.item != item):
             which = f" with the id {request.id}" if request.id else ""
             raise Rejected(Reason.NOT_IN_TRASH, f"the trash of {request.bucket} has no {request.key}{which}")
-        return found, undo.undo_of(reader, found.item)
+        return found, undo_of(reader, found.item)
 
     await ports.registry.barrier()
     bucket = await _check_listing(ports, caller, request.bucket, request.key)
@@ -167,7 +167,7 @@ async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author 
         chosen, start = undo.undoable(
             reader, scope, None if since is None else Instant(since), _start(request.after), limits.trash_listed_max
         )
-        return [(each, undo.undo_of(reader, each.item)) for each in chosen], start
+        return [(each, undo_of(reader, each.item)) for each in chosen], start
 
     await ports.registry.barrier()
     bucket = await _check_listing(ports, caller, request.bucket, request.prefix)
@@ -179,7 +179,7 @@ async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author 
         except S3Error as refusal:
             refused[entry.item] = refusal.message
     if not request.only_list:
-        refused |= await _propose_undos(ports, [command for each, command in found if each.item not in refused])
+        refused |= await undo_all(ports, [command for each, command in found if each.item not in refused])
     return Undone([_shown(each) for each, _ in found if each.item not in refused], list(refused.values()), start.hex())
 
 
@@ -195,16 +195,6 @@ async def _check_undo(ports: Ports, caller: Author | None, bucket: Bucket, entry
     if caller is not None:
         place = (bucket, entry.item.key, entry.kept.version)
         await authors.check(ports, caller, [*needs.to_read(*place), *needs.to_write(*place, caller.user)])
-
-
-async def _propose_undos(ports: Ports, commands: list[UndoObject]) -> dict[Item, str]:
-    """Returns why some were refused. Raises Unavailable, OutcomeUnknown."""
-    outcomes = await propose_all(ports, commands, limits.undos_together_max)
-    return {
-        command.item: outcome.detail or f"{command.item.key}: {outcome.reason}"
-        for command, outcome in zip(commands, outcomes, strict=True)
-        if isinstance(outcome, Rejected)
-    }
 
 
 async def undo_bucket(ports: Ports, request: calls.UndoBucket, caller: Author | None = None) -> Used:

@@ -14,11 +14,12 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import InlineBlobs
 from mys3d.model.buckets import Bucket, Versioning
-from mys3d.model.names import LogIndex, ObjectKey
+from mys3d.model.names import LogIndex, ObjectKey, VersionId
+from mys3d.model.objects import Replica
 from mys3d.objects.proposals import propose_all
 from mys3d.ports import ObjectPorts
 from mys3d.registry import queries
-from mys3d.registry.commands import AbortUpload, DeleteObject, DeleteObjects, Wanted
+from mys3d.registry.commands import AbortUpload, DeleteObject, DeleteObjects, MarkReplica, Wanted
 from mys3d.registry.contents import UNCONDITIONAL, Page, Place, Removal, removable
 from mys3d.registry.outcomes import VersionRemoved, VersionsRemoved
 from mys3d.registry.transaction import Reader
@@ -102,6 +103,14 @@ async def delete_one(ports: ObjectPorts, bucket: Bucket, key: ObjectKey, wanted:
     removed = (await ports.registry.propose(command)).detail
     assert isinstance(removed, VersionRemoved)
     return removed
+
+
+async def mark_replica(ports: ObjectPorts, bucket: Bucket, key: ObjectKey, replica: Replica) -> VersionId:
+    """Add the copy of a delete marker of another cluster. Raises Rejected, Unavailable, OutcomeUnknown."""
+    removed = (await ports.registry.propose(MarkReplica(bucket.id, key, replica))).detail
+    assert isinstance(removed, VersionRemoved)
+    assert removed.marker is not None
+    return removed.marker
 
 
 async def delete_batch(ports: ObjectPorts, bucket: Bucket, batch: Sequence[Removal]) -> Sequence[VersionRemoved]:

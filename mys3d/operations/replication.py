@@ -17,7 +17,7 @@ from mys3d.model.locks import Lock
 from mys3d.model.names import NULL_VERSION, ObjectKey
 from mys3d.model.objects import Version
 from mys3d.model.replication import Replication
-from mys3d.objects.bulk_delete import delete_one
+from mys3d.objects.bulk_delete import delete_one, mark_replica
 from mys3d.operations.answers import XML_TYPE, header
 from mys3d.operations.authoring import author_of, check_author
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for, tags_kept, writing_to
@@ -27,8 +27,7 @@ from mys3d.operations.replicas import check_fields, refuse_known
 from mys3d.operations.storing import STORAGE_CLASSES
 from mys3d.operations.tagging import with_tags
 from mys3d.policy.decide import Resource
-from mys3d.registry.commands import EditReplica, MarkReplica, SetReplication, Wanted
-from mys3d.registry.outcomes import VersionRemoved
+from mys3d.registry.commands import EditReplica, SetReplication, Wanted
 from mys3d.registry.replicas import TIME_STOP, find
 from mys3d.registry.replication import REPLICATION, usable_targets
 from mys3d.s3 import dates, replicas, replication, tags, version_ids
@@ -120,10 +119,9 @@ async def _mark(call: Call, bucket: Bucket, key: ObjectKey, change: ReplicaChang
     await call.acting("s3:ReplicateDelete").check(Resource(bucket, key))
     await call.check_not_denied("s3:DeleteObject", Resource(bucket, key, tags=tags_kept(call, bucket, key, None)))
     await refuse_known(call, bucket, key, change.replica)
-    made = (await propose_for(call, bucket, MarkReplica(bucket.id, key, change.replica))).detail
-    assert isinstance(made, VersionRemoved)
-    assert made.marker is not None
-    return Response(200, [header("x-amz-version-id", version_ids.text_of(made.marker))])
+    with writing_to(call, bucket):
+        marker = await mark_replica(call.services.ports, bucket, key, change.replica)
+    return Response(200, [header("x-amz-version-id", version_ids.text_of(marker))])
 
 
 async def _change(call: Call, bucket: Bucket, key: ObjectKey, change: ReplicaChange, found: Version) -> None:

@@ -90,12 +90,6 @@ class UndoBucket(msgspec.Struct, frozen=True, array_like=True, tag="undob"):
         return Applied(at.index, BucketMade(bucket.id))
 
 
-def undo_of(reader: Reader, item: Item) -> UndoObject:
-    """The command that puts a version in the place of what `reader` shows."""
-    visible = versions.live(reader, item.bucket, item.key)
-    return UndoObject(item, None if visible is None else visible.id)
-
-
 def undoable(
     reader: Reader, scope: Scope, since: Instant | None, start: bytes, limit: int
 ) -> tuple[list[Entry], bytes]:

@@ -20,8 +20,9 @@ from mys3d.errors import Unavailable
 from mys3d.model.changes import Stream
 from mys3d.model.events import Message
 from mys3d.model.targets import Kind, Target
+from mys3d.objects.undelete import undo_of
 from mys3d.ports import HttpAnswer, HttpRequest
-from mys3d.registry import buckets, outbox, trash, undo
+from mys3d.registry import buckets, outbox, trash
 from mys3d.registry.commands import ChangeSettings, SetTrash, UndoBucket
 from tests.operations.conftest import open_store, sign_at_now
 from tests.s3.test_notification import document, entry
@@ -174,7 +175,7 @@ async def test_a_bucket_that_came_back_announces_its_restored_objects(world: Wor
     await world.client("DELETE", "/photos")
     await registry.propose(UndoBucket(bucket.id, bucket.name, bucket.owner))
     (entry,) = trash.all_entries(registry.view())
-    await registry.propose(undo.undo_of(registry.view(), entry.item))
+    await registry.propose(undo_of(registry.view(), entry.item))
     await world.lead()
     assert world.got["hook"] == [*sent, ("a", None), *sent]
 

@@ -8,7 +8,8 @@ from mys3d.admin import calls
 from mys3d.admin.replication import resync
 from mys3d.duties.lifecycle import run_due
 from mys3d.model.replication import Replication
-from mys3d.registry import keys, replication, trash, undo
+from mys3d.objects.undelete import undo_of
+from mys3d.registry import keys, replication, trash
 from mys3d.registry.commands import RecordCopies, SetTrash, UndoBucket
 from mys3d.registry.replication import REPLICATION
 from mys3d.registry.transaction import Overlay
@@ -113,7 +114,7 @@ async def test_an_undo_brings_back_a_deleted_copy(sites, autojump_clock, is_fore
     await a("DELETE", path)
     await sites.settle(pause_seconds)
     (entry,) = trash.all_entries(a.ports.registry.view())
-    await a.ports.registry.propose(undo.undo_of(a.ports.registry.view(), entry.item))
+    await a.ports.registry.propose(undo_of(a.ports.registry.view(), entry.item))
     await sites.settle()
     assert (await a.status("/k"), b.contents()) == ("COMPLETED", a.contents())
 

@@ -7,7 +7,8 @@ import pytest
 from mys3d import limits
 from mys3d.model.buckets import Versioning
 from mys3d.model.usage import Quota
-from mys3d.registry import counters, invariants, keys, queries, trash, undo, versions
+from mys3d.objects.undelete import undo_of
+from mys3d.registry import counters, invariants, keys, queries, trash, versions
 from mys3d.registry.commands import (
     DeleteBucket,
     DeleteObject,
@@ -128,6 +129,6 @@ def _change(machine, make, draw, bucket):
         case 5 if live:
             machine.done(RenameObject(bucket, other, key, live.id, replaced and replaced.id))
         case 6 | 7 if items(machine):
-            machine.done(undo.undo_of(machine.rows, draw.choice(items(machine))))
+            machine.done(undo_of(machine.rows, draw.choice(items(machine))))
         case _:
             machine.done(make.put(bucket, key, "x", str(machine.index)))

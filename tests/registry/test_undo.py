@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from mys3d.errors import Reason
 from mys3d.model.buckets import Versioning
+from mys3d.objects.undelete import undo_of
 from mys3d.registry import queries, undo
 from mys3d.registry.commands import DeleteObject, RenameObject, SetTrash, SetVersioning
 from mys3d.registry.trash import Scope
@@ -23,7 +24,7 @@ def undone(machine, bucket, since=None, limit=100):
     while start != b"":
         chosen, start = undo.undoable(machine.rows, Scope(bucket), since, start or b"", limit)
         for entry in chosen:
-            machine.done(undo.undo_of(machine.rows, entry.item))
+            machine.done(undo_of(machine.rows, entry.item))
     return " ".join(key + found.etag for key in "abcdef" if (found := queries.live(machine.rows, bucket, key)))
 
 
@@ -62,10 +63,10 @@ def test_an_undo_is_refused_when_something_could_be_lost(machine, make):
     bucket = with_trash(machine)
     write(machine, make, bucket, "a1 a-")
     (item,) = items(machine)
-    late = undo.undo_of(machine.rows, item)
+    late = undo_of(machine.rows, item)
     write(machine, make, bucket, "a2")
     assert machine.do(late).reason is Reason.KEY_CHANGED
     machine.done(SetTrash(bucket, 0))
-    assert machine.do(undo.undo_of(machine.rows, item)).reason is Reason.STILL_NEEDED
-    assert machine.do(undo.undo_of(machine.rows, replace(item, version=1))).reason is Reason.NOT_IN_TRASH
-    assert machine.do(undo.undo_of(machine.rows, replace(item, bucket=99))).reason is Reason.NO_SUCH_BUCKET
+    assert machine.do(undo_of(machine.rows, item)).reason is Reason.STILL_NEEDED
+    assert machine.do(undo_of(machine.rows, replace(item, version=1))).reason is Reason.NOT_IN_TRASH
+    assert machine.do(undo_of(machine.rows, replace(item, bucket=99))).reason is Reason.NO_SUCH_BUCKET

@@ -1,0 +1,28 @@
+"""Brings objects back from the trash, as new writes of the same bodies.        Floor: objects. Called by: admin."""
+
+from collections.abc import Sequence
+
+from mys3d import limits
+from mys3d.errors import Rejected
+from mys3d.objects.proposals import propose_all
+from mys3d.ports import Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import UndoObject
+from mys3d.registry.transaction import Reader
+from mys3d.registry.trash import Item
+
+
+def undo_of(reader: Reader, item: Item) -> UndoObject:
+    """The command that puts a version in the place of what `reader` shows."""
+    visible = queries.live(reader, item.bucket, item.key)
+    return UndoObject(item, None if visible is None else visible.id)
+
+
+async def undo_all(ports: Ports, commands: Sequence[UndoObject]) -> dict[Item, str]:
+    """Returns why some were refused. Raises Unavailable, OutcomeUnknown."""
+    outcomes = await propose_all(ports, commands, limits.undos_together_max)
+    return {
+        command.item: outcome.detail or f"{command.item.key}: {outcome.reason}"
+        for command, outcome in zip(commands, outcomes, strict=True)
+        if isinstance(outcome, Rejected)
+    }
