@@ -1,4 +1,4 @@
-"""The codec of encrypted objects.        Floor: objects. Called by: operations, duties, backup.
+"""The codecs of encrypted objects.        Floor: objects. Called by: operations, duties, backup.
 
 Law: each body has a key of its own, and each piece of it a nonce that says its number and whether it is the last: a
 piece in another place, a missing end and a changed bit are noticed, and nothing of that piece is returned. Blobs are
@@ -19,7 +19,7 @@ from mys3d.auth import data_keys
 from mys3d.auth.data_keys import SALT_BYTES, DataKey, HasKeys, wrapped_by
 from mys3d.auth.vault import Vault
 from mys3d.engine.hashing import BodyHashes, off_loop
-from mys3d.errors import Damaged
+from mys3d.errors import Damaged, S3Error
 from mys3d.model.body import Body
 from mys3d.model.encryption import Method
 from mys3d.model.objects import Checksum, Sealing, Version
@@ -27,6 +27,7 @@ from mys3d.model.sealing import SEALED_PIECE_BYTES, pieces_count, plain_length, 
 from mys3d.model.uploads import Part
 from mys3d.objects.codec import AS_STORED, PLAIN, Codec, ReadStored
 from mys3d.ports import Buffer, Bytes, Entropy
+from mys3d.s3.replicas import Sealed
 
 _PIECES_MAX: Final = limits.blob_bytes_max // SEALED_PIECE_BYTES  # of one blob
 
@@ -78,6 +79,33 @@ class Encrypted(Codec):
 
     def _body_key(self) -> DataKey:
         return self._key.of_part(self.salt) if self.salt else self._key
+
+
+class AlreadyEncrypted(Codec):
+    """Stores what another cluster has encrypted with a customer's key, with the ETag and checksums that it gave."""
+
+    def __init__(self, sealed: Sealed) -> None:
+        self.sealing, self.salt = sealed.sealing, sealed.salt
+        self._sealed: Final = sealed
+
+    def for_new_part(self, entropy: Entropy) -> Codec:
+        if len(self.salt) != SALT_BYTES or "-" in self._sealed.etag:
+            raise S3Error("InvalidRequest", "This does not describe an encrypted part.")
+        return self
+
+    def sealing_for(self, length: int) -> Sealing:
+        if plain_length(length) < 0 or sealed_length(plain_length(length)) != length:
+            raise S3Error("InvalidRequest", f"An encrypted body cannot have {length} bytes.")
+        return replace(self._sealed.sealing, length=plain_length(length))
+
+    def etag(self, md5: bytes) -> str:
+        return self._sealed.etag
+
+    def stored_checksums(self, plain: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
+        return self._sealed.checksums
+
+    def plain_checksums(self, stored: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
+        return ()  # their key is not here
 
 
 async def open_key(ports: HasKeys, vault: Vault, version: Version) -> Codec:

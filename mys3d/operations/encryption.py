@@ -216,6 +216,11 @@ def needs_key(request: WithKey, sealing: Sealing | None, given: str | None) -> b
     return sealing is not None or request.customer_algorithm is not None or given is not None
 
 
+def lacks_key(request: WithKey, sealing: Sealing | None) -> bool:
+    """True when only a customer's key would open it, and the request brings none."""
+    return sealing is not None and sealing.method == Method.CUSTOMER and request.customer_key is None
+
+
 async def opened(call: Call, request: WithKey, sealing: Sealing | None, given: str | None = None) -> Codec:
     """The key that opens an object, or an upload that goes on.
 

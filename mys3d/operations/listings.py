@@ -18,12 +18,11 @@ import msgspec
 from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.model.buckets import Bucket
-from mys3d.model.encryption import Method
 from mys3d.model.objects import Checksum, Version
 from mys3d.model.uploads import Part, Upload
 from mys3d.operations.answers import XML_TYPE, header, owner_element, quoted, region_of
 from mys3d.operations.call import Call, bucket_now
-from mys3d.operations.encryption import opened
+from mys3d.operations.encryption import lacks_key, opened
 from mys3d.operations.lifecycle import abort_headers
 from mys3d.operations.objects import object_key
 from mys3d.operations.uploads import open_upload
@@ -350,8 +349,7 @@ async def list_parts(call: Call, request: ListParts) -> Response:
     upload = await open_upload(call, bucket, object_key(request.key), request.upload_id)
     parts_max = min(request.max_parts, limits.list_parts_max)
     sealing = upload.record.sealing
-    lacks_key = sealing is not None and sealing.method == Method.CUSTOMER and request.customer_key is None
-    codec = None if lacks_key else await opened(call, request, sealing)
+    codec = None if lacks_key(request, sealing) else await opened(call, request, sealing)
 
     def read(reader: Reader) -> tuple[list[int], list[str], dict[str, str], dict[str, str]]:
         found = queries.uploaded_parts(reader, upload.id, request.part_number_marker, parts_max + 1)

@@ -7,21 +7,17 @@ encryption of the bucket hold for it. One that the bucket has already is refused
 import re
 from typing import Final
 
-from msgspec.structs import replace
-
 from mys3d import limits
-from mys3d.auth.data_keys import SALT_BYTES
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.buckets import Bucket
 from mys3d.model.encryption import Method
 from mys3d.model.names import ObjectKey
-from mys3d.model.objects import Checksum, Replica, Sealing, Version
-from mys3d.model.sealing import plain_length, sealed_length
+from mys3d.model.objects import Replica, Version
 from mys3d.model.uploads import Upload
 from mys3d.objects.codec import Codec
+from mys3d.objects.encrypted import AlreadyEncrypted
 from mys3d.operations.call import Call
 from mys3d.policy.decide import Resource
-from mys3d.ports import Entropy
 from mys3d.registry import replicas, replication
 from mys3d.registry.encryption import default_of
 from mys3d.s3.checksums import ALGORITHMS
@@ -46,33 +42,6 @@ async def envelope_of(call: Call, bucket: Bucket, text: str) -> Envelope:
         _check_sealed(found.sealed)
     await refuse_known(call, bucket, ObjectKey(call.key), found.replica)
     return found
-
-
-class AlreadyEncrypted(Codec):
-    """Stores what another cluster has encrypted with a customer's key, with the ETag and checksums that it gave."""
-
-    def __init__(self, sealed: Sealed) -> None:
-        self.sealing, self.salt = sealed.sealing, sealed.salt
-        self._sealed: Final = sealed
-
-    def for_new_part(self, entropy: Entropy) -> Codec:
-        if len(self.salt) != SALT_BYTES or "-" in self._sealed.etag:
-            raise S3Error("InvalidRequest", "This does not describe an encrypted part.")
-        return self
-
-    def sealing_for(self, length: int) -> Sealing:
-        if plain_length(length) < 0 or sealed_length(plain_length(length)) != length:
-            raise S3Error("InvalidRequest", f"An encrypted body cannot have {length} bytes.")
-        return replace(self._sealed.sealing, length=plain_length(length))
-
-    def etag(self, md5: bytes) -> str:
-        return self._sealed.etag
-
-    def stored_checksums(self, plain: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
-        return self._sealed.checksums
-
-    def plain_checksums(self, stored: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
-        return ()  # their key is not here
 
 
 async def replica_of(
