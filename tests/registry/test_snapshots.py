@@ -7,7 +7,8 @@ import pytest
 from mys3d import limits
 from mys3d.errors import Reason
 from mys3d.model.buckets import Versioning
-from mys3d.registry import commands, counters, invariants, keys, listing, queries, snapshots, trash, undo
+from mys3d.objects.undelete import undo_of
+from mys3d.registry import commands, counters, invariants, keys, listing, queries, snapshots, trash
 from mys3d.registry.commands import CreateSnapshot, DeleteSnapshot, SweepSnapshots
 from mys3d.registry.snapshot_rows import SnapshotView
 
@@ -44,7 +45,7 @@ def change(machine, make, bucket, dice):
         case "T":
             machine.do(commands.SetTrash(bucket, dice.choice((0, 1))))
         case "u" if trashed:
-            machine.do(undo.undo_of(machine.rows, dice.choice(trashed)))
+            machine.do(undo_of(machine.rows, dice.choice(trashed)))
         case "P":
             machine.do(commands.PurgeObjects(tuple(trashed[:2]), only_due=False))
 
