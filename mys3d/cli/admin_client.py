@@ -35,6 +35,7 @@ _REFUSALS: Final[dict[str, tuple[str, str]]] = {  # by their `Reason`: a sentenc
     Reason.BUCKET_EXISTS: ("there is a bucket {} already", "mys3d bucket list"),
     Reason.BUCKET_OWNED_BY_YOU: ("there is a bucket {} already", "mys3d bucket list"),
     Reason.NO_SUCH_KEY: ("there is no object {}", ""),
+    Reason.NO_SUCH_SNAPSHOT: ("there is no snapshot {}", "mys3d snapshot list"),
 }
 
 

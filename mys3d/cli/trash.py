@@ -39,7 +39,7 @@ def trash() -> None:
 def trash_on(days: int, data: str | None, bucket: str) -> None:
     """Keep what is deleted or overwritten in a bucket from now on, and the bucket if it is deleted."""
     call_node(data_directory(data), calls.SetTrash(bucket, days))
-    echo(f"{bucket} keeps what is deleted or overwritten for {_count(days, 'day')}")
+    echo(f"{bucket} keeps what is deleted or overwritten for {counted(days, 'day')}")
 
 
 @trash.command("off")
@@ -48,7 +48,7 @@ def trash_on(days: int, data: str | None, bucket: str) -> None:
 def trash_off(data: str | None, bucket: str) -> None:
     """Keep nothing more. What is in the trash stays until its last day."""
     used = call_node(data_directory(data), calls.SetTrash(bucket, 0))
-    echo(f"{bucket} keeps nothing more; still in its trash: {_count(used['trash_count'])}")
+    echo(f"{bucket} keeps nothing more; still in its trash: {counted(used['trash_count'])}")
 
 
 @trash.command("list")
@@ -63,7 +63,7 @@ def trash_list(data: str | None, as_json: bool, place: str) -> None:
         rows = [[each["owner"], str(each["trash_count"]), size(each["trash_bytes"]), each["bucket"]] for each in found]
         _print(found, ["OWNER", "OBJECTS", "SIZE", "BUCKET"], rows, as_json)
         return
-    for page in _pages(directory, calls.ListTrash(*place_of(place))):
+    for page in pages(directory, calls.ListTrash(*place_of(place))):
         rows = [[each["cause"], str(each["id"]), size(each["size"]), each["key"]] for each in page["objects"]]
         _print(page["objects"], ["WHY", "ID", "SIZE", "KEY"], rows, as_json)
     if not page["trash_days"] and not page["is_deleted"]:
@@ -76,7 +76,8 @@ def _print(found: list[Any], head: list[str], rows: list[list[str]], as_json: bo
             echo(json.dumps(each))
         return
     dated = [
-        [_date(each["deleted_at"]), _date(each["expires_at"]), *row] for each, row in zip(found, rows, strict=True)
+        [local_time(each["deleted_at"]), local_time(each["expires_at"]), *row]
+        for each, row in zip(found, rows, strict=True)
     ]
     print_table([["SINCE", "KEPT UNTIL", *head], *dated])
 
@@ -92,14 +93,14 @@ def trash_empty(dry_run: bool, yes: bool, data: str | None, place: str) -> None:
     first = call_node(directory, calls.ListTrash(name, limit=1))
     count = first["trash_count"]
     if prefix:
-        count = sum(len(page["objects"]) for page in _pages(directory, calls.ListTrash(first["bucket"], prefix)))
+        count = sum(len(page["objects"]) for page in pages(directory, calls.ListTrash(first["bucket"], prefix)))
     more = f", and the deleted bucket {first['bucket']}" if first["is_deleted"] and not prefix else ""
-    echo(f"in the trash of {place}: {_count(count)}{more}", err=not dry_run)
+    echo(f"in the trash of {place}: {counted(count)}{more}", err=not dry_run)
     if dry_run:
         return
     confirm("Remove all this for good?", yes)
-    pages = _pages(directory, calls.EmptyTrash(first["bucket"], first["listed_at"], prefix))
-    echo(f"removed {_count(sum(page['removed_count'] for page in pages))}{more}")
+    answers = pages(directory, calls.EmptyTrash(first["bucket"], first["listed_at"], prefix))
+    echo(f"removed {counted(sum(page['removed_count'] for page in answers))}{more}")
 
 
 @click.command()
@@ -139,16 +140,16 @@ def undo(
         version = version or call_node(directory, calls.UndoObject(name, key, only_list=True))["objects"][0]["id"]
         request = calls.UndoObject(name, key, version, dry_run)
     count = refused_count = 0
-    for page in _pages(directory, request):
+    for page in pages(directory, request):
         count, refused_count = count + len(page["objects"]), refused_count + len(page["refused"])
         for each in page["objects"]:
-            words = f"{each['key']}  {size(each['size'])}, written {_date(each['modified_at'])}"
+            words = f"{each['key']}  {size(each['size'])}, written {local_time(each['modified_at'])}"
             echo(json.dumps(each) if as_json else words)
         for sentence in page["refused"]:
             echo(sentence, err=True)
-    echo(f"{'would restore' if dry_run else 'restored'} {_count(count)}", err=as_json)
+    echo(f"{'would restore' if dry_run else 'restored'} {counted(count)}", err=as_json)
     if refused_count:
-        raise Failure(f"{_count(refused_count)} could not be restored", f"mys3d trash list {name}", Exit.REFUSED)
+        raise Failure(f"{counted(refused_count)} could not be restored", f"mys3d trash list {name}", Exit.REFUSED)
 
 
 def _restored_bucket(directory: Path, name: str, new_name: str, *, dry_run: bool) -> str:
@@ -169,7 +170,7 @@ def _restored_bucket(directory: Path, name: str, new_name: str, *, dry_run: bool
     return name
 
 
-def _pages(directory: Path, request: calls.Request) -> Iterator[dict[str, Any]]:
+def pages(directory: Path, request: calls.Request) -> Iterator[dict[str, Any]]:
     """The answers to a call that is repeated until it has no `after`."""
     page = call_node(directory, request)
     yield page
@@ -190,9 +191,9 @@ def parse_instant(text: str) -> int:
         ) from error
 
 
-def _date(instant: int) -> str:
+def local_time(instant: int) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(instant / 1000))
 
 
-def _count(count: int, noun: str = "object") -> str:
+def counted(count: int, noun: str = "object") -> str:
     return f"{count} {noun}{'' if count == 1 else 's'}"

@@ -1,0 +1,34 @@
+"""Calls about the snapshots of buckets.        Floor: admin (pure)."""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from mys3d.admin.calls.table import Bucket, Request, Right, call
+
+SnapshotName = Annotated[str, Meta(min_length=1, description="The name of the snapshot.")]
+
+
+@call("snapshot-create", "snapshots.create_snapshot", Right.CHANGE)
+class CreateSnapshot(Request, frozen=True):
+    """Take a snapshot of the current objects of a bucket."""
+
+    bucket: Bucket
+    name: SnapshotName
+
+
+@call("snapshot-list", "snapshots.list_snapshots", Right.READ)
+class ListSnapshots(Request, frozen=True):
+    """List the snapshots of a bucket, oldest first, or those of all buckets, a part with each call."""
+
+    bucket: Annotated[str, Meta(description="Only those of this bucket.")] = ""
+    after: Annotated[str, Meta(description="Continue: `after` of the last answer.")] = ""
+
+
+@call("snapshot-delete", "snapshots.delete_snapshot", Right.CHANGE)
+class DeleteSnapshot(Request, frozen=True):
+    """Delete a snapshot permanently, with the objects that only it holds."""
+
+    bucket: Bucket
+    name: SnapshotName
+    id: Annotated[int, Meta(ge=0, le=2**62, description="Only if it has this id in snapshot-list. 0: any.")] = 0
