@@ -117,7 +117,8 @@ class Judge:
         self._day_ms: Final = cluster.settings(reader).day_ms
         kept = (action.kept_count or 0 for rule in self.rules for action in rule.noncurrent)
         self._newer_max: Final = 1 + max(kept, default=0)  # no rule counts further
-        self.steps_max: Final = min(limits.lifecycle_steps_max, limits.removal_rows_max // self._newer_max)
+        steps_max = limits.lifecycle_snapshot_steps_max if bucket.newest_snapshot else limits.lifecycle_steps_max
+        self.steps_max: Final = min(steps_max, limits.removal_rows_max // self._newer_max)
 
     def standing(self, key: ObjectKey, version: Version) -> Standing:
         reader, bucket = self._reader, self.bucket.id

@@ -8,12 +8,18 @@ import pytest
 
 from mys3d import limits
 from mys3d.model.buckets import Versioning
+from mys3d.model.changes import What
+from mys3d.model.events import Rule, Rules, Selection
 from mys3d.model.names import ObjectKey, VersionId
-from mys3d.objects.bulk_delete import Progress, Result, batches, delete_page, resume
+from mys3d.objects.bulk_delete import Progress, Result, _rows_of, batches, delete_page, resume
 from mys3d.registry import commands, queries
 from mys3d.registry.commands import DeleteObjects, Precondition, Proposal, SetVersioning, Wanted
 from mys3d.registry.contents import Page, Removal
+from mys3d.registry.events import NOTIFICATION
 from tests.admin.test_contents import put
+from tests.registry.conftest import delete_many
+from tests.registry.conftest import put as put_blobs
+from tests.registry.test_dropped_events import Feed
 
 CONDITION = Precondition("e" * limits.entity_tag_bytes_max, if_modified_at=2**62, if_size=2**62)
 
@@ -80,3 +86,31 @@ async def test_the_progress_of_release_0_2_is_continued(make_grid: Any) -> None:
     bucket = queries.bucket_by_id(view, grid.bucket)
     progress = msgspec.convert([queries.applied(view)[0], 1, b"\x02", 0, 0], Progress)
     assert await resume(ports, bucket, "", progress, partial(delete_page, ports, bucket)) == 1
+
+
+def costliest_bucket(keys: list[str], blobs_count: int) -> Feed:
+    """It has a trash, a snapshot, and four targets of events whose backlogs are full."""
+    feed = Feed()
+    machine, bucket = feed.machine, feed.bucket
+    rules = tuple(Rule(name, name, Selection((What.PUT, What.DELETE, What.EXPIRE))) for name in "abcd")
+    machine.done(NOTIFICATION.put(bucket, Rules(rules)))
+    machine.done(commands.ChangeSettings(event_backlog_max=len(keys)))
+    machine.done(commands.CountBucket(bucket))
+    machine.done(commands.SetTrash(bucket, 2))
+    for key in keys:
+        machine.done(put_blobs(bucket, key, *(f"{key} {number}" for number in range(blobs_count))))
+    machine.done(commands.CreateSnapshot(bucket, "before"))
+    return feed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("blobs_count", [1, 2, limits.inline_blobs_max])
+def test_batches_stay_within_their_rows_in_a_bucket_with_snapshots(blobs_count: int) -> None:
+    keys = [str(number) for number in range(limits.delete_keys_max_at_once)]
+    feed = costliest_bucket(keys, blobs_count)
+    machine, removals = feed.machine, [Removal(ObjectKey(key)) for key in keys]
+    bucket = queries.bucket_by_id(machine.rows, feed.bucket)
+    for batch in batches(removals, _rows_of(machine.rows, bucket, removals), bucket.versioning):
+        machine.done(delete_many(bucket.id, [each.key for each in batch]))
+    assert not any(queries.live(machine.rows, bucket.id, key) for key in keys)
+    assert machine.most_rows <= limits.command_rows_max

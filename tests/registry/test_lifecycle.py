@@ -4,13 +4,17 @@ import pytest
 from msgspec.structs import replace
 
 import tests.sites
+from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.lifecycle import status
 from mys3d.duties.lifecycle import run_due
 from mys3d.errors import Rejected
-from mys3d.registry.lifecycle import Step
+from mys3d.model.lifecycle import Action, Form, Lifecycle, Rule
+from mys3d.registry import queries
+from mys3d.registry.lifecycle import LIFECYCLE, MARK_BYTES, Cursor, RunLifecycle, Step
 from tests import aging
 from tests.aging import DAY, EXPIRY, HOLD, MARKERS, OLD, TAG, TAGGED, Store, document, el
+from tests.objects.test_bulk_delete import costliest_bucket
 from tests.operations.fields import LOCK, VERSIONING
 
 store, versioned = aging.store, aging.versioned  # fixtures
@@ -97,3 +101,15 @@ async def test_a_version_stays_until_it_is_replicated(sites: tests.sites.Sites, 
         assert [each.version.size for each in here.entries()] == sizes
     await sites.settle()
     assert [each.version.size for each in there.entries()] == [2, 1]
+
+
+@pytest.mark.slow
+def test_expiring_large_objects_that_a_snapshot_keeps_stays_within_the_rows_of_a_command() -> None:
+    keys = [f"{number:03}" for number in range(limits.lifecycle_steps_max)]
+    feed = costliest_bucket(keys, limits.inline_blobs_max)
+    machine, bucket = feed.machine, feed.bucket
+    machine.done(LIFECYCLE.put(bucket, Lifecycle((Rule("all", True, Form.RULE, current=(Action(),)),))))
+    steps = tuple(Step(key, queries.live(machine.rows, bucket, key).id, 0) for key in keys)
+    machine.done(RunLifecycle(bucket, steps, Cursor(0, bytes(MARK_BYTES))))
+    assert queries.live(machine.rows, bucket, keys[0]) is None
+    assert machine.most_rows <= limits.command_rows_max
