@@ -30,7 +30,7 @@ from mys3d.peers import identity as identities
 from mys3d.registry import queries
 from mys3d.registry.codec import FORMAT
 from mys3d.registry.commands import Command, Proposal, PutObject, encode_proposal
-from mys3d.registry.outcomes import Applied
+from mys3d.registry.outcomes import Applied, Effects
 
 SPREAD: Final = 2_654_435_761  # Knuth's multiplier: has no factor in common with the keys' number
 KEYS_COUNT: Final = 10**10
@@ -107,7 +107,7 @@ class StoppedNode:
             self.index = LogIndex(self.index + 1)
             expires_at = LogIndex(self.index + limits.operation_lifetime_entries)
             payload = encode_proposal(Proposal(FORMAT, OperationId(os.urandom(16)), expires_at, now, command))
-            _, outcome = MACHINE.apply_command(overlay, self.index, Term(self.term), payload, [])
+            _, outcome = MACHINE.apply_command(overlay, self.index, Term(self.term), payload, Effects())
             assert isinstance(outcome, Applied), f"entry {self.index}: {outcome}"
         while True:
             try:

@@ -21,12 +21,11 @@ from mys3d.consensus.messages import Entry
 from mys3d.consensus.raft import Raft
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.errors import Unavailable
-from mys3d.model.changes import Happened
 from mys3d.model.names import LogIndex, NodeId, OperationId, Term
 from mys3d.ports import AppliedEntry, Clock
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command, CompareRows, Proposal
-from mys3d.registry.outcomes import Outcome
+from mys3d.registry.outcomes import Effects, Outcome
 from mys3d.registry.transaction import Reader, Rows, Transaction
 
 stall_seconds: Final = 0.005  # between two attempts to write to a stalled store, doubled up to ...
@@ -62,7 +61,7 @@ class Machine:
     """The functions of the registry that the consensus calls. `machine.py` has those of the product."""
 
     overlay: Callable[[Reader], OverlayLike]
-    apply_command: Callable[[Transaction, LogIndex, Term, bytes, list[Happened]], tuple[Command | None, Outcome]]
+    apply_command: Callable[[Transaction, LogIndex, Term, bytes, Effects], tuple[Command | None, Outcome]]
     apply_noop: Callable[[Transaction, LogIndex, Term], None]
     apply_membership: Callable[[Transaction, LogIndex, Term, NodeId, bool, bytes], None]
     applied: Callable[[Reader], tuple[LogIndex, Term]]
@@ -194,12 +193,11 @@ class Applier:
         command, index, term = entry[0], LogIndex(entry[1]), Term(entry[2])
         kind = command[0]
         if kind == membership.REGULAR:
-            payload = command[1:]
-            changes: list[Happened] = []
-            decoded, outcome = self.machine.apply_command(overlay, index, term, payload, changes)
+            payload, effects = command[1:], Effects()
+            decoded, outcome = self.machine.apply_command(overlay, index, term, payload, effects)
             outcomes.append((command, outcome))
             if decoded is not None:
-                applied.append(AppliedEntry(index, decoded, outcome, changes))
+                applied.append(AppliedEntry(index, decoded, outcome, effects))
         elif kind == membership.MEMBERSHIP:
             self.machine.apply_membership(overlay, index, term, *membership.decode_change(command))
         else:

@@ -12,7 +12,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
-from mys3d.model.changes import Happened, Requester
+from mys3d.model.changes import Requester
 from mys3d.model.names import Instant, LogIndex, NodeId, OperationId, Term
 from mys3d.ports import AppliedEntry, Clock, Compared, RaftStatus
 from mys3d.ports.requesters import requester_of
@@ -22,7 +22,7 @@ from mys3d.registry.commands import Command, CompareRows, Proposal, encode_propo
 from mys3d.registry.comparing import digest_rows
 from mys3d.registry.levels import behind, obstacle
 from mys3d.registry.memory import MemoryRows
-from mys3d.registry.outcomes import Applied, Outcome
+from mys3d.registry.outcomes import Applied, Effects, Outcome
 from mys3d.registry.queries import applied, incarnations, member, voters
 from mys3d.registry.transaction import Overlay, Reader
 
@@ -255,10 +255,9 @@ class MemoryRegistry:
     def _apply(self, entry: LogEntry) -> AppliedEntry | None:
         index = LogIndex(self.applied_index + 1)
         overlay = Overlay(self.rows)
-        command, outcome = None, None
-        changes: list[Happened] = []
+        command, outcome, effects = None, None, Effects()
         if entry.node is None:
-            command, outcome = apply_command(overlay, index, entry.term, entry.payload, changes)
+            command, outcome = apply_command(overlay, index, entry.term, entry.payload, effects)
         else:
             apply_membership(overlay, index, entry.term, entry.node, entry.votes, entry.incarnation)
         self.rows.commit(overlay.writes())
@@ -267,7 +266,7 @@ class MemoryRegistry:
             self._compared.append(Compared(index, *digest_rows(self.rows, command.start, command.rows_max)))
         self._outcomes.append(outcome)
         self.applied_index = index
-        return AppliedEntry(index, command, outcome, changes) if command is not None and outcome is not None else None
+        return AppliedEntry(index, command, outcome, effects) if command is not None and outcome is not None else None
 
     async def _until(self, index: LogIndex) -> None:
         while self.applied_index < index:

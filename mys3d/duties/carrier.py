@@ -23,9 +23,9 @@ from mys3d.model.digest import Digest, digest_of
 from mys3d.model.names import Partition
 from mys3d.ports import AppliedEntry, Ports
 from mys3d.registry import carried, members, queries
-from mys3d.registry.carried import Carried, Queue
-from mys3d.registry.commands import BeginLayout, DeleteObject, JoinMember, PutObject, ReportStored
-from mys3d.registry.outcomes import Applied
+from mys3d.registry.carried import Queue
+from mys3d.registry.commands import BeginLayout, JoinMember, ReportStored
+from mys3d.registry.outcomes import Carried
 
 STORED: Final = Counter("mys3d_carried_bodies_total", "Small bodies that came in the log and were written to a volume.")
 
@@ -138,20 +138,18 @@ class CarriedBodies:
 
     def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
         for entry in entries:
-            command, outcome = entry.command, entry.outcome
-            if isinstance(command, PutObject):
-                # A proposal that came twice has the outcome of the first time, and no second row.
-                if command.data and isinstance(outcome, Applied) and outcome.index == entry.index:
-                    body = carried.body_of(command.body, command.data)
-                    self._waiting[body.digest] = body
-                    self._credit = min(self._credit + 1, limits.carried_credit_max)
-                elif command.size > self._bytes_max > 0:  # it may have taken the last room on the disk
+            command, effects = entry.command, entry.effects
+            for body in effects.carried:
+                self._waiting[body.digest] = body
+                self._credit = min(self._credit + 1, limits.carried_credit_max)
+            for blob in effects.new_blobs:
+                if blob.length > self._bytes_max > 0:  # it may have taken the last room on the disk
                     self._decided_at = -math.inf
-            elif isinstance(command, BeginLayout) or (isinstance(command, JoinMember) and command.is_witness):
+            if isinstance(command, BeginLayout) or (isinstance(command, JoinMember) and command.is_witness):
                 # A change ends only when the homes have all blobs in their volumes, and a witness is to hold none.
                 self._decided_at = self._report_at = -math.inf
                 self.duty.wake()
-            elif not isinstance(command, (DeleteObject, ReportStored)):
+            elif not effects.changes and not isinstance(command, ReportStored):  # settings or members may have changed
                 self._decided_at = -math.inf
         if self._waiting:
             self.duty.wake()

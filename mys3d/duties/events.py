@@ -80,7 +80,7 @@ class Events:
         for entry in entries:
             if isinstance(entry.command, (PutTarget, RemoveTarget)):
                 self._wake()
-            for change in entry.changes:
+            for change in entry.effects.changes:
                 has_events |= change.is_event
         if has_events and self._ports.registry.status().is_leader:
             self._wake()

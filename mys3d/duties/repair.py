@@ -22,13 +22,13 @@ from mys3d.engine.homes import is_home, present_layout
 from mys3d.engine.survey import held_by_no_one, survey_members
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import Counter
-from mys3d.model.body import BlobRef, InlineBlobs, Unfound
+from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.members import Layout
 from mys3d.model.names import LogIndex, Partition
 from mys3d.ports import AppliedEntry, Bytes, Ports
 from mys3d.registry import queries
-from mys3d.registry.commands import BeginLayout, DeleteObject, PutObject, PutPart, Reap, ReleaseLayout, StageExtent
+from mys3d.registry.commands import BeginLayout, ReleaseLayout
 from mys3d.registry.outcomes import Applied
 from mys3d.registry.transaction import Reader
 
@@ -162,35 +162,23 @@ class MissingCopies:
 
     def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
         for entry in entries:
-            command = entry.command
-            if not isinstance(entry.outcome, Applied):
-                continue
-            if isinstance(command, (PutObject, PutPart, StageExtent)):
-                for blob in _named(command):
-                    # A push of what was committed before this start is not on its way any more.
-                    self._note(blob, entry.index if self._is_level else None)
-            elif isinstance(command, (BeginLayout, ReleaseLayout)):
+            for blob in entry.effects.new_blobs:
+                # A push of what was committed before this start is not on its way any more.
+                self._note(blob, entry.index if self._is_level else None)
+            if isinstance(entry.command, (BeginLayout, ReleaseLayout)) and isinstance(entry.outcome, Applied):
                 self._look_again()
-                self._retry_unfound()
-            elif self._unfound and isinstance(command, (DeleteObject, Reap)):
-                self._giving_up.wake()
+                self.retry_now(self._unfound)  # a node that has joined may have brought them
+        if self._unfound:
+            self._giving_up.wake()
 
-    def retry_now(self) -> None:
-        """End all waits after failed fetches: a node that has the only copy of some blobs is back."""
+    def retry_now(self, only: Collection[Digest] | None = None) -> None:
+        """End the waits after failed fetches, of all blobs or of some: a node that may have their only copy is here."""
         now = trio.current_time()
-        self._due[:] = [task._replace(at=now, attempt=0) if task.attempt else task for task in self._due]
+        for position, task in enumerate(self._due):
+            if task.attempt if only is None else task.blob.digest in only:
+                self._due[position] = task._replace(at=now, attempt=0)
         heapq.heapify(self._due)
         self._announce()
-
-    def _retry_unfound(self) -> None:
-        """A node that has joined may have brought them."""
-        if self._unfound:
-            now = trio.current_time()
-            self._due[:] = [
-                task._replace(at=now, attempt=0) if task.blob.digest in self._unfound else task for task in self._due
-            ]
-            heapq.heapify(self._due)
-            self._announce()
 
     def _overflows(self) -> bool:
         """True while more blobs may be unfound than the queue keeps."""
@@ -436,15 +424,6 @@ def _ascending(blobs: Sequence[BlobRef]) -> list[list[BlobRef]]:
             stretches.append([])
         stretches[-1].append(blob)
     return stretches
-
-
-def _named(command: PutObject | PutPart | StageExtent) -> tuple[BlobRef, ...]:
-    """The blobs that are named by this command for the first time, and were pushed."""
-    if isinstance(command, PutObject) and command.data:
-        return ()
-    if isinstance(command, StageExtent):
-        return command.blobs
-    return command.body.blobs if isinstance(command.body, InlineBlobs) else ()
 
 
 def _own_partitions(ports: Ports, layout: Layout) -> list[Partition]:

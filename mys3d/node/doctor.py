@@ -35,6 +35,7 @@ from mys3d.node.founding import JOURNAL_NAME
 from mys3d.peers import identity as identities
 from mys3d.registry import carried, invariants, keys, queries, references
 from mys3d.registry.naming import namings
+from mys3d.registry.outcomes import Effects
 from mys3d.registry.transaction import Reader
 from mys3d.s3.version_ids import text_of
 
@@ -89,7 +90,7 @@ def _present(store: RocksStore, entries: list[Entry]) -> Reader:
     if entries and entries[0][1] <= applied:
         for command, index, term in entries[applied - entries[0][1] + 1 :]:
             if command[0] == REGULAR:
-                MACHINE.apply_command(overlay, LogIndex(index), Term(term), command[1:], [])
+                MACHINE.apply_command(overlay, LogIndex(index), Term(term), command[1:], Effects())
     return overlay
 
 

@@ -32,6 +32,7 @@ from mys3d.peers.identity import Identity
 from mys3d.ports import Clock, Entropy
 from mys3d.registry import carried, keys, queries, references
 from mys3d.registry.cluster import not_returned
+from mys3d.registry.outcomes import Effects
 from mys3d.registry.transaction import Overlay, Reader
 
 _END: Final = b"\xff" * 8
@@ -154,7 +155,7 @@ def replayed(config: NodeConfig, identity: Identity, rows: Reader) -> Reader:
             continue
         index, term = LogIndex(number), Term(in_term)
         if command[0] == membership.REGULAR:
-            MACHINE.apply_command(overlay, index, term, command[1:], [])
+            MACHINE.apply_command(overlay, index, term, command[1:], Effects())
         elif command[0] == membership.MEMBERSHIP:
             MACHINE.apply_membership(overlay, index, term, *membership.decode_change(command))
         else:

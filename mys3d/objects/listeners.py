@@ -90,6 +90,6 @@ class Listeners:
 
     def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
         for entry in entries if self._by_bucket else ():
-            for change in entry.changes:
+            for change in entry.effects.changes:
                 for listener in (*self._by_bucket.get(change.bucket, ()), *self._by_bucket.get(None, ())):
                     listener.offer(change)

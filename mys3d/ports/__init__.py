@@ -18,7 +18,6 @@ from mys3d.meters import Garbage, Pace, Work
 from mys3d.model.audit import Answer, Question
 from mys3d.model.body import BlobRef
 from mys3d.model.buckets import Bucket
-from mys3d.model.changes import Happened
 from mys3d.model.copies import Copy
 from mys3d.model.digest import Digest
 from mys3d.model.members import PLAIN_JOIN, JoinOptions, Member
@@ -50,7 +49,7 @@ from mys3d.ports.status import NodeStatus as NodeStatus
 from mys3d.ports.status import RaftStatus as RaftStatus
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command, JoinMember
-from mys3d.registry.outcomes import Applied, Outcome
+from mys3d.registry.outcomes import Applied, Effects, Outcome
 from mys3d.registry.transaction import Reader
 
 T = TypeVar("T")
@@ -65,7 +64,7 @@ class AppliedEntry(msgspec.Struct, frozen=True):
     index: LogIndex
     command: Command
     outcome: Outcome
-    changes: Sequence[Happened] = ()  # of objects
+    effects: Effects = msgspec.field(default_factory=Effects)  # empty if it was refused, or applied before
 
 
 class ObjectRegistry(Protocol):

@@ -6,10 +6,11 @@ outcome. The caller applies each index once, in order, and discards its transact
 
 from collections.abc import Sequence
 
+import msgspec
+
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import InlineBlobs
-from mys3d.model.changes import Happened
 from mys3d.model.names import Instant, LogIndex, NodeId, Term
 from mys3d.registry import entries, faults, keys, levels, members, quotas
 from mys3d.registry.commands import (
@@ -21,14 +22,14 @@ from mys3d.registry.commands import (
     PutPart,
     decode_proposal,
 )
-from mys3d.registry.outcomes import Applied, Moment, Outcome
+from mys3d.registry.outcomes import Applied, Effects, Moment, Outcome
 from mys3d.registry.transaction import Overlay, Transaction
 
 
 def apply_command(
-    tx: Transaction, index: LogIndex, term: Term, payload: bytes, changes: list[Happened] | None = None
+    tx: Transaction, index: LogIndex, term: Term, payload: bytes, effects: Effects | None = None
 ) -> tuple[Command | None, Outcome]:
-    """Apply a proposal. The command is None when `payload` is none. `changes` receives those of objects."""
+    """Apply a proposal. The command is None when `payload` is none. `effects` is filled if it is applied now."""
     _begin(tx, index, term)
     try:
         proposal = decode_proposal(payload)
@@ -37,7 +38,7 @@ def apply_command(
     fault = fault_of(proposal, index) or levels.fault_of_before(tx, proposal.command)
     if fault:
         return proposal.command, Rejected(Reason.INVALID_COMMAND, fault)
-    return proposal.command, _answer(tx, index, proposal, [] if changes is None else changes)
+    return proposal.command, _answer(tx, index, proposal, effects or Effects())
 
 
 def apply_noop(tx: Transaction, index: LogIndex, term: Term) -> None:
@@ -92,20 +93,22 @@ def fault_of(proposal: Proposal, index: LogIndex) -> str:
     return proposal.command.fault()
 
 
-def _answer(tx: Transaction, index: LogIndex, proposal: Proposal, changes: list[Happened]) -> Outcome:
+def _answer(tx: Transaction, index: LogIndex, proposal: Proposal, effects: Effects) -> Outcome:
     known = entries.outcome(tx, proposal.operation)
     if known is not None:
         return known
     if index > proposal.expires_at:
         return Rejected(Reason.EXPIRED, f"at {proposal.expires_at}, applied at {index}")
-    at = Moment(index, _advance(tx, proposal.time), [], proposal.requester)
+    at = Moment(index, _advance(tx, proposal.time), effects, proposal.requester)
     attempt = Overlay(tx)
     outcome = proposal.command.apply(attempt, at)
     if isinstance(outcome, Applied):
         outcome = quotas.refusal_of_writes(tx, attempt) or outcome
     if isinstance(outcome, Applied):
         attempt.merge_into(tx)
-        changes += at.changes
+    else:
+        for each in msgspec.structs.astuple(effects):
+            each.clear()
     entries.remember(tx, index, proposal.operation, outcome)
     return outcome
 

@@ -5,7 +5,7 @@ names it, from the command that stages the extent to the one that reaps it. A st
 and 128 parts, and leaves the rows as true as they were.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from itertools import islice
 from typing import Final
 
@@ -16,9 +16,9 @@ from mys3d.errors import Reason, Rejected
 from mys3d.model.body import BlobRef, Body, PartsBody, SimpleBody, StagedBody
 from mys3d.model.names import BodyId, Epoch, GcEpoch, Instant
 from mys3d.model.objects import Version
-from mys3d.registry import cluster, faults, keys, layout, parts, references
+from mys3d.registry import carried, cluster, faults, keys, layout, parts, references
 from mys3d.registry.codec import FORMAT, decoder, encode
-from mys3d.registry.outcomes import Applied, BodyStaged, Moment, Outcome
+from mys3d.registry.outcomes import Applied, BodyStaged, Carried, Moment, Outcome
 from mys3d.registry.parts import first_rows
 from mys3d.registry.transaction import Reader, Transaction
 
@@ -163,7 +163,7 @@ class StageExtent(msgspec.Struct, frozen=True, array_like=True, tag="stage"):
         return fault or faults.blobs(self.blobs)
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
-        refusal = refusal_of_epochs(tx, self.layout_epoch, self.gc_epoch)
+        refusal = _admit(tx, at, self.blobs, self.layout_epoch, self.gc_epoch)
         if refusal is not None:
             return refusal
         body, found = _being_staged(tx, at, self.body)
@@ -239,12 +239,19 @@ def _being_staged(tx: Transaction, at: Moment, body: BodyId | None) -> tuple[Bod
     return body, find(tx, body) if unfinished(tx, body) is not None else None
 
 
-def claim(tx: Transaction, body: SimpleBody, size: int, layout_epoch: Epoch, gc_epoch: GcEpoch) -> Rejected | None:
+def claim(
+    tx: Transaction, at: Moment, body: SimpleBody, size: int, layout_epoch: Epoch, gc_epoch: GcEpoch, data: bytes = b""
+) -> Rejected | None:
     """Take the body of a version or part that is about to appear. The refusal, when it cannot be.
 
     Staged blobs are counted since they were staged: epochs matter for blobs that nothing names yet.
+    `data`: the bytes of a body that the command carries instead.
     """
-    return own(tx, body, size) if isinstance(body, StagedBody) else refusal_of_epochs(tx, layout_epoch, gc_epoch)
+    if isinstance(body, StagedBody):
+        return own(tx, body, size)
+    if data:
+        carried.add(tx, at, Carried(FORMAT, body.blobs[0].digest, data))
+    return _admit(tx, at, () if data else body.blobs, layout_epoch, gc_epoch)
 
 
 def own(tx: Transaction, body: StagedBody, size: int) -> Rejected | None:
@@ -305,12 +312,15 @@ class Room:
         put_dead_body(tx, body, DeadBody(FORMAT, 0, at.now))
 
 
-def refusal_of_epochs(tx: Transaction, layout_epoch: Epoch, gc_epoch: GcEpoch) -> Rejected | None:
-    """Blobs that nothing names yet are named only under epochs in which they cannot have been removed."""
+def _admit(
+    tx: Transaction, at: Moment, blobs: Sequence[BlobRef], layout_epoch: Epoch, gc_epoch: GcEpoch
+) -> Rejected | None:
+    """Report pushed blobs as new. They may be named only under epochs in which they cannot have been removed."""
     if not layout.accepts(tx, layout_epoch):
         return Rejected(Reason.LAYOUT_EPOCH_OLD, f"epoch {layout_epoch}")
     if gc_epoch < cluster.gc_epoch(tx) - 1:
         return Rejected(Reason.GC_EPOCH_OLD, f"epoch {gc_epoch}")
+    at.effects.new_blobs.extend(blobs)
     return None
 
 

@@ -13,20 +13,12 @@ import msgspec
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import BlobRef, InlineBlobs, SimpleBody
-from mys3d.model.digest import Digest, digest_of
+from mys3d.model.digest import digest_of
 from mys3d.model.names import NodeId, Partition
 from mys3d.registry import faults, keys, layout, members
 from mys3d.registry.codec import FORMAT, decoder, encode
-from mys3d.registry.outcomes import Applied, Moment, Outcome
+from mys3d.registry.outcomes import Applied, Carried, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
-
-
-class Carried(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """One body, which is one blob."""
-
-    format: int
-    digest: Digest
-    data: bytes
 
 
 class Queue(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -59,12 +51,6 @@ def fault_of(body: SimpleBody, data: bytes) -> str:
     return "" if body == InlineBlobs((BlobRef(digest_of(data), len(data)),)) else "bytes that are not those of the body"
 
 
-def body_of(body: SimpleBody, data: bytes) -> Carried:
-    """The row for a command without a fault."""
-    assert isinstance(body, InlineBlobs), "a carried body is one blob"
-    return Carried(FORMAT, body.blobs[0].digest, data)
-
-
 def refusal_of(reader: Reader) -> Rejected | None:
     """Why the commit of an entry does not make its body durable: a witness votes, or too few machines do.
 
@@ -80,7 +66,8 @@ def refusal_of(reader: Reader) -> Rejected | None:
     return Rejected(Reason.LAYOUT_EPOCH_OLD, "a majority of the voters is no write quorum: the log carries no bodies")
 
 
-def add(tx: Transaction, body: Carried) -> None:
+def add(tx: Transaction, at: Moment, body: Carried) -> None:
+    at.effects.carried.append(body)
     found = queue(tx)
     tx.put(keys.carried(found.stop), encode(body))
     tx.put(keys.CARRIED_QUEUE, encode(Queue(FORMAT, found.start, found.stop + 1, found.stored)))

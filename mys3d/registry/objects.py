@@ -77,7 +77,7 @@ class PutObject(msgspec.Struct, frozen=True, array_like=True, tag="put"):
         acl = buckets.list_of_new(tx, self.bucket, self.acl)
         if isinstance(acl, Rejected):
             return acl
-        refusal = bodies.claim(tx, self.body, self.size, self.layout_epoch, self.gc_epoch)
+        refusal = bodies.claim(tx, at, self.body, self.size, self.layout_epoch, self.gc_epoch, self.data)
         if refusal is not None:
             return refusal
         version = Version(
@@ -99,8 +99,6 @@ class PutObject(msgspec.Struct, frozen=True, array_like=True, tag="put"):
             if isinstance(admitted, Rejected):
                 return admitted
             version = admitted
-        if self.data:
-            carried.add(tx, carried.body_of(self.body, self.data))
         return versions.create(tx, at, self.bucket, self.key, before, version, what=self.what)
 
 

@@ -33,7 +33,7 @@ _backlog: Final = decoder(Backlog).decode
 
 def note(tx: Transaction, at: Moment, bucket: BucketId, key: ObjectKey, what: What, version: Version) -> None:
     """Add what happened to a version to the queues that want it, and to the changes of the entry."""
-    is_event, position = False, len(at.changes)
+    is_event, position = False, len(at.effects.changes)
     for stream in buckets.streams(tx, bucket):
         change = Change(what, at.now, version.length, version.etag, version.is_null)
         row = Noted(FORMAT, 0, at.index, bucket, key, version.id, change)
@@ -42,14 +42,14 @@ def note(tx: Transaction, at: Moment, bucket: BucketId, key: ObjectKey, what: Wh
         elif notices := events.notices(tx, bucket, key, what, version):
             _add_event(tx, at, row, notices)
             is_event = True
-    at.changes.append(Happened(at.index, at.now, bucket, key, what, version, is_event, position, at.requester))
+    at.effects.changes.append(Happened(at.index, at.now, bucket, key, what, version, is_event, position, at.requester))
 
 
 def _add_event(tx: Transaction, at: Moment, row: Noted, notices: dict[BucketId, Notice]) -> None:
     """While a member runs release 0.2, the rows are those that it writes, and the queues have no limit."""
     is_upgraded = members.lowest_level(tx) >= members.EVENT_DETAILS
     if is_upgraded:
-        sequencer = sequencer_of(at.now, at.index, len(at.changes))
+        sequencer = sequencer_of(at.now, at.index, len(at.effects.changes))
         row = msgspec.structs.replace(row, sequencer=sequencer, requester=at.requester)
     for queue, notice in notices.items():
         grown = _append(tx, Stream.EVENTS, queue, row, notice)

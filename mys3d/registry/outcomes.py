@@ -6,8 +6,26 @@ Law: an outcome is a function of the log alone, is kept as a row for 200,000 ent
 import msgspec
 
 from mys3d.errors import Reason, Rejected
+from mys3d.model.body import BlobRef
 from mys3d.model.changes import Happened, Requester
+from mys3d.model.digest import Digest
 from mys3d.model.names import BodyId, BucketId, Instant, LogIndex, ObjectKey, UploadId, VersionId
+
+
+class Carried(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A small body that travels in the log. It is one blob."""
+
+    format: int
+    digest: Digest
+    data: bytes
+
+
+class Effects(msgspec.Struct, frozen=True):
+    """What one entry did, for the observers of this node. Rules add to it where they write the rows."""
+
+    changes: list[Happened] = []  # of objects, in order
+    new_blobs: list[BlobRef] = []  # that were pushed for it; other bodies may have named them before
+    carried: list[Carried] = []
 
 
 class Moment(msgspec.Struct, frozen=True):
@@ -15,7 +33,7 @@ class Moment(msgspec.Struct, frozen=True):
 
     index: LogIndex
     now: Instant
-    changes: list[Happened] = []  # what the command does to objects, in order
+    effects: Effects = msgspec.field(default_factory=Effects)
     requester: Requester | None = None  # for events; None: the entry does not name one
 
 

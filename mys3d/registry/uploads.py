@@ -194,7 +194,7 @@ class PutPart(msgspec.Struct, frozen=True, array_like=True, tag="part"):
         found = upload(tx, self.bucket, self.key, self.upload)
         if found is None:
             return Rejected(Reason.NO_SUCH_UPLOAD, f"upload {self.upload} is not open")
-        refusal = bodies.claim(tx, self.body, self.size, self.layout_epoch, self.gc_epoch)
+        refusal = bodies.claim(tx, at, self.body, self.size, self.layout_epoch, self.gc_epoch)
         if refusal is not None:
             return refusal
         before = parts.part(tx, self.upload, self.number)

@@ -11,8 +11,10 @@ from mys3d.backup.format import Manifest, Secrets
 from mys3d.backup.manifests import backups_in, rows_in
 from mys3d.backup.packs import packs_in
 from mys3d.model.digest import digest_of
+from mys3d.model.names import Instant, LogIndex
 from mys3d.node import refounding
 from mys3d.registry import carried, keys
+from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay
 from tests.backup.conftest import Memory, Origin, as_release_0_2, damage, take
 from tests.backup.registries import filled
@@ -51,7 +53,7 @@ async def test_a_lost_row_file_costs_its_objects_unless_it_had_configuration(
 def test_what_release_0_2_kept_of_deleted_objects_is_not_restored() -> None:
     rows, place = Overlay(filled().rows), Memory()
     for body in (b"version 1", b"gone small"):
-        carried.add(rows, carried.Carried(1, digest_of(body), body))
+        carried.add(rows, Moment(LogIndex(1), Instant(0)), carried.Carried(1, digest_of(body), body))
     chunks = {
         form.named(data): data for data in form.chunks(r for r in rows.scan(b"", b"\xff") if refounding.belongs(r[0]))
     }

@@ -13,7 +13,9 @@ from mys3d.backup.packs import packs_in
 from mys3d.backup.places import Folder
 from mys3d.errors import SNAPSHOTS_BUSY, Unavailable
 from mys3d.model.digest import digest_of
+from mys3d.model.names import Instant, LogIndex
 from mys3d.registry import carried
+from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay
 from tests.backup.conftest import Memory, Origin, quiet, take
 
@@ -85,7 +87,7 @@ async def test_frozen_rows_are_fetched_file_by_file(origin: Origin, tmp_path: Pa
 async def test_small_bodies_in_rows_become_blobs_unless_they_were_deleted(origin: Origin, has_blobs: bool) -> None:
     rows, place = Overlay(origin.rows), Memory()
     for body in (b"body 3" * 100, b"deleted"):
-        carried.add(rows, carried.Carried(1, digest_of(body), body))
+        carried.add(rows, Moment(LogIndex(1), Instant(0)), carried.Carried(1, digest_of(body), body))
     del origin.held[digest_of(b"body 3" * 100)]  # no volume has it yet
     origin.rows = rows
     _, made = take(origin, place, has_blobs=has_blobs)

@@ -74,7 +74,7 @@ def apply_membership(tx, index, term, node, votes, incarnation):
     _applied_row(tx, index, term)
 
 
-def apply_command(tx, index, term, payload, changes):
+def apply_command(tx, index, term, payload, effects):
     """Each bucket name may be made once; an operation seen before gets its first answer; `count` is not idempotent."""
     _applied_row(tx, index, term)
     try:

@@ -19,13 +19,13 @@ from mys3d.registry.memory import MemoryRows
 def small(builders):
     """The room's machine, which also accepts the commands about rows."""
 
-    def apply_command(tx, index, term, payload, changes):
+    def apply_command(tx, index, term, payload, effects):
         proposal = msgspec.msgpack.decode(payload, type=builders.Proposal)
         if isinstance(proposal.command, CompareRows | CondemnRows):
             builders.MACHINE.apply_noop(tx, index, term)
             tx.put(b"op:" + proposal.operation, msgspec.msgpack.encode(index))
             return proposal.command, builders.Applied(index)
-        return builders.MACHINE.apply_command(tx, index, term, payload, changes)
+        return builders.MACHINE.apply_command(tx, index, term, payload, effects)
 
     fields = {name: getattr(builders.MACHINE, name) for name in builders.MACHINE.__dataclass_fields__}
     return type(builders.MACHINE)(**{**fields, "apply_command": apply_command})

@@ -16,11 +16,11 @@ from mys3d.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties import gc
 from mys3d.duties.gc import Collector, Epochs
 from mys3d.engine.budget import BufferBudget
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.errors import OutcomeUnknown, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of, partition_of
 from mys3d.model.names import GcEpoch, ObjectKey
-from mys3d.registry import bodies, layout, queries
+from mys3d.registry import bodies, queries
 from mys3d.registry.commands import ChangeSettings, Command, DeleteObject
 from mys3d.registry.outcomes import Applied
 from tests.grid import put_object
@@ -160,10 +160,8 @@ async def found(race: Any) -> bool:
 async def test_a_commit_of_any_epoch_is_found_out(
     race: Any, autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def lenient(tx: Any, layout_epoch: Any, _: GcEpoch) -> Rejected | None:
-        return None if layout.accepts(tx, layout_epoch) else Rejected(Reason.LAYOUT_EPOCH_OLD, "")
-
-    monkeypatch.setattr(bodies, "refusal_of_epochs", lenient)
+    admit = bodies._admit
+    monkeypatch.setattr(bodies, "_admit", lambda *others: admit(*others[:-1], GcEpoch(2**62)))
     assert await found(race)
 
 

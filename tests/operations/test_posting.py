@@ -322,4 +322,4 @@ async def test_a_form_is_announced_as_a_post(bucket: Any, sign: Any) -> None:
     entries: list[Any] = []
     bucket.services.ports.registry.subscribe(entries.extend)
     await post(bucket, sign(bucket, {"key": "k"}))
-    assert [change.what for entry in entries for change in entry.changes] == ["post"]
+    assert [change.what for entry in entries for change in entry.effects.changes] == ["post"]

@@ -12,7 +12,7 @@ from mys3d.registry import apply, codec, commands, keys, queries
 from mys3d.registry.apply import apply_command
 from mys3d.registry.commands import CancelOperation, DeleteBucket, Proposal
 from mys3d.registry.memory import MemoryRows
-from mys3d.registry.outcomes import Applied
+from mys3d.registry.outcomes import Applied, Carried, Effects
 from mys3d.registry.transaction import Overlay
 
 OPERATION = OperationId(b"o" * 16)
@@ -207,3 +207,37 @@ def test_a_part_looks_up_its_blobs(machine, make):
 @given(st.binary(max_size=200))
 def test_any_bytes_name_some_rows_or_none(payload):
     assert all(isinstance(key, bytes) for key in apply.rows_of(LogIndex(5), payload))
+
+
+def effects_of(machine, command, operation=None):
+    index, effects, overlay = LogIndex(machine.index + 1), Effects(), Overlay(machine.rows)
+    proposal = Proposal(codec.FORMAT, operation or index.to_bytes(16, "big"), index, Instant(1), command)
+    apply_command(overlay, index, Term(1), commands.encode_proposal(proposal), effects)
+    machine.do(command, operation=operation)
+    return effects
+
+
+def test_an_entry_reports_the_blobs_that_were_pushed_for_it(machine, make):
+    bucket = machine.bucket()
+    upload = machine.done(make.begin(bucket, "k")).detail.upload
+    for command in (
+        make.put(bucket, "k", "a", "b"),
+        make.put(bucket, "k", "a", "b"),  # named already, and pushed again
+        make.part(bucket, "k", upload, 1, "a", "b"),
+        make.stage(None, 0, "a", "b"),
+    ):
+        effects = effects_of(machine, command)
+        assert (effects.new_blobs, effects.carried) == ([make.blob("a"), make.blob("b")], [])
+    copied = effects_of(machine, make.copy(bucket, "other", "k", queries.live(machine.rows, bucket, "k").id))
+    assert (len(copied.changes), copied.new_blobs) == (1, [])
+
+
+def test_a_carried_body_is_reported_once_and_not_as_pushed(machine, make):
+    command = msgspec.structs.replace(make.put(machine.bucket(), "k", "a"), data=b"a")
+    effects = effects_of(machine, command, OPERATION)
+    assert (effects.new_blobs, effects.carried) == ([], [Carried(codec.FORMAT, make.blob("a").digest, b"a")])
+    assert effects_of(machine, command, OPERATION) == Effects()
+
+
+def test_an_entry_that_is_refused_after_its_blobs_were_admitted_has_no_effects(machine, make):
+    assert effects_of(machine, make.stage(999, 1, "a")) == Effects()

@@ -4,8 +4,8 @@ from mys3d.backup.export.inventory import Location
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
 from mys3d.registry import keys
-from mys3d.registry.carried import Carried
 from mys3d.registry.codec import FORMAT, encode
+from mys3d.registry.outcomes import Carried
 from tests.backup.export.conftest import Stored
 
 
