@@ -17,7 +17,7 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
-from mys3d.model.units import size
+from mys3d.model.units import counted, size
 
 Progress = dict[str, Any]  # of duties.reclaim.Progress
 
@@ -33,7 +33,7 @@ def reclaim(context: click.Context, purges: bool, data: str | None, as_json: boo
     """Free the space of deleted objects now, on all nodes.
 
     It waits for the uploads and downloads that are running, and goes on in the cluster if you interrupt it. The trash,
-    older versions and unfinished uploads stay. With --all it may rewrite all volumes.
+    snapshots, older versions and unfinished uploads stay. With --all it may rewrite all volumes.
     Exit code 8: something could not be freed; the output says why.
     """
     progress = _follow(data_directory(data), purges)
@@ -68,5 +68,9 @@ def result_lines(progress: Progress) -> Iterator[str]:
         yield f"{node['name']}  {size(node['freed_bytes'])} freed"
         yield from (f"  not finished: {obstacle}" for obstacle in node["obstacles"])
     yield from (f"not finished: {obstacle}" for obstacle in progress["obstacles"])
+    if kept_count := progress.get("snapshot_count"):
+        kept = f"{counted(kept_count, 'deleted or overwritten object')} ({size(progress['snapshot_bytes'])})"
+        yield f"Snapshots keep {kept}. That space comes back when the snapshots are deleted."
     if progress["is_complete"] and progress["purges"]:
-        yield "No volume, journal or registry holds content of objects that were deleted before this command."
+        which = "other objects" if kept_count else "objects"
+        yield f"No volume, journal or registry holds content of {which} that were deleted before this command."

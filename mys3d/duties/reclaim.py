@@ -21,12 +21,13 @@ from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.gc import Collector
 from mys3d.duties.reaping import reap_body
+from mys3d.duties.sweeping import unswept
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.members import Member
 from mys3d.model.names import GcEpoch, Instant
 from mys3d.ports import Ports
-from mys3d.registry import carried, entries, members, queries
-from mys3d.registry.commands import BumpGcEpoch
+from mys3d.registry import carried, entries, members, queries, snapshots
+from mys3d.registry.commands import BumpGcEpoch, SweepSnapshots
 
 Tell = Callable[[bytes], Awaitable[bytes]]
 
@@ -62,6 +63,8 @@ class Progress(msgspec.Struct, frozen=True):
     nodes: tuple[NodeProgress, ...] = ()
     obstacles: tuple[str, ...] = ()  # that concern all nodes
     is_complete: bool = False  # it is done, and nothing stood in the way
+    snapshot_count: int = 0  # deleted or overwritten objects that stay, because snapshots hold them
+    snapshot_bytes: int = 0
 
 
 class Job(enum.StrEnum):
@@ -198,11 +201,13 @@ class _Run:
         self._silent_since: Final[dict[str, float]] = {}
         self._absent: Final[dict[str, str]] = {}  # why it is left out
         self._overdue: dict[str, int] = {}
+        self._in_snapshots = (0, 0)  # objects and bytes
 
     def progress(self) -> Progress:
         nodes = tuple(self._progress_of(name) for name in sorted({*self._last, *self._absent}))
         is_complete = self.phase is Phase.DONE and not self._obstacles and not any(node.obstacles for node in nodes)
-        return Progress(self.phase, self.purges, self._waits_for, nodes, tuple(self._obstacles), is_complete)
+        obstacles = tuple(self._obstacles)
+        return Progress(self.phase, self.purges, self._waits_for, nodes, obstacles, is_complete, *self._in_snapshots)
 
     def _progress_of(self, name: str) -> NodeProgress:
         obstacles = [self._absent[name]] if name in self._absent else []
@@ -237,6 +242,7 @@ class _Run:
         await self._ports.registry.barrier()
         if self.purges:
             await self._settle()
+        await self._sweep()
         await self._reap()
         await self._walk(GcEpoch(self._epoch() + 1))
         await self._walk(self._next_walk())
@@ -257,6 +263,18 @@ class _Run:
         await registry.barrier()
         if carried.queue(registry.view()).start < stop:
             self._obstacles.append("small bodies stay in the registry until all nodes have stored them: is one full?")
+
+    async def _sweep(self) -> None:
+        """Release what only deleted snapshots held, and count what the other snapshots hold."""
+        registry = self._ports.registry
+        self._waits_for = "the removal of deleted snapshots"
+        deadline = trio.current_time() + limits.reclaim_wait_seconds_max
+        for bucket in await unswept(self._ports):
+            while snapshots.sweep_of(registry.view(), bucket) is not None:
+                if trio.current_time() >= deadline:
+                    raise _NotEarly(f"this run has waited too long for {self._waits_for}")
+                await registry.propose(SweepSnapshots(bucket))
+        self._in_snapshots = await registry.scan(snapshots.held_by_all)
 
     async def _reap(self) -> None:
         """Release the blobs of dead bodies. Large parts of one become dead bodies themselves, for the next round."""

@@ -14,6 +14,7 @@ snapshots_max: Final = 256  # of a bucket; as many deleted ones may wait for the
 snapshot_name_chars_max: Final = 40
 snapshots_listed_max: Final = 1000  # an answer ends with the bucket that reaches this many
 sweep_rows_max: Final = 1024  # that one step of a sweep touches; more than the saved rows that one key can have
+sweep_tick_seconds: Final = 30.0  # between two looks for sweeps that an earlier leader left; a deletion needs none
 count_rows_max: Final = 500  # rows that one step of the first count of a bucket reads: 2 ms
 count_tick_seconds: Final = 60.0  # between two looks for buckets that are not counted
 count_buckets_max: Final = 1000  # of one look

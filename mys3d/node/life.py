@@ -62,6 +62,7 @@ from mys3d.duties.rotation import rotation
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import Service, own_status
 from mys3d.duties.single_machine import CatchUp, SingleWriter
+from mys3d.duties.sweeping import sweeping
 from mys3d.duties.trash import emptying_trash
 from mys3d.duties.usage import Usage
 from mys3d.duties.warnings import KeyServerProbe, Served, certificates, identity_providers
@@ -241,6 +242,7 @@ class Node:
             Replicator(self.ports, self.keys.vault).duty,
             lifecycle(self.ports),
             emptying_trash(self.ports),
+            sweeping(self.ports),
             self.key_uses.duty(self.ports),
             self.usage.duty,
             self.access_logs.duty(self.ports, self.own_budget, self.keys.vault),

@@ -60,6 +60,15 @@ def sweeping(reader: Reader) -> Iterator[BucketId]:
     return (BucketId(keys.body_id(key)) for key, _ in reader.scan(*keys.stretch(keys.SWEEPS)))
 
 
+def held_by_all(reader: Reader) -> tuple[int, int]:
+    """How many objects, and bytes, only snapshots hold in the whole cluster."""
+    count = size = 0
+    for _, row in reader.scan(*keys.stretch(keys.COUNTERS)):
+        held = counters.decode_counters(row).held
+        count, size = count + held.snapshot_count, size + held.snapshot_bytes
+    return count, size
+
+
 class CreateSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
     """Take a snapshot; its id is the log index. Refused: NO_SUCH_BUCKET, NAME_TAKEN, TOO_MANY."""
 

@@ -15,8 +15,8 @@ from mys3d.duties.service import Service
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.model.names import GcEpoch, Instant, ObjectKey
-from mys3d.registry import members, queries
-from mys3d.registry.commands import BumpGcEpoch, DeleteObject, SetTrash
+from mys3d.registry import members, queries, snapshots
+from mys3d.registry.commands import BumpGcEpoch, CreateSnapshot, DeleteObject, DeleteSnapshot, SetTrash
 from tests.grid import DeafListener, Grid, Pieces, put_object
 
 
@@ -98,6 +98,18 @@ async def test_the_trash_stays(cluster: Cluster, autojump_clock: object) -> None
     await cluster.delete("goes")
     assert (await cluster.reclaim(purges=True)).is_complete
     assert cluster.counts() == [2, 2, 2]
+
+
+async def test_a_snapshot_keeps_its_objects_until_it_is_deleted(cluster: Cluster, autojump_clock: object) -> None:
+    registry, bucket = cluster.grid[0].ports.registry, cluster.grid.bucket
+    await registry.propose(CreateSnapshot(bucket, "monday"))
+    await cluster.delete("goes")
+    result = await cluster.reclaim(purges=True)
+    assert (result.is_complete, result.snapshot_count, result.snapshot_bytes) == (True, 1, 4)
+    assert cluster.counts() == [2, 2, 2]
+    await registry.propose(DeleteSnapshot(bucket, "monday", snapshots.of_bucket(registry.view(), bucket)[0].id))
+    result = await cluster.reclaim(purges=True)  # no duty sweeps in this cluster
+    assert (result.is_complete, result.snapshot_count, cluster.counts()) == (True, 0, [1, 1, 1])
 
 
 async def test_nothing_goes_early_while_an_older_request_runs_on_any_node(
