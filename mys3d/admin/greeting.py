@@ -10,8 +10,8 @@ from pathlib import PurePath
 from mys3d.admin.growth import joining_notes
 from mys3d.admin.space import capacities_of, fitting_bytes, rooms_of
 from mys3d.cluster_settings import ClusterSettings, WriteQuorum
+from mys3d.duties.duty import is_witness
 from mys3d.duties.layouts import nodes_of
-from mys3d.engine.homes import is_witness
 from mys3d.model.members import Member
 from mys3d.model.units import counted, size
 from mys3d.placement import copies_per_node, default_survive

@@ -16,13 +16,13 @@ from mys3d.admin.contents import bucket_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.service import examined
 from mys3d.engine.get import cut_body
-from mys3d.engine.homes import present_layout
+from mys3d.engine.scheme import present_scheme
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody
 from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import partition_of
 from mys3d.model.members import Member
-from mys3d.model.names import NodeId, ObjectKey
+from mys3d.model.names import ObjectKey
 from mys3d.model.objects import Version
 from mys3d.ports import Ports
 from mys3d.registry import members, queries
@@ -145,7 +145,7 @@ async def _examine(
 
 
 def _shown(ports: Ports, start: int, blob: BlobRef, copies: dict[Member, Copy]) -> BlobCopies:
-    homes: tuple[NodeId, ...] = present_layout(ports).readable(partition_of(blob.digest))
+    homes = present_scheme(ports).homes(partition_of(blob.digest))
     shown = [
         NodeCopy(member.name, member.id in homes, copy.state, copy.directory, copy.is_repair_queued)
         for member, copy in copies.items()

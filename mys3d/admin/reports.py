@@ -18,15 +18,15 @@ from mys3d.admin.tolerance import Nodes, Redundancy, Resources, Tolerance, losse
 from mys3d.admin.troubles import Trouble
 from mys3d.cluster_settings import ClusterSettings
 from mys3d.duties.comparison import differing_nodes
-from mys3d.duties.layouts import nodes_of
 from mys3d.duties.rebuilds import reached
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import own_status
+from mys3d.engine.scheme import Scheme
 from mys3d.errors import Unavailable
 from mys3d.model.members import Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import LogIndex, NodeId, Partition
-from mys3d.placement import copies_per_node, mirrors_per_node, replicas_count, replicas_of, write_quorum
+from mys3d.placement import copies_per_node, mirrors_per_node, replicas_of
 from mys3d.ports import NodeStatus, Ports
 from mys3d.registry import queries, single_machine
 
@@ -158,9 +158,13 @@ class Reports:
     def full(self) -> Nodes:
         return frozenset(node for node, inside in self.redundancy.items() if not inside.writes) - self.witnesses
 
+    @cached_property
+    def scheme(self) -> Scheme:
+        return Scheme(self.layout, self.settings.write_quorum)
+
     @property
     def copies_count(self) -> int:
-        return replicas_count(len(nodes_of(self.layout.base)))
+        return self.scheme.copies_count
 
     @cached_property
     def machines_count(self) -> int:
@@ -204,7 +208,7 @@ class Reports:
         return Resources(
             voters_count=len(self.voters),
             voting=self.voters_up & self.serving,
-            write_quorum=write_quorum(self.copies_count, self.settings.write_quorum),
+            write_quorum=self.scheme.write_quorum,
             writable=frozenset(storage & self.answers.keys() - self.full),
             homes=frozenset(map(frozenset, self.layout.base)),
             complete=complete.intersection(*([each.node] for each in self.single_copies)),
@@ -240,15 +244,10 @@ class Reports:
 
     @cached_property
     def copies_left(self) -> dict[Partition, int]:
-        """Of each partition that has a home which is down, how many homes are up. A new home counts once it has
-        verified its copies."""
-        layout, counts = self.layout, {}
-        for number, homes in enumerate(layout.base):
-            filled = set(layout.reported).intersection(layout.target[number]) if layout.target else set()
-            count = len(self.up & filled.union(homes))
-            if count < len(homes):
-                counts[Partition(number)] = count
-        return counts
+        """Of each partition that has a home which is down, how many filled homes are up."""
+        partitions = map(Partition, range(len(self.layout.base)))
+        counts = {partition: len(self.up & self.scheme.filled_homes(partition)) for partition in partitions}
+        return {partition: count for partition, count in counts.items() if count < self.copies_count}
 
 
 def tolerance_of(reports: Reports) -> Tolerance:

@@ -14,6 +14,7 @@ import msgspec
 import trio
 
 from mys3d import limits
+from mys3d.engine.survey import statuses
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.digest import digest_of
 from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions, Member, MemberState, SingleCopies
@@ -101,19 +102,9 @@ async def refuse_if_reached(ports: Ports, member: Member) -> None:
 
 async def reachers_of(ports: Ports, member: Member) -> list[str]:
     """The names of the other members that say that they reach this one."""
-    reachers: list[str] = []
-
-    async def ask(other: Member) -> None:
-        with contextlib.suppress(Unavailable):  # it cannot tell
-            if member.id in ((await ports.peers.status(other.id)).reaches or ()):
-                reachers.append(other.name)
-
-    with trio.move_on_after(limits.status_deadline_seconds):
-        async with trio.open_nursery() as nursery:
-            for other in queries.members(ports.registry.view()):
-                if other.id not in (ports.node, member.id) and ports.peers.reachable(other.id):
-                    nursery.start_soon(ask, other)
-    return reachers
+    others = {each.id: each.name for each in queries.members(ports.registry.view()) if each.id != member.id}
+    answers = await statuses(ports, filter(ports.peers.reachable, others), limits.status_deadline_seconds)
+    return [others[node] for node, status in answers.items() if member.id in (status.reaches or ())]
 
 
 def refuse_if_running(member: Member, reachers: Sequence[str]) -> None:

@@ -5,7 +5,6 @@ continues under another leader. The leader only marks a member as excluded, when
 back; `layouts` moves the partitions. Source: docs/decisions/0051-copies-are-rebuilt-and-votes-are-spread.md.
 """
 
-import contextlib
 from dataclasses import dataclass
 from typing import Final
 
@@ -16,8 +15,8 @@ from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.rebuilds import Outlook, Rebuild, Stage, reached, rebuilds
-from mys3d.engine.homes import present_layout
-from mys3d.errors import Unavailable
+from mys3d.engine.scheme import present_layout
+from mys3d.engine.survey import statuses
 from mys3d.model.members import Intent, Member, MemberState, partition_bits
 from mys3d.model.names import Instant, NodeId
 from mys3d.ports import NodeStatus, Ports
@@ -130,7 +129,7 @@ class Absences:
         if not registry.status().is_leader or not self._is_needed(queries.members(registry.view())):
             self._seen = {}
             return
-        answers = await self._ask_all()
+        answers = await statuses(self._ports)
         known = self._outlook(answers)
         if any(each.stage in (Stage.DUE, Stage.RETURNING) for each in rebuilds(known)):  # a yes needs a new estimate
             self._sample = (trio.current_time(), await registry.scan(queries.average_partition))
@@ -143,19 +142,6 @@ class Absences:
                 log.warning("member.excluded" if step.is_excluded else "member.included", member=name)
                 del self._seen[step.node]  # no mark is set again at once
                 return  # what was decided for the others counted on the homes of before
-
-    async def _ask_all(self) -> dict[NodeId, NodeStatus]:
-        answers: dict[NodeId, NodeStatus] = {}
-
-        async def ask(node: NodeId) -> None:
-            with contextlib.suppress(Unavailable):  # it is no witness, and its room is not known
-                answers[node] = await self._ports.peers.status(node)
-
-        async with trio.open_nursery() as nursery:
-            for member in queries.members(self._ports.registry.view()):
-                if member.id != self._ports.node and self._is_near(member.id):
-                    nursery.start_soon(ask, member.id)
-        return answers
 
     def _outlook(self, answers: dict[NodeId, NodeStatus]) -> Outlook:
         ports, view = self._ports, self._ports.registry.view()

@@ -15,8 +15,8 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.duties.duty import Duty
-from mys3d.engine.homes import is_witness, quorum_of
+from mys3d.duties.duty import Duty, is_witness
+from mys3d.engine.replicate import quorum_of
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.digest import Digest, digest_of

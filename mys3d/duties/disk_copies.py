@@ -15,10 +15,10 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.duties.duty import NEVER, Duty
+from mys3d.duties.duty import NEVER, Duty, is_witness
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.repair import MissingCopies
-from mys3d.engine.homes import is_witness, present_layout
+from mys3d.engine.scheme import present_layout
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef, batches

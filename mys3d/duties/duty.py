@@ -13,10 +13,10 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.engine.homes import is_in_charge
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.meters import Work
 from mys3d.ports import AppliedEntry, Ports
+from mys3d.registry import queries
 from mys3d.registry.commands import Command
 
 NEVER: Final = math.inf  # the interval of a duty that only an event wakes
@@ -113,6 +113,16 @@ class Duty:
     def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
         if not self._changes.isdisjoint(map(_kind_of, entries)):
             self.wake()
+
+
+def is_witness(ports: Ports) -> bool:
+    own = queries.member(ports.registry.view(), ports.node)
+    return own is not None and own.is_witness
+
+
+def is_in_charge(ports: Ports) -> bool:
+    """True when this node leads, and does the work of a leader. A witness leads only until another voter can."""
+    return ports.registry.status().is_leader and not is_witness(ports)
 
 
 async def run_duties(duties: Iterable[Duty], *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:

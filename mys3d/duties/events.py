@@ -19,12 +19,11 @@ import trio
 from mys3d import limits
 from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
-from mys3d.duties.duty import NEVER, Duty
+from mys3d.duties.duty import NEVER, Duty, is_in_charge
 from mys3d.duties.held_events import Holds
 from mys3d.duties.posting import Webhook
 from mys3d.duties.refused_events import Attempt, Refusals
 from mys3d.duties.warnings import time_of
-from mys3d.engine.homes import is_in_charge
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.meters import Counter, Gauge
 from mys3d.model.changes import Backlog, Dropped, Noted, Stream

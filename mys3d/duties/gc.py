@@ -21,12 +21,10 @@ from mys3d import limits
 from mys3d.duties.duty import Duty, caught_up
 from mys3d.duties.idleness import Idleness
 from mys3d.duties.repair import MissingCopies
-from mys3d.engine.holdings import look_seconds, period_seconds
-from mys3d.engine.homes import is_home
-from mys3d.errors import Unavailable
+from mys3d.engine.holdings import homes_holding, look_seconds, period_seconds
+from mys3d.engine.scheme import present_scheme
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
-from mys3d.model.members import Layout
 from mys3d.model.names import GcEpoch, NodeId, Partition
 from mys3d.ports import Blobs, Ports
 from mys3d.registry import queries
@@ -116,8 +114,7 @@ class Collector:
 
     async def _visit(self, stored: Stored, tally: Tally) -> None:
         await self._delete_unnamed(stored, tally)
-        layout = queries.layout(self._ports.registry.view())
-        if stored.named and layout is not None and not is_home(self._ports, layout, stored.partition):
+        if stored.named and self._ports.node not in present_scheme(self._ports).homes(stored.partition):
             for start in range(0, len(stored.named), limits.gc_questions_max):
                 await self._drop_surplus(stored.partition, stored.named[start : start + limits.gc_questions_max], tally)
 
@@ -147,8 +144,7 @@ class Collector:
         view = self._ports.registry.view()
         if not self._may_delete() or queries.references_count(view, blob.digest):
             return False
-        layout = queries.layout(view)
-        if layout is None or (_moves(layout, partition) and not self._is_full):
+        if present_scheme(self._ports).is_moving(partition) and not self._is_full:
             return False
         return self._ports.blobs.forget(blob.digest, GcEpoch(queries.gc_epoch(view) - _GRACE))
 
@@ -169,33 +165,21 @@ class Collector:
     async def _drop_surplus(self, partition: Partition, blobs: Sequence[BlobRef], tally: Tally) -> None:
         """Drop the copies that all homes hold as well. If a home does not answer, its copies stay here."""
         view = self._ports.registry.view()
-        epoch, layout = queries.gc_epoch(view), queries.layout(view)
-        if layout is None or layout.target or not self._may_delete():
+        epoch, scheme = queries.gc_epoch(view), present_scheme(self._ports)
+        if scheme.layout.target or self._ports.node in scheme.homes(partition) or not self._may_delete():
             return
         own = queries.member(view, self._ports.node)
         if own is not None and own.awaits(partition):  # it would fetch them again in a minute
             return
-        confirmed = set(blobs)
-        for home in layout.homes(partition):
-            confirmed &= await self._confirmed_by(home, blobs, epoch)
-        for blob in confirmed:
-            if self._drop(partition, blob, layout, epoch):
-                _count(tally.deleted, blob)
-
-    async def _confirmed_by(self, home: NodeId, blobs: Sequence[BlobRef], epoch: GcEpoch) -> set[BlobRef]:
-        try:
-            answers = await self._ports.peers.have(home, blobs, epoch)
-        except Unavailable:
-            return set()
-        return {blob for blob, is_held in zip(blobs, answers, strict=True) if is_held}
-
-    def _drop(self, partition: Partition, blob: BlobRef, layout: Layout, epoch: GcEpoch) -> bool:
-        """Drop a copy if the answers still count: the homes and the epoch are still the same."""
+        holders = await homes_holding(self._ports, scheme, blobs, epoch)
         view = self._ports.registry.view()
-        is_same = queries.layout(view) == layout and queries.gc_epoch(view) == epoch
-        if not is_same or not self._may_delete() or is_home(self._ports, layout, partition):
-            return False
-        return self._ports.blobs.forget(blob.digest, GcEpoch(epoch - _GRACE))
+        # The answers count only while the homes and the epoch are the same. Nothing is awaited from here on.
+        if queries.layout(view) != scheme.layout or queries.gc_epoch(view) != epoch or not self._may_delete():
+            return
+        touch_max = GcEpoch(epoch - _GRACE)
+        for blob in blobs:
+            if scheme.is_complete(blob, holders[blob]) and self._ports.blobs.forget(blob.digest, touch_max):
+                _count(tally.deleted, blob)
 
 
 class Epochs:
@@ -269,11 +253,6 @@ def stored_from(blobs: Blobs, start: int) -> Callable[[Reader], tuple[list[Store
         return found, number
 
     return look
-
-
-def _moves(layout: Layout, partition: Partition) -> bool:
-    """True while `partition` moves to other homes."""
-    return bool(layout.target) and layout.target[partition] != layout.base[partition]
 
 
 def _mark(digest: Digest) -> int:

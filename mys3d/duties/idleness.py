@@ -7,16 +7,14 @@ Source: docs/decisions/0054-slow-and-idle-disks.md.
 """
 
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Final
 
 import trio
 
 from mys3d import limits
-from mys3d.errors import Unavailable
+from mys3d.engine.survey import statuses
 from mys3d.model.names import NodeId
 from mys3d.ports import AppliedEntry, NodeStatus, Ports
-from mys3d.registry import queries
 from mys3d.registry.commands import BumpGcEpoch, CompareRows
 
 
@@ -33,7 +31,7 @@ class Idleness:
 
     async def has_news(self) -> bool:
         """True when rows have changed, a member has come, gone or restarted, or a pause has lasted long enough."""
-        before, self.others = self.others, await self._ask_others()
+        before, self.others = self.others, await statuses(self._ports)
         is_same = before.keys() == self.others.keys() and all(
             status.up_seconds >= before[node].up_seconds for node, status in self.others.items()
         )
@@ -41,19 +39,6 @@ class Idleness:
             return False
         self._has_changed, self._due_at = False, trio.current_time() + limits.idle_pause_seconds
         return True
-
-    async def _ask_others(self) -> dict[NodeId, NodeStatus]:
-        ports, answers = self._ports, dict[NodeId, NodeStatus]()
-
-        async def ask(node: NodeId) -> None:
-            with suppress(Unavailable):  # its return will be news
-                answers[node] = await ports.peers.status(node)
-
-        others = [member.id for member in queries.members(ports.registry.view()) if member.id != ports.node]
-        async with trio.open_nursery() as nursery:
-            for node in filter(ports.peers.reachable, others):
-                nursery.start_soon(ask, node)
-        return answers
 
     def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
         if not self._has_changed:

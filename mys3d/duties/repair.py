@@ -8,6 +8,7 @@ is fetched twice: a blob whose push is arriving is left to it, and a fetch that 
 import heapq
 from collections import OrderedDict
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
 from itertools import islice
 from typing import Final, NamedTuple
 
@@ -16,15 +17,12 @@ import trio
 from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty, caught_up
 from mys3d.duties.throttle import Throttle
-from mys3d.engine.get import RemoteBlob, fetch_blob
-from mys3d.engine.hashing import names
-from mys3d.engine.homes import is_home, present_layout
+from mys3d.engine.scheme import is_lacking, present_scheme, rebuild, scheme_of
 from mys3d.engine.survey import held_by_no_one, survey_members
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.digest import Digest, partition_of
-from mys3d.model.members import Layout
 from mys3d.model.names import LogIndex, Partition
 from mys3d.ports import AppliedEntry, Bytes, Ports
 from mys3d.registry import queries
@@ -35,6 +33,7 @@ from mys3d.registry.transaction import Reader
 REPAIRED: Final = Counter("mys3d_repaired_blobs_total", "Blobs that were missing here and were fetched.")
 REPAIRED_BYTES: Final = Counter("mys3d_repaired_bytes_total", "Bytes of such blobs.")
 FAILED: Final = Counter("mys3d_repair_failures_total", "Attempts to fetch a blob that failed, and are repeated.")
+_PARTITIONS: Final = tuple(map(Partition, range(limits.partitions_count)))
 
 
 class _Superseded(Exception):
@@ -91,11 +90,11 @@ class MissingCopies:
     @property
     def blobs_coming(self) -> int:
         """Of those, what this node gets from a running layout change: the current homes have their copies."""
-        layout = queries.layout(self._ports.registry.view())
-        if layout is None or not layout.target:
+        scheme = scheme_of(self._ports.registry.view())
+        if scheme is None or not scheme.layout.target:
             return 0
         missing = self._known.difference(self._excused())
-        return sum(self._ports.node not in layout.base[partition_of(digest)] for digest in missing)
+        return sum(scheme.is_moving_to(self._ports.node, partition_of(digest)) for digest in missing)
 
     @property
     def awaited_index(self) -> LogIndex | None:
@@ -154,7 +153,8 @@ class MissingCopies:
         """
         while True:
             started, doubts_count = trio.current_time(), self._doubts_count
-            checked_at, missing = await self._scan(partitions, self._moving(), counts_lost=False)
+            moving = frozenset(filter(present_scheme(self._ports).is_moving, partitions))
+            checked_at, missing = await self._scan(partitions, moving, counts_lost=False)
             if missing == 0 and self._doubts_count == doubts_count:  # else a held blob may be lost since
                 return checked_at
             # Walking all references is expensive: rest longer than it took before looking again.
@@ -214,11 +214,11 @@ class MissingCopies:
         try:
             if self._ports.carrier.find(blob.digest) is not None:
                 return
-            layout = queries.layout(self._ports.registry.view())
+            scheme = scheme_of(self._ports.registry.view())
         except Unavailable:  # the rows are damaged: they are rebuilt, or this life ends
             self.request_rescan()
             return
-        if layout is None or not is_home(self._ports, layout, partition_of(blob.digest)):
+        if scheme is None or self._ports.node not in scheme.homes(partition_of(blob.digest)):
             return
         if len(self._known) >= limits.repair_queue_max:
             if self._overflows():  # scans are repeated anyway, and other nodes keep asking for what no one has
@@ -263,8 +263,8 @@ class MissingCopies:
     def _rank(self, partition: Partition) -> int:
         """How many other homes of a partition can be reached, so that blobs with few copies are fetched first. Blobs
         without a reachable home come last."""
-        layout = queries.layout(self._ports.registry.view())
-        homes = () if layout is None else layout.readable(partition)
+        scheme = scheme_of(self._ports.registry.view())
+        homes = () if scheme is None else scheme.homes(partition)
         copies = sum(node != self._ports.node and self._ports.peers.reachable(node) for node in homes)
         return copies or limits.replicas_max * 2
 
@@ -295,7 +295,7 @@ class MissingCopies:
 
     async def _bring(self, blob: BlobRef, pieces: list[Bytes], throttle: Throttle) -> None:
         """Fetch one blob and make it durable here, unless that is no longer needed. Raises Unavailable, _Superseded."""
-        if self._ports.blobs.holds(blob.digest) or not self._is_needed(blob):
+        if not is_lacking(self._ports, blob):
             return
         data = await self._fetch(blob, pieces, throttle)
         self._unfound.pop(blob.digest, None)  # also if it cannot be stored here
@@ -310,7 +310,7 @@ class MissingCopies:
         """Return the blob from another holder, or else from a directory of this node that is offline: that does not
         count as a copy, but may be the last one. Raises Unavailable."""
         try:
-            return await self._fetch_rest(blob, pieces, throttle)
+            return await rebuild(self._ports, blob, pieces, partial(self._admit, blob, throttle), throttle.fetched)
         except Unavailable:
             try:
                 left = await self._ports.blobs.read(blob.digest, 0, blob.length)
@@ -329,47 +329,26 @@ class MissingCopies:
         is_alone = bool(others) and not any(map(self._ports.peers.reachable, others))
         return is_alone and queries.voters(self._ports.registry.view()) != (self._ports.node,)
 
-    async def _fetch_rest(self, blob: BlobRef, pieces: list[Bytes], throttle: Throttle) -> list[Bytes]:
-        """Add to `pieces` until the blob is complete; then move them to the result, verified."""
-        remote, start = RemoteBlob(self._ports, blob), sum(map(len, pieces))
-        while start < blob.length:
-            stop = min(start + throttle.window_bytes(), blob.length)
-            await throttle.wait(stop - start)
-            if self._ports.blobs.holds(blob.digest) or blob.digest in self._ports.peers.incoming():
-                raise _Superseded
-            began = trio.current_time()
-            pieces.append(await remote.read(start, stop))
-            throttle.fetched(stop - start, trio.current_time() - began)
-            start = stop
-        whole, pieces[:] = pieces[:], []
-        if len(whole) == 1 or await names(blob.digest, whole):
-            return whole
-        return [await fetch_blob(self._ports, blob)]  # a holder sent other bytes: only a whole blob shows which one
-
-    def _is_needed(self, blob: BlobRef) -> bool:
-        if not is_home(self._ports, present_layout(self._ports), partition_of(blob.digest)):
-            return False
-        return queries.references_count(self._ports.registry.view(), blob.digest) > 0
+    async def _admit(self, blob: BlobRef, throttle: Throttle, left_bytes: int) -> int:
+        """Wait until some more bytes of a blob may be fetched, and return how many. Raises _Superseded."""
+        size = min(throttle.window_bytes(), left_bytes)
+        await throttle.wait(size)
+        if self._ports.blobs.holds(blob.digest) or blob.digest in self._ports.peers.incoming():
+            raise _Superseded
+        return size
 
     async def _reconcile(self) -> None:
         """Scan all references of this node once. A new doubt during the scan starts another one."""
         if not self._is_level:
             await caught_up(self._ports)
             self._is_level = True
-        doubts_count, layout = self._doubts_count, queries.layout(self._ports.registry.view())
+        doubts_count, scheme = self._doubts_count, scheme_of(self._ports.registry.view())
         self._has_dropped = False
-        if layout is not None:
-            await self._scan(sorted(_own_partitions(self._ports, layout), key=self._rank))
-        self.reconciling = layout is None or self._doubts_count != doubts_count or self._overflows()
+        if scheme is not None:
+            own = [partition for partition in _PARTITIONS if self._ports.node in scheme.homes(partition)]
+            await self._scan(sorted(own, key=self._rank))
+        self.reconciling = scheme is None or self._doubts_count != doubts_count or self._overflows()
         self.is_in_doubt = (self.is_in_doubt and self.reconciling) or self._overflows()
-
-    def _moving(self) -> frozenset[Partition]:
-        """The partitions that are moving to other homes."""
-        layout = queries.layout(self._ports.registry.view())
-        if layout is None or not layout.target:
-            return frozenset()
-        pairs = enumerate(zip(layout.base, layout.target, strict=True))
-        return frozenset(Partition(number) for number, (base, target) in pairs if set(base) != set(target))
 
     async def _scan(
         self, partitions: Sequence[Partition], verified: frozenset[Partition] = frozenset(), *, counts_lost: bool = True
@@ -424,11 +403,6 @@ def _ascending(blobs: Sequence[BlobRef]) -> list[list[BlobRef]]:
             stretches.append([])
         stretches[-1].append(blob)
     return stretches
-
-
-def _own_partitions(ports: Ports, layout: Layout) -> list[Partition]:
-    every = (Partition(number) for number in range(limits.partitions_count))
-    return [partition for partition in every if is_home(ports, layout, partition)]
 
 
 class Cursor(NamedTuple):

@@ -14,15 +14,13 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.duty import Duty
-from mys3d.engine.homes import is_home, present_layout
+from mys3d.engine.scheme import is_lacking
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
-from mys3d.model.digest import partition_of
 from mys3d.model.names import Instant
 from mys3d.model.scrub import ScrubAction, ScrubNote, ScrubReport, ScrubState
 from mys3d.ports import Ports, Verification
-from mys3d.registry import queries
 
 Load = Callable[[], Awaitable[bytes | None]]  # None: nothing was noted yet
 Save = Callable[[bytes], Awaitable[None]]  # whole or not at all; raises Unavailable
@@ -170,11 +168,8 @@ class Scrub:
         self._note = replace(self._note, open=left, healed_count=self._note.healed_count + healed)
 
     def _is_open(self, blob: BlobRef) -> bool:
-        if self._ports.blobs.holds(blob.digest):
-            return False
         try:
-            is_ours = is_home(self._ports, present_layout(self._ports), partition_of(blob.digest))
-            return is_ours and queries.references_count(self._ports.registry.view(), blob.digest) > 0
+            return is_lacking(self._ports, blob)
         except Unavailable:  # this node does not know its cluster yet, or its rows cannot be read now
             return True
 

@@ -12,12 +12,13 @@ import msgspec
 
 from mys3d import __version__, limits
 from mys3d.auth.admission import admit
+from mys3d.duties.duty import is_witness
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.engine.get import read_here
 from mys3d.engine.hashing import names
-from mys3d.engine.homes import disks_min, is_witness
-from mys3d.engine.survey import is_held_here
+from mys3d.engine.holdings import held_at
+from mys3d.engine.replicate import disks_min
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import traffic
 from mys3d.model.audit import Answer, Question
@@ -71,13 +72,7 @@ class Service:
             raise Damaged(digest, self._ports.node, str(error)) from error
 
     async def on_have(self, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
-        """Return which are held. The others are queued for repair: they may have been found damaged just now."""
-        held: list[bool] = []
-        for blob in blobs:
-            held.append(await is_held_here(self._ports, blob, touch))
-            if not held[-1]:
-                self._missing.want(blob)
-        return tuple(held)
+        return await held_at(self._ports, self._ports.node, blobs, touch)
 
     async def on_status(self) -> NodeStatus:
         return own_status(self._ports, self._missing, self._scrub)

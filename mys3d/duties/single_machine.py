@@ -14,9 +14,10 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.duties.duty import NEVER, Duty
+from mys3d.duties.duty import NEVER, Duty, is_in_charge, is_witness
 from mys3d.duties.repair import MissingCopies
-from mys3d.engine.homes import is_in_charge, is_witness, present_layout, remaining_machine
+from mys3d.engine.replicate import remaining_machine
+from mys3d.engine.scheme import present_layout, present_scheme
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import NodeId, Partition
@@ -117,9 +118,9 @@ class CatchUp:
     async def _held(self, holder: NodeId, blobs: Sequence[BlobRef]) -> list[BlobRef]:
         """Those of `blobs` that have their second copy here. The others are queued, while repair has room for them."""
         ports, held = self._ports, []
-        layout, touch = present_layout(ports), queries.gc_epoch(ports.registry.view())
+        scheme, touch = present_scheme(ports), queries.gc_epoch(ports.registry.view())
         for blob in blobs:
-            if holder == ports.node or ports.node not in layout.homes(partition_of(blob.digest)):
+            if holder == ports.node or ports.node not in scheme.final_homes(partition_of(blob.digest)):
                 continue
             if ports.blobs.holds(blob.digest) and await ports.blobs.have(blob.digest, touch):
                 held.append(blob)

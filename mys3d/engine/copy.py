@@ -11,10 +11,10 @@ from mys3d import limits
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import Stretch, cut_body, read_blob
 from mys3d.engine.hashing import BodyHashes
-from mys3d.engine.homes import present_layout, refuse_without_quorum
 from mys3d.engine.intake import DurableBlobs
 from mys3d.engine.put import StoredBody
-from mys3d.engine.replicate import reaffirm, replicate
+from mys3d.engine.replicate import reaffirm, refuse_without_quorum, replicate
+from mys3d.engine.scheme import present_layout
 from mys3d.engine.staging import Staging, abandon
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.body import BlobRef, Body, InlineBlobs

@@ -1,5 +1,4 @@
-"""Verified bytes of a body, from any node that holds them.        Floor: engine. Called by: objects, repair,
-reaffirm.
+"""Verified bytes of a body, from any node that holds them.        Floor: engine. Called by: objects, replicate, duties.
 
 Law: no unverified byte leaves this room: a holder verifies the ranges it reads, and a blob that is fetched whole is
 verified here again before its first byte is passed on. A stream that cannot continue raises; it is never silently
@@ -14,14 +13,13 @@ from typing import Concatenate, Final, ParamSpec, Protocol, TypeVar
 import trio
 
 from mys3d import limits
-from mys3d.engine.hashing import names
 from mys3d.engine.holdings import keep_unnamed
-from mys3d.engine.homes import holders
+from mys3d.engine.scheme import RemoteBlob
 from mys3d.engine.survey import verdict
 from mys3d.errors import Damaged, NoGoodCopy, Unavailable
 from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody
-from mys3d.model.digest import Digest, partition_of
-from mys3d.model.names import GcEpoch, NodeId
+from mys3d.model.digest import Digest
+from mys3d.model.names import GcEpoch
 from mys3d.model.uploads import Part, PartTable
 from mys3d.ports import SPENT, Bytes, ObjectPorts
 from mys3d.registry import queries
@@ -62,12 +60,7 @@ def read_body(ports: ObjectPorts, body: Body, start: int, stop: int) -> AsyncIte
 async def read_blob(ports: ObjectPorts, blob: BlobRef) -> Bytes:
     """Return one whole verified blob, from here or from another holder. Raises Unavailable."""
     local = await read_local(ports, blob, 0, blob.length)
-    return local if local is not None else await fetch_blob(ports, blob)
-
-
-async def fetch_blob(ports: ObjectPorts, blob: BlobRef) -> Bytes:
-    """Return one whole blob from another holder, verified here. Raises Unavailable when none has it."""
-    return await RemoteBlob(ports, blob).read(0, blob.length)
+    return local if local is not None else await RemoteBlob(ports, blob).read(0, blob.length)
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,7 +205,7 @@ class _Stream:
         self._go_on(stretch, stop)
         return fetched
 
-    async def _fetch(self, remote: "RemoteBlob", blob: BlobRef, start: int, stop: int) -> Bytes:
+    async def _fetch(self, remote: RemoteBlob, blob: BlobRef, start: int, stop: int) -> Bytes:
         """Raises Rejected when the bytes are lost for good: otherwise the client would retry for ever."""
         began = perf_counter()
         self._ports.pace.requested_bytes += stop - start
@@ -261,56 +254,3 @@ async def read_local(ports: ObjectPorts, blob: BlobRef, start: int, stop: int) -
         return None
     assert len(data) == stop - start, f"blob {blob.digest.hex()}: expected {stop - start} bytes, read {len(data)}"
     return data
-
-
-class RemoteBlob:
-    """One blob read from other nodes. Remembers the failures, so that no holder is tried twice."""
-
-    def __init__(self, ports: ObjectPorts, blob: BlobRef) -> None:
-        self._ports: Final = ports
-        self._blob: Final = blob
-        self._left: Final = list(holders(ports, partition_of(blob.digest)))
-        self._have_all_answered = True
-
-    def affordable_bytes(self) -> int | None:
-        """How much the next holder sends within `limits.fetch_piece_seconds`. None: that is not known."""
-        speed = self._ports.pace.bytes_per_second(self._left[0], trio.current_time()) if self._left else None
-        if speed is None:
-            return None
-        return max(int(speed * limits.fetch_piece_seconds / limits.read_piece_bytes), 1) * limits.read_piece_bytes
-
-    async def read(self, start: int, stop: int) -> Bytes:
-        """Return verified bytes [start, stop) from the first holder that has them. Raises Unavailable."""
-        failures: list[str] = []
-        while self._left:
-            node = self._left[0]
-            try:
-                data = await self._fetch(node, start, stop)
-                if data is not None and await self._is_sound(data, start, stop):
-                    return data
-                failures.append(f"{node} does not hold it" if data is None else f"{node} sent other bytes")
-            except (Unavailable, Damaged) as error:
-                failures.append(f"{node}: {error}")
-                self._have_all_answered &= isinstance(error, Damaged)
-            self._left.pop(0)
-        kind = NoGoodCopy if self._have_all_answered else Unavailable
-        raise kind(
-            f"blob {self._blob.digest.hex()}: no holder answered with it: {'; '.join(failures) or 'no holder left'}"
-        )
-
-    async def _fetch(self, node: NodeId, start: int, stop: int) -> Bytes | None:
-        """Notes the speed of `node`, also when it kept us waiting in vain."""
-        began, data = trio.current_time(), None
-        try:
-            data = await self._ports.peers.fetch(node, self._blob.digest, start, stop)
-            return data
-        finally:
-            now = trio.current_time()
-            if len(data or b"") >= limits.read_piece_bytes or now - began > limits.fetch_piece_seconds:
-                self._ports.pace.fetched(node, len(data or b""), now - began, now + limits.speed_lifetime_seconds)
-
-    async def _is_sound(self, data: Bytes, start: int, stop: int) -> bool:
-        """A whole blob must match its digest; a range was verified by its holder and must have the right length."""
-        if len(data) != stop - start:
-            return False
-        return (start, stop) != (0, self._blob.length) or await names(self._blob.digest, [data])

@@ -1,4 +1,4 @@
-"""Which homes hold which blobs, and how often they are to be touched.        Floor: engine. Called by: replicate, get.
+"""Which homes hold which blobs, and how often they are touched.    Floor: engine. Called by: replicate, get, duties.
 
 Law: a missing answer counts as "does not hold it"; a node that answers yes has touched its copy at the epoch of the
 request, so it keeps it for that epoch and the next (duties/gc.py).
@@ -6,56 +6,54 @@ request, so it keeps it for that epoch and the next (duties/gc.py).
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Final
+from itertools import compress
 
 import trio
 
 from mys3d import limits
+from mys3d.engine.scheme import Scheme, scheme_of
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
-from mys3d.model.members import Layout
 from mys3d.model.names import GcEpoch, NodeId
 from mys3d.ports import ObjectPorts
 from mys3d.registry import queries
 
 
-class Holdings:
-    """Which homes hold which blobs, durable and touched."""
+async def held_at(ports: ObjectPorts, node: NodeId, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
+    """For each blob: does `node` hold it, durable and verified? It queues the others for repair, because they may have
+    been found damaged just now. Raises Unavailable, also for an unreadable copy: after a "no" it may count as lost."""
+    if node != ports.node:
+        return await ports.peers.have(node, blobs, touch)
+    answers = []
+    for blob in blobs:
+        answers.append(await ports.blobs.have(blob.digest, touch))
+        if not answers[-1]:
+            if ports.blobs.holds(blob.digest):
+                raise Unavailable(f"blob {blob.digest.hex()} cannot be read here at present")
+            ports.repairs.want(blob)
+    return tuple(answers)
 
-    def __init__(self, ports: ObjectPorts, touch: GcEpoch) -> None:
-        self.held: Final[set[tuple[NodeId, BlobRef]]] = set()
-        self._ports: Final = ports
-        self._touch: Final = touch
 
-    async def ask(self, layout: Layout, blobs: Sequence[BlobRef]) -> None:
-        """Ask all homes of all blobs at once."""
-        questions: dict[NodeId, list[BlobRef]] = {}
-        for blob in blobs:
-            for node in layout.homes(partition_of(blob.digest)):
-                questions.setdefault(node, []).append(blob)
-        async with trio.open_nursery() as nursery:
-            for node, blobs_of_node in questions.items():
-                nursery.start_soon(self._ask, node, blobs_of_node)
+async def homes_holding(
+    ports: ObjectPorts, scheme: Scheme, blobs: Sequence[BlobRef], touch: GcEpoch
+) -> dict[BlobRef, set[NodeId]]:
+    """Ask all final homes of all blobs at once."""
+    holders: dict[BlobRef, set[NodeId]] = {blob: set() for blob in blobs}
+    questions: dict[NodeId, list[BlobRef]] = {}
+    for blob in blobs:
+        for node in scheme.final_homes(partition_of(blob.digest)):
+            questions.setdefault(node, []).append(blob)
 
-    async def _ask(self, node: NodeId, blobs: list[BlobRef]) -> None:
-        """A node that does not answer holds nothing."""
-        try:
-            if node == self._ports.node:
-                answers = await self._look(blobs)
-            else:
-                answers = await self._ports.peers.have(node, blobs, self._touch)
-        except Unavailable:
-            return
-        self.held.update((node, blob) for blob, held in zip(blobs, answers, strict=True) if held)
+    async def ask(node: NodeId) -> None:
+        with suppress(Unavailable):
+            for blob in compress(questions[node], await held_at(ports, node, questions[node], touch)):
+                holders[blob].add(node)
 
-    async def _look(self, blobs: list[BlobRef]) -> tuple[bool, ...]:
-        """Return which are held here. The others are queued for repair: they may have been found damaged just now."""
-        answers = tuple([await self._ports.blobs.have(blob.digest, self._touch) for blob in blobs])
-        for blob, held in zip(blobs, answers, strict=True):
-            if not held:
-                self._ports.repairs.want(blob)
-        return answers
+    async with trio.open_nursery() as nursery:
+        for node in questions:
+            nursery.start_soon(ask, node)
+    return holders
 
 
 async def keep_unnamed(ports: ObjectPorts, blobs: Sequence[BlobRef]) -> None:
@@ -68,10 +66,9 @@ async def keep_unnamed(ports: ObjectPorts, blobs: Sequence[BlobRef]) -> None:
 async def _touch(ports: ObjectPorts, blobs: Sequence[BlobRef]) -> None:
     """Touch `blobs` at the present epoch, on every home that has them and answers in time."""
     view = ports.registry.view()
-    layout = queries.layout(view)
-    if blobs and layout is not None:
+    if blobs and (scheme := scheme_of(view)) is not None:
         with trio.move_on_after(limits.have_deadline_seconds):
-            await Holdings(ports, queries.gc_epoch(view)).ask(layout, blobs)
+            await homes_holding(ports, scheme, blobs, queries.gc_epoch(view))
 
 
 async def keep_touched(ports: ObjectPorts, due: Callable[[GcEpoch], Sequence[BlobRef]]) -> None:

@@ -19,8 +19,8 @@ from mys3d import limits
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.hashing import BodyHashes
 from mys3d.engine.holdings import keep_touched, look_seconds
-from mys3d.engine.homes import present_layout
 from mys3d.engine.replicate import reaffirm, replicate
+from mys3d.engine.scheme import present_layout
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.members import Layout

@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.hashing import BodyHashes
-from mys3d.engine.homes import refuse_without_quorum
 from mys3d.engine.intake import Blob, DurableBlobs, Intake, Source
+from mys3d.engine.replicate import refuse_without_quorum
 from mys3d.engine.staging import Staging, abandon, name_blobs
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.body import InlineBlobs, SimpleBody

@@ -1,4 +1,4 @@
-"""One blob, made durable on its homes.        Floor: engine. Called by: intake, put, staging, copy.
+"""One blob, made durable on its homes.        Floor: engine. Called by: intake, put, staging, copy, objects.
 
 Law: `replicate` returns only when at least W = R // 2 + 1 nodes (all R when the settings say so) hold the blob durably.
 It waits for all R; after the W-th copy a straggler (this node's own disk is one too) gets min(straggler_ms, 4 x its own
@@ -9,27 +9,81 @@ The one exception: where the settings allow it, the copy of the single writer is
 """
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 import trio
 
 from mys3d import limits
 from mys3d.engine.get import read_blob
-from mys3d.engine.holdings import Holdings, keep_touched
-from mys3d.engine.homes import disks_min, others, present_layout, quorum_of, remaining_machine, single_writer
-from mys3d.errors import Damaged, Unavailable
+from mys3d.engine.holdings import homes_holding, keep_touched
+from mys3d.engine.scheme import others, present_layout, present_scheme
+from mys3d.errors import Damaged, Unavailable, WritesPaused
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.members import Layout
-from mys3d.model.names import Epoch, GcEpoch, NodeId
+from mys3d.model.names import Epoch, GcEpoch, NodeId, Partition
 from mys3d.placement import write_quorum
 from mys3d.ports import Buffer, GatewayPorts, ObjectPorts, Ports
-from mys3d.registry import queries
+from mys3d.registry import queries, single_machine
 
 _PERCENTILE_FACTOR: Final = 4
 LATE: Final = Counter("mys3d_late_copies_total", "Copies that a write did not wait for: a node or its disk is slow.")
+
+
+def refuse_without_quorum(ports: ObjectPorts) -> None:
+    """Raise Unavailable when no blob can become durable now: fewer nodes than a write needs are within reach.
+
+    Called before a body is read, so that no client sends gigabytes in vain. The final decision is made by each push.
+    """
+    layout = present_layout(ports)
+    homes = layout.homes(Partition(0))
+    if len(_within_reach(ports, homes)) == len(homes):
+        return
+    needed = quorum_of(ports, homes)
+    members = queries.members(ports.registry.view())
+    up = _within_reach(ports, [member.id for member in members if member.is_storage()])
+    if len(up) >= needed or (up and single_machine.pair(ports.registry.view())):
+        return
+    if len(up) == 1 and len(homes) == 2 and any(member.is_witness for member in members):
+        why = single_machine.obstacle(members, homes, queries.settings(ports.registry.view()))
+        raise WritesPaused(f"one of the two storage machines is down, and the other does not write alone because {why}")
+    raise Unavailable(f"{len(up)} of the {needed} nodes that a write needs are within reach of this one")
+
+
+def remaining_machine(ports: ObjectPorts, homes: Sequence[NodeId]) -> NodeId | None:
+    """The one of two homes that is within reach, if the other one is not and the settings let it write alone."""
+    pair = single_machine.pair(ports.registry.view())
+    up = _within_reach(ports, pair)
+    return up[0] if len(up) == 1 and set(pair) == set(homes) else None
+
+
+def single_writer(ports: ObjectPorts, homes: Sequence[NodeId]) -> NodeId | None:
+    """The home whose copy alone acknowledges a write now: the remaining machine, once the registry names it.
+
+    Ask this after the layout was read whose epoch the commit will name. Then the commit is counted, or refused.
+    """
+    remaining = remaining_machine(ports, homes)
+    return remaining if remaining is not None and remaining == queries.single_writer(ports.registry.view()) else None
+
+
+def _within_reach(ports: ObjectPorts, nodes: Iterable[NodeId]) -> list[NodeId]:
+    return [node for node in nodes if node == ports.node or ports.peers.reachable(node)]
+
+
+def quorum_of(ports: ObjectPorts, homes: Sequence[NodeId]) -> int:
+    """How many durable copies acknowledge a write to these homes, as the cluster's settings have it."""
+    return write_quorum(len(homes), queries.settings(ports.registry.view()).write_quorum)
+
+
+def disks_min(ports: ObjectPorts) -> int:
+    """On how many of its disks this node keeps a pushed blob at least: on two while its copy may be the only one."""
+    pair = single_machine.pair(ports.registry.view())
+    if ports.node not in pair:
+        return 1
+    is_alone = ports.node in (remaining_machine(ports, pair), queries.single_writer(ports.registry.view()))
+    return limits.single_machine_disks if is_alone else 1
 
 
 async def replicate(
@@ -218,20 +272,17 @@ class _Pushes:
 async def reaffirm(ports: ObjectPorts, blobs: Sequence[BlobRef]) -> tuple[Epoch, GcEpoch]:
     """Make `blobs` durable under the current epochs, sending only the bytes that are missing. Raises Unavailable."""
     await ports.registry.barrier()
-    layout = present_layout(ports)
-    touch = queries.gc_epoch(ports.registry.view())
-    holdings = Holdings(ports, touch)
-    await holdings.ask(layout, blobs)
-    lacking = [blob for blob in blobs if not _has_quorum(ports, layout, holdings, blob)]
+    scheme, touch = present_scheme(ports), queries.gc_epoch(ports.registry.view())
+    holders = await homes_holding(ports, scheme, blobs, touch)
+    lacking = [
+        blob
+        for blob in blobs
+        if not scheme.is_durable(blob, holders[blob])
+        and single_writer(ports, scheme.final_homes(partition_of(blob.digest))) not in holders[blob]
+    ]
     if lacking:
-        await _push_again(ports, layout, lacking, blobs, touch)
-    return layout.epoch, touch
-
-
-def _has_quorum(ports: ObjectPorts, layout: Layout, holdings: Holdings, blob: BlobRef) -> bool:
-    homes = layout.homes(partition_of(blob.digest))
-    holders = [node for node in homes if (node, blob) in holdings.held]
-    return len(holders) >= quorum_of(ports, homes) or single_writer(ports, homes) in holders
+        await _push_again(ports, scheme.layout, lacking, blobs, touch)
+    return scheme.layout.epoch, touch
 
 
 async def _push_again(

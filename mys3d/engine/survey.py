@@ -1,22 +1,25 @@
-"""Which blobs the members lack, and which nodes are away and may have them.        Floor: engine. Called by: get, lost,
-repair.
+"""Which blobs the members lack, and which nodes are away and may have them.        Floor: engine.
 
+Called by: get, duties, admin, auth.
 Law: bytes are gone only when every member that was not removed answered, none of them holds them, and none has a
 directory out of service. Otherwise they may come back with the nodes that are named.
 """
 
-from collections.abc import Sequence
+import math
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Final
 
 import trio
 
 from mys3d import limits
+from mys3d.engine.holdings import held_at
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.digest import Digest
 from mys3d.model.members import Member, MemberState
-from mys3d.model.names import GcEpoch
-from mys3d.ports import DiskUsage, ObjectPorts
+from mys3d.model.names import NodeId
+from mys3d.ports import DiskUsage, NodeStatus, ObjectPorts
 from mys3d.registry import queries
 
 
@@ -54,36 +57,40 @@ class Survey:
         self.is_complete &= not is_checking and len(unfound) < limits.unfound_listed_max
 
 
+async def statuses(
+    ports: ObjectPorts, nodes: Iterable[NodeId] | None = None, seconds: float = math.inf
+) -> dict[NodeId, NodeStatus]:
+    """Ask the other ones of `nodes` at once; None: all members within reach. Some may not answer in time."""
+    if nodes is None:
+        nodes = filter(ports.peers.reachable, [member.id for member in queries.members(ports.registry.view())])
+    answers: dict[NodeId, NodeStatus] = {}
+
+    async def ask(node: NodeId) -> None:
+        with suppress(Unavailable):
+            answers[node] = await ports.peers.status(node)
+
+    with trio.move_on_after(seconds):
+        async with trio.open_nursery() as nursery:
+            for node in nodes:
+                if node != ports.node:
+                    nursery.start_soon(ask, node)
+    return answers
+
+
 async def survey_members(ports: ObjectPorts, unfound: Sequence[Unfound] = (), *, is_checking: bool = False) -> Survey:
     """Ask every member but a witness, at once. `unfound` and `is_checking` are what this node would answer itself."""
     survey = Survey()
-
-    async def ask(member: Member) -> None:
-        try:
-            status = await ports.peers.status(member.id)
-        except Unavailable:
-            survey.miss(member)
-            return
-        survey.add(member, status.disk, status.unfound, is_checking=status.reconciling)
-
-    async with trio.open_nursery() as nursery:
-        for member in queries.members(ports.registry.view()):
-            if member.is_witness:
-                continue
-            if member.id != ports.node:
-                nursery.start_soon(ask, member)
-                continue
+    members = [member for member in queries.members(ports.registry.view()) if not member.is_witness]
+    answers = await statuses(ports, [member.id for member in members])
+    for member in members:
+        if member.id == ports.node:
             survey.add(member, ports.blobs.usage(), unfound, is_checking=is_checking)
+        elif (status := answers.get(member.id)) is not None:
+            survey.add(member, status.disk, status.unfound, is_checking=status.reconciling)
+        else:
+            survey.miss(member)
     survey.away.sort()
     return survey
-
-
-async def is_held_here(ports: ObjectPorts, blob: BlobRef, touch: GcEpoch) -> bool:
-    """As `Blobs.have`. Raises Unavailable for a copy that cannot be read now: after a "no" it may count as lost."""
-    is_held = await ports.blobs.have(blob.digest, touch)
-    if not is_held and ports.blobs.holds(blob.digest):
-        raise Unavailable(f"blob {blob.digest.hex()} cannot be read here at present")
-    return is_held
 
 
 async def held_by_no_one(ports: ObjectPorts, survey: Survey, blobs: Sequence[BlobRef]) -> set[Digest]:
@@ -95,10 +102,7 @@ async def held_by_no_one(ports: ObjectPorts, survey: Survey, blobs: Sequence[Blo
         if not left:
             break
         try:
-            if member.id == ports.node:
-                held: Sequence[bool] = [await is_held_here(ports, blob, touch) for blob in left]
-            else:
-                held = await ports.peers.have(member.id, left, touch)
+            held = await held_at(ports, member.id, left, touch)
         except Unavailable:
             survey.miss(member)
             continue

@@ -27,6 +27,7 @@ from mys3d.consensus.messages import Entry
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
+from mys3d.engine.scheme import scheme_of
 from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import LogIndex, NodeId, Term
@@ -121,15 +122,15 @@ def _objects(
 
 def _not_held(reader: Reader, node: NodeId, held: Iterator[Digest]) -> Iterator[Digest]:
     """The blobs that rows name, that this node is a home of, and that are not in `held`; both in order of digests."""
-    layout = queries.layout(reader)
+    scheme = scheme_of(reader)
     present = next(held, None)
     for key, row in reader.scan(*keys.stretch(keys.REFERENCES)):
         digest = references.blob_of(key, row)[0].digest
         while present is not None and present < digest:
             present = next(held, None)
-        if present != digest and layout is not None:
+        if present != digest and scheme is not None:
             partition = partition_of(digest)
-            if node in layout.base[partition] and node in layout.homes(partition):  # else it may be on its way
+            if node in scheme.final_homes(partition) and not scheme.is_moving_to(node, partition):
                 yield digest
 
 

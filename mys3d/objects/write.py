@@ -12,10 +12,10 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.homes import present_layout, refuse_without_quorum
 from mys3d.engine.intake import Source
 from mys3d.engine.put import Check, StoredBody, commit_body, store_body
-from mys3d.engine.replicate import replicate
+from mys3d.engine.replicate import refuse_without_quorum, replicate
+from mys3d.engine.scheme import present_layout
 from mys3d.engine.staging import OLD_EPOCHS
 from mys3d.errors import Rejected
 from mys3d.model.acl import Acl

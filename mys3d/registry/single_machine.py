@@ -1,6 +1,6 @@
 """Writes that one of two machines acknowledges alone.        Floor: registry (pure).
 
-Called by: references, engine.homes, duties.single_machine, admin.
+Called by: references, engine.replicate, duties.single_machine, admin.
 Law: at most one machine is the single writer. Each blob that is first named meanwhile gets a row, until another machine
 holds it or nothing names it. When a machine stops being the single writer, the epoch of the layout advances: what it
 has stored alone and not yet committed is refused, and pushed again.

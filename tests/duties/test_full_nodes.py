@@ -8,8 +8,8 @@ from trio.testing import MockClock
 
 from mys3d import limits
 from mys3d.duties.full_nodes import full_nodes
-from mys3d.engine.homes import present_layout
 from mys3d.engine.replicate import replicate
+from mys3d.engine.scheme import present_layout
 from mys3d.model.digest import Digest, digest_of, partition_of
 from mys3d.model.names import GcEpoch
 

@@ -380,7 +380,7 @@ async def test_many_small_blobs_are_fetched_at_once_and_few_large_ones(
         return await fetch(*asked)
 
     monkeypatch.setattr(grid[0].service, "on_fetch", slow)
-    monkeypatch.setattr(grid[1].missing, "_is_needed", lambda _blob: True)
+    monkeypatch.setattr("mys3d.duties.repair.is_lacking", lambda _ports, _blob: True)
     await nursery.start(run_duties, grid[1].missing.duties)
     for blob in blobs:
         grid[1].missing.want(blob)

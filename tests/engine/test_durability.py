@@ -17,8 +17,8 @@ from mys3d import limits
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
 from mys3d.duties.service import Service
-from mys3d.engine.homes import present_layout
 from mys3d.engine.replicate import replicate
+from mys3d.engine.scheme import present_layout
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of

@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.duties.duty import run_duties
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
-from mys3d.engine.homes import present_layout
+from mys3d.engine.scheme import present_layout
 from mys3d.errors import OutcomeUnknown, S3Error, Unavailable
 from mys3d.model.body import InlineBlobs
 from mys3d.model.digest import digest_of, partition_of

@@ -12,8 +12,8 @@ from mys3d.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.duties.duty import run_duties
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_blob
-from mys3d.engine.homes import present_layout
 from mys3d.engine.replicate import reaffirm, replicate
+from mys3d.engine.scheme import present_layout
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of, partition_of

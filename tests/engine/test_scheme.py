@@ -6,8 +6,13 @@ from typing import Any
 import pytest
 
 from mys3d import limits
-from mys3d.engine.homes import holders, is_home, others, present_layout, refuse_without_quorum
+from mys3d.cluster_settings import WriteQuorum
+from mys3d.engine.replicate import refuse_without_quorum
+from mys3d.engine.scheme import Scheme, holders, others, present_layout
 from mys3d.errors import Unavailable
+from mys3d.model.body import BlobRef
+from mys3d.model.digest import digest_of
+from mys3d.model.members import Layout
 from mys3d.model.names import Partition
 from mys3d.registry import queries
 
@@ -38,11 +43,29 @@ async def test_the_order_of_substitutes_differs_between_partitions(make_grid: Ma
     assert firsts == set(grid.ids)
 
 
-async def test_a_home_is_a_home_of_its_partitions_only(make_grid: MakeGrid) -> None:
-    grid = await make_grid(4)
-    layout = present_layout(grid[0].ports)
-    for partition in map(Partition, range(20)):
-        assert sum(is_home(node.ports, layout, partition) for node in grid.nodes) == 3
+def moving(old: str, new: str, reported: str = "", quorum: WriteQuorum = WriteQuorum.MAJORITY) -> Scheme:
+    """Each letter is a node."""
+    base, target = ((tuple(homes),) * limits.partitions_count if homes else () for homes in (old, new))
+    return Scheme(Layout(1, 2, 1, 1, base, target, tuple(reported)), quorum)
+
+
+def test_while_a_partition_moves_its_old_and_new_homes_hold_it() -> None:
+    scheme, partition = moving("abc", "abd"), Partition(0)
+    assert (scheme.homes(partition), scheme.final_homes(partition)) == (tuple("abdc"), tuple("abd"))
+    assert [node for node in "abcde" if scheme.is_moving_to(node, partition)] == ["d"]
+    assert [moving("abc", new).is_moving(partition) for new in ("abd", "cba", "")] == [True, False, False]
+
+
+def test_a_new_home_counts_once_it_has_verified_its_blobs() -> None:
+    assert moving("abc", "abd").filled_homes(Partition(0)) == set("abc")
+    assert moving("abc", "abd", reported="de").filled_homes(Partition(0)) == set("abcd")
+
+
+def test_only_copies_on_homes_make_a_blob_durable_or_complete() -> None:
+    blob = BlobRef(digest_of(b"x"), 1)
+    assert [moving("abc", "abd").is_durable(blob, set(nodes)) for nodes in ("ad", "ac", "ae")] == [True, False, False]
+    assert not moving("abc", "", quorum=WriteQuorum.ALL).is_durable(blob, set("ab"))
+    assert [moving("abc", "").is_complete(blob, set(nodes)) for nodes in ("abc", "abd")] == [True, False]
 
 
 async def test_before_there_is_a_layout_nothing_can_be_placed(make_grid: MakeGrid, monkeypatch: Any) -> None:
