@@ -112,8 +112,10 @@ def cut_parts(
     table_of: Callable[[Reader, PartsBody], PartTable | None],
 ) -> Iterator[tuple[Part, int, int]]:
     """Each part that holds some of the bytes [start, stop), and the range within it. Raises Unavailable."""
+    if start >= stop:
+        return
+    table = _row(ports, table_of, body)
     while start < stop:
-        table = _row(ports, table_of, body)
         ordinal = table.ordinal_at(start)
         span = table.part_range(ordinal)
         assert span is not None, f"byte {start} lies in part {ordinal}"

@@ -105,18 +105,32 @@ class BodyHashes:
         return limits.blob_bytes_max
 
     @property
-    def is_plain(self) -> bool:
-        """True when the bytes are stored as they come."""
+    def fits_in_place(self) -> bool:
+        """True when `update` never returns more bytes for a blob than it was given, so their buffer can hold them."""
         return True
+
+    @property
+    def has_rest(self) -> bool:
+        """True after `finish` if something did not fit into the blob. The next call returns it, for one more blob."""
+        return False
 
     async def update(self, pieces: Sequence[Buffer], size: int) -> Sequence[Buffer]:
         """Hash the next `size` bytes of the body, on the loop when they are few. Returns what is to be stored now."""
         await off_loop(partial(self._hash, pieces), size)
         return pieces
 
+    def flush(self) -> Sequence[Buffer]:
+        """The current blob ends, and the body may continue. Returns what else belongs in this blob."""
+        return ()
+
     def finish(self) -> Sequence[Buffer]:
         """The body has ended. Returns what is left to be stored."""
         return ()
+
+    def encode_small(self, data: bytes) -> bytes:
+        """Hash a whole body of a few KiB, and return what is to be stored. Only if it `fits_in_place`."""
+        self.hash_plain(data)
+        return data
 
     def blob_digest(self) -> Digest:
         """Return the digest of the current blob and start the next one."""

@@ -102,7 +102,7 @@ class Intake:
     def __init__(self, ports: ObjectPorts, budget: BufferBudget, source: Source, hashes: BodyHashes) -> None:
         self.is_complete = False
         self.size = 0  # bytes of the body that were read for blobs
-        self.stored_size = 0  # bytes of all blobs: encryption adds some
+        self.stored_size = 0  # bytes of all blobs, as the codec made them
         self._ports: Final = ports
         self._budget: Final = budget
         self._source: Final = source
@@ -110,6 +110,7 @@ class Intake:
         self._hashes: Final = hashes
         self._taken: Final[list[PendingBlob]] = []  # not returned yet
         self._reserved = 0  # bytes taken from the budget by this body and not given back
+        self._has_ended = False  # the source has no more bytes
         self._rest: Buffer = b""  # read beyond the end of the last blob
         self._pushing_count = 0  # blobs that were read and are not durable yet
         self._pushed = trio.lowlevel.ParkingLot()  # the reader, until there is none
@@ -117,8 +118,10 @@ class Intake:
 
     async def next_blob(self) -> Blob | None:
         """Read and name the next blob. None: the source had no more bytes."""
+        if self._has_ended:
+            return self._end_blob([], 0, 0)
         is_long = self._known is not None and self._known.expected > limits.receive_bytes and not self._rest
-        if self._known is not None and is_long and self._hashes.is_plain:
+        if self._known is not None and is_long and self._hashes.fits_in_place:
             blob = await self._blob_in_place(self._known)
             if blob is not None:
                 return blob
@@ -135,7 +138,7 @@ class Intake:
                 continue
             self._rest = b""
             if not piece:
-                self.is_complete = True
+                self._has_ended = True
                 break
             if length + len(piece) > room:
                 cut = room - length
@@ -152,20 +155,15 @@ class Intake:
                 batch, batch_length = [], 0
         if batch:
             pieces += await self._hashes.update(batch, batch_length)
-        if self.is_complete:
-            pieces += self._hashes.finish()
-        if not pieces and length:  # a slow client sent less than is encrypted at once: that is kept, and no buffer
-            self.size += length
-            self._give(reserved)
-            return await self.next_blob()
-        return self._named(pieces, length, reserved) if pieces else None
+        blob = self._end_blob(pieces, length, reserved)
+        return blob if blob is not None or self.is_complete else await self.next_blob()
 
     async def _blob_in_place(self, source: KnownSource) -> Blob | None:
-        """A blob of a source that knows its length: put into one buffer, hashed there, sent and written from it.
+        """A blob of a source that knows its length: put into one buffer, encoded there, sent and written from it.
 
         None: the client had sent almost nothing when other requests needed the buffer; what it sent is in `_rest`.
         """
-        length = min(source.expected, limits.blob_bytes_max)
+        length = min(source.expected, self._hashes.room)
         self._check_size(length)
         first = await source.read()  # a client that sends nothing holds nothing
         first, self._rest = first[:length], first[length:]
@@ -173,7 +171,7 @@ class Intake:
         reserved += await self._reserve(reserved, length)
         room = self._budget.room(length)
         room[: len(first)] = first
-        hashed, filled = 0, len(first)
+        stored, hashed, filled = 0, 0, len(first)
         while hashed < length:
             stop = min(hashed + limits.hash_batch_bytes, length)
             while filled < stop:
@@ -188,13 +186,17 @@ class Intake:
                         self._give(reserved)
                         return None
             if hashed < stop:
-                await self._hashes.update([room[hashed:stop]], stop - hashed)
+                batch = room[hashed:stop]
+                for piece in await self._hashes.update([batch], len(batch)):
+                    if piece is not batch or stored != hashed:
+                        room[stored : stored + len(piece)] = piece
+                    stored += len(piece)
             hashed = stop
         if not source.expected:
             with suppress(Pause):  # the rest of the body is read later
                 self._rest = await source.read()
-                self.is_complete = not self._rest
-        return self._named([room[:length]], length, reserved)
+                self._has_ended = not self._rest
+        return self._end_blob([room[:stored]] if stored else [], length, reserved)
 
     async def _read_paced(self, source: KnownSource, room: memoryview) -> int:
         if not self._pushing_count or not self.is_paced:
@@ -222,12 +224,18 @@ class Intake:
         if self._known is not None:
             self._known.pause_after(seconds)
 
-    def _named(self, pieces: list[Buffer], length: int, reserved: int) -> Blob:
-        stored = length if self._hashes.is_plain else sum(map(len, pieces))
+    def _end_blob(self, pieces: list[Buffer], length: int, reserved: int) -> Blob | None:
+        """Name the blob that was made of `length` bytes of the body. None: it is empty."""
+        pieces += self._hashes.finish() if self._has_ended else self._hashes.flush()
+        self.is_complete = self._has_ended and not self._hashes.has_rest
+        self.size += length
+        if not pieces:  # also when a slow client sent less than is encrypted at once: the codec keeps that
+            self._give(reserved)
+            return None
+        stored = sum(map(len, pieces))
         taken = PendingBlob(BlobRef(self._hashes.blob_digest(), stored))
         self._taken.append(taken)
         self._pushing_count += 1
-        self.size += length
         self.stored_size += stored
         if reserved > limits.lent_bytes_min:
             self._pause_after(math.inf)

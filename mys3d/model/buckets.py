@@ -55,6 +55,7 @@ class Bucket(msgspec.Struct, frozen=True, array_like=True):
     trash_days: int = 0  # for which it keeps what is deleted or overwritten; 0: it has no trash
     newest_snapshot: int = 0  # its id; 0: it has no snapshots
     highest_snapshot: int = 0  # the highest id that saved rows may have, also of a deleted snapshot; 0: there are none
+    compresses: bool = False  # new objects and parts, unless they are encrypted
 
     @property
     def charges_requesters(self) -> bool:

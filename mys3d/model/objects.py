@@ -81,7 +81,7 @@ class Version(msgspec.Struct, frozen=True, array_like=True, gc=False):
     id: VersionId
     is_null: bool  # True: the version that has the id "null" (bucket unversioned or suspended)
     modified_at: Instant
-    size: int  # bytes
+    size: int  # stored bytes
     etag: str  # without quotes: "md5" or "md5-N"
     body: Body | None  # None: a delete marker
     content: Content
@@ -91,6 +91,7 @@ class Version(msgspec.Struct, frozen=True, array_like=True, gc=False):
     sealing: Sealing | None = None  # None: its bytes are not encrypted
     renamed_at: Instant | None = None  # when a rename or replication put it on top; it keeps its older date
     history: History | None = None  # None: a client made it here, and did not change it in a replicated bucket
+    original_length: int | None = None  # None: none of its bytes are compressed
 
     @property
     def is_replica(self) -> bool:
@@ -107,8 +108,15 @@ class Version(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     @property
     def length(self) -> int:
-        """The bytes that clients see: encryption adds some."""
+        """The bytes that clients see: encryption stores more, and compression fewer."""
+        if self.original_length is not None:
+            return self.original_length
         return self.size if self.sealing is None else self.sealing.length
+
+    @property
+    def saved_bytes(self) -> int:
+        """By compression. Slightly below 0 for a large body of which too little shrank to pay for its table."""
+        return 0 if self.original_length is None else self.original_length - self.size
 
     @property
     def is_marker(self) -> bool:

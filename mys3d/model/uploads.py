@@ -42,15 +42,18 @@ class Part(msgspec.Struct, frozen=True, array_like=True):
 
     format: int
     body: SimpleBody
-    size: int  # bytes
+    size: int  # stored bytes
     etag: str  # without quotes: the MD5 of its bytes in hex
     modified_at: Instant
     checksums: tuple[Checksum, ...] = ()
     salt: bytes = b""  # makes its key from that of the upload; empty: it is not encrypted
+    original_length: int | None = None  # None: it is not compressed
 
     @property
     def length(self) -> int:
-        """The bytes that clients see: encryption adds some."""
+        """The bytes that clients see: encryption stores more, and compression fewer."""
+        if self.original_length is not None:
+            return self.original_length
         return plain_length(self.size) if self.salt else self.size
 
 
@@ -71,6 +74,18 @@ def runs_of(parts: list[tuple[int, int]]) -> tuple[PartRun, ...]:
         else:
             runs.append([number, 1, size])
     return tuple(PartRun(*run) for run in runs)
+
+
+def table_of(parts: list[tuple[int, Part]]) -> tuple[tuple[PartRun, ...], int, int, bool]:
+    """Describe an object by its numbered parts: their runs, its stored size, its length (0: it is plain), and whether
+    the runs hold original lengths instead of stored sizes.
+
+    They do if a part is compressed: clients send parts of one length, but no two of them shrink to the same size.
+    """
+    has_lengths = any(part.original_length is not None for _, part in parts)
+    runs = runs_of([(number, part.length if has_lengths else part.size) for number, part in parts])
+    size, length = sum(part.size for _, part in parts), sum(part.length for _, part in parts)
+    return runs, size, length if has_lengths or length != size else 0, has_lengths
 
 
 class PartTable:

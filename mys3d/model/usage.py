@@ -1,7 +1,7 @@
 """What a bucket or a user holds, and how much it may.        Floor: model (pure). Called by: registry, admin, minio.
 
 Law: a quota counts everything that takes space: all versions, unfinished uploads, the trash and snapshots. Bytes are
-those that clients see, without copies and without what encryption adds.
+those that clients see, without copies, and whatever encryption adds or compression saves.
 """
 
 from typing import Final
@@ -29,6 +29,7 @@ class Held(msgspec.Struct, array_like=True):
     sizes: list[int] = msgspec.field(default_factory=lambda: [0] * (len(SIZES) + 1))  # objects below each, and above
     snapshot_count: int = 0  # versions that only snapshots still hold
     snapshot_bytes: int = 0
+    saved_bytes: int = 0  # by which compression has made the versions in `bytes_count` smaller
 
     @property
     def total_count(self) -> int:
@@ -50,6 +51,7 @@ class Held(msgspec.Struct, array_like=True):
         self.trash_bytes += sign * other.trash_bytes
         self.snapshot_count += sign * other.snapshot_count
         self.snapshot_bytes += sign * other.snapshot_bytes
+        self.saved_bytes += sign * other.saved_bytes
         self.sizes = [own + sign * more for own, more in zip(self.sizes, other.sizes, strict=True)]
 
 

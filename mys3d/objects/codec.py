@@ -1,7 +1,7 @@
 """How the bytes that clients see become the bytes that are stored, and back.        Floor: objects.
 
-Law: only a codec knows whether a body is plain or encrypted. Blobs are named by what is stored, so repair, scrub and
-backups need neither a codec nor a key.
+Law: only a codec knows whether a body is plain, encrypted or compressed. Blobs are named by what is stored, so
+repair, scrub and backups need neither a codec nor a key.
 """
 
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -46,6 +46,10 @@ class Codec:
         """For the row of a version, after so many bytes were written."""
         return None
 
+    def original_length(self, encoder: BodyHashes) -> int | None:
+        """For the row of a version or part, after its encoder has finished. None: it is not compressed."""
+        return None
+
     def etag(self, md5: bytes) -> str:
         return md5.hex()
 
@@ -67,4 +71,4 @@ AS_STORED.has_md5_etag = False
 
 def part_table(version: Version, reader: Reader, body: PartsBody) -> PartTable | None:
     """Where the parts of a version lie in the bytes that clients see. None: it was removed and reaped."""
-    return (queries.parts_of if version.sealing is None else queries.plain_parts_of)(reader, body)
+    return (queries.part_lengths_of if version.sealing is None else queries.plain_parts_of)(reader, body)

@@ -1,8 +1,8 @@
 """Copies and renames objects, and copies a range of one into a part.        Floor: objects. Called by: operations.
 
-Law: a copy moves no bytes unless its codec differs from that of its source. The client's conditions on the source are
-checked against exactly the version that is copied: the command names it, and if it was removed or replaced meanwhile,
-the check is repeated.
+Law: a copy moves no bytes unless its encryption differs from that of its source. The client's conditions on the source
+are checked against exactly the version that is copied: the command names it, and if it was removed or replaced
+meanwhile, the check is repeated.
 """
 
 from collections.abc import Awaitable, Callable
@@ -17,6 +17,7 @@ from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.names import BucketId, ObjectKey, VersionId
 from mys3d.model.objects import Checksum, Version
 from mys3d.objects.codec import PLAIN, Codec
+from mys3d.objects.compressed import codec_for_writing
 from mys3d.objects.read import OpenObject, open_object
 from mys3d.objects.write import NewObject, NewPart, Pieces, Prepared, commit, prepare
 from mys3d.ports import ObjectPorts
@@ -92,7 +93,7 @@ async def prepare_range(
     budget: BufferBudget, target: NewPart, source: OpenObject, span: range, wanted: frozenset[str], known: Known | None
 ) -> Prepared:
     """As `prepare`, for bytes of another object. `known`: their hashes. Raises Unavailable."""
-    if not (source.codec.is_plain and target.codec.is_plain):
+    if not (source.codec.is_plain and codec_for_writing(target.codec, target.bucket).is_plain):
         return await prepare(source.ports, budget, target, Pieces(source.read(span.start, span.stop)), wanted)
     assert source.version.body is not None, "a delete marker is not a source"
     stored = await store_range(source.ports, budget, source.version.body, span.start, span.stop, wanted, known)

@@ -130,7 +130,7 @@ class _Encrypting(BodyHashes):
         return _PIECES_MAX * limits.plain_piece_bytes - len(self._kept)
 
     @property
-    def is_plain(self) -> bool:
+    def fits_in_place(self) -> bool:
         return False
 
     def finish(self) -> list[Buffer]:

@@ -11,7 +11,7 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.names import UploadId, UserId
 from mys3d.model.objects import Checksum, Replica
-from mys3d.model.uploads import Part, Upload, runs_of
+from mys3d.model.uploads import Part, Upload, table_of
 from mys3d.objects.copy import Place
 from mys3d.objects.write import NewObject
 from mys3d.ports import ObjectPorts
@@ -74,10 +74,9 @@ async def complete(
         if isinstance(wanted, Completed):
             return wanted
         assert record is not None, "only an open upload is completed"
-        sizes = [(number, parts[number].size) for number in wanted.numbers]
-        size, length = sum(size for _, size in sizes), sum(parts[number].length for number in wanted.numbers)
-        rest = wanted.etag, wanted.checksums, wanted.precondition, 0 if length == size else length, wanted.replica
-        return CompleteUpload(place.bucket, place.key, upload, record.revision, runs_of(sizes), size, *rest)
+        runs, size, length, has_lengths = table_of([(number, parts[number]) for number in wanted.numbers])
+        rest = wanted.etag, wanted.checksums, wanted.precondition, length, wanted.replica, has_lengths
+        return CompleteUpload(place.bucket, place.key, upload, record.revision, runs, size, *rest)
 
     await ports.registry.barrier()
     for _ in range(limits.commit_retries_max + 1):

@@ -15,6 +15,7 @@ from mys3d.engine.hashing import BodyHashes
 from mys3d.model.body import InlineBlobs, PartsBody
 from mys3d.model.objects import Version
 from mys3d.objects.codec import PLAIN, Codec, ReadStored, part_table
+from mys3d.objects.compressed import codec_for_reading
 from mys3d.ports import Bytes, ObjectPorts
 
 
@@ -49,7 +50,7 @@ class OpenObject(msgspec.Struct, frozen=True, gc=False):
 
 def open_object(ports: ObjectPorts, version: Version, key: Codec = PLAIN) -> OpenObject:
     """`key`: the codec with the object's key, if it has one."""
-    return OpenObject(ports, version, key.of(version))
+    return OpenObject(ports, version, codec_for_reading(key, version))
 
 
 def decode(

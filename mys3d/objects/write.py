@@ -27,6 +27,7 @@ from mys3d.model.locks import Lock
 from mys3d.model.names import ObjectKey, UploadId
 from mys3d.model.objects import Checksum, Content, Replica
 from mys3d.objects.codec import PLAIN, Codec
+from mys3d.objects.compressed import codec_for_writing
 from mys3d.ports import Bytes, ObjectPorts
 from mys3d.registry import queries
 from mys3d.registry.commands import Precondition, PutObject, PutPart
@@ -64,6 +65,7 @@ class Prepared(msgspec.Struct, frozen=True):
     stored: StoredBody
     data: bytes = b""  # of a small body that was not pushed: the command carries it
     checksums: tuple[Checksum, ...] = ()  # to keep with it, as clients see them
+    original_length: int | None = None  # as its codec says
 
     @property
     def etag(self) -> str:
@@ -76,10 +78,9 @@ class Prepared(msgspec.Struct, frozen=True):
         size, etag, body = stored.stored_size, self.etag, stored.body
         epochs = stored.layout_epoch, stored.gc_epoch
         if isinstance(new, NewPart):
-            return PutPart(
-                new.bucket.id, new.key, new.upload, new.number, size, etag, body, checksums, *epochs, codec.salt
-            )
-        rest = *epochs, new.precondition, new.acl, new.lock, sealing, new.what, new.replica, data
+            place = new.bucket.id, new.key, new.upload, new.number
+            return PutPart(*place, size, etag, body, checksums, *epochs, codec.salt, self.original_length)
+        rest = *epochs, new.precondition, new.acl, new.lock, sealing, new.what, new.replica, data, self.original_length
         return PutObject(new.bucket.id, new.key, size, etag, body, new.content, checksums, *rest)
 
 
@@ -108,18 +109,21 @@ async def prepare(
 
     A small object takes nothing from the budget: the buffer of a connection is larger. Raises S3Error, Unavailable.
     """
-    hashes = target.codec.encoder(wanted)
-    is_small = 0 < length <= limits.carried_bytes_max and isinstance(target, NewObject) and target.codec.is_plain
+    codec = codec_for_writing(target.codec, target.bucket)
+    hashes = codec.encoder(wanted)
+    is_small = 0 < length <= limits.carried_bytes_max and isinstance(target, NewObject) and hashes.fits_in_place
     if not is_small or length > ports.carrier.bytes_max():
-        return Prepared(target, await store_body(ports, budget, source, hashes))
+        stored = await store_body(ports, budget, source, hashes)
+        return Prepared(target, stored, original_length=codec.original_length(hashes))
     refuse_without_quorum(ports)
     data = b""
     while piece := await source.read():
         data += piece
-    hashes.hash_plain(data)
-    body, size = InlineBlobs((BlobRef(digest_of(data), len(data)),)), len(data)
+    size, data = len(data), hashes.encode_small(data)
+    body = InlineBlobs((BlobRef(digest_of(data), len(data)),))
     epochs = present_layout(ports).epoch, queries.gc_epoch(ports.registry.view())
-    return Prepared(target, StoredBody(body, size, hashes.md5(), hashes.wanted(), *epochs, size), data)
+    stored = StoredBody(body, size, hashes.md5(), hashes.wanted(), *epochs, len(data))
+    return Prepared(target, stored, data, (), codec.original_length(hashes))
 
 
 async def commit(ports: ObjectPorts, prepared: Prepared, check: Check | None = None) -> Applied:

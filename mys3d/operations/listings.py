@@ -231,10 +231,9 @@ def described(version: Version, owner: str) -> str:
     """The elements for an object's size, ETag and owner, in the order of S3. An entity tag needs no escaping."""
     kept = version.checksums
     checksum = _CHECKSUMS[kept[0].algorithm, kept[0].is_composite] if kept else ""  # an object has one at most
-    length = version.size if version.sealing is None else version.length  # a property costs a call for each key
     return (
         f"<LastModified>{dates.iso_second(version.modified_at // 1000)}</LastModified>"
-        f"<ETag>&quot;{version.etag}&quot;</ETag>{checksum}<Size>{length}</Size>{owner}"
+        f"<ETag>&quot;{version.etag}&quot;</ETag>{checksum}<Size>{version.length}</Size>{owner}"
         f"<StorageClass>{version.content.storage_class}</StorageClass>"
     )
 

@@ -41,12 +41,15 @@ _GROWN: Final[Mapping[str, int]] = {
     "NamedPolicy": 11,
     "Noted": 8,
     "Part": 6,
+    "PartTableRow": 2,
     "Replication": 2,
     "Rights": 13,
     "Upload": 10,
     "User": 5,
     "Version": 10,
 }
+# Rows whose second field is such a record, and how many fields of it they had in the first release that wrote them.
+_HOLDING_GROWN: Final[Mapping[str, int]] = {"DeletedBucket": 13, "Kept": 14}
 _ARRAY: Final = 0x90  # MessagePack: an array of at most 15 begins with this and its length, and None is one byte
 _LATER: Final = attrgetter(*Version.__struct_fields__[_GROWN["Version"] :])
 _NONES: Final = (None,) * (len(Version.__struct_fields__) - _GROWN["Version"])
@@ -57,9 +60,13 @@ _SHORTEST: Final = bytes((_ARRAY + _GROWN["Version"],))
 
 
 def encode(record: msgspec.Struct) -> bytes:
-    count = _GROWN.get(type(record).__name__)
+    kind = type(record).__name__
+    count = _GROWN.get(kind)
     if count is None:
-        return _encode(record)
+        if kind not in _HOLDING_GROWN:
+            return _encode(record)
+        format_number, inner, *rest = astuple(record)
+        return _encode((format_number, _shortened(inner, _HOLDING_GROWN[kind]), *rest))
     if type(record) is Version:  # each write to an object makes some
         return _without_ends(record, count)
     return _encode(_shortened(record, count))

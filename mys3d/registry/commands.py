@@ -38,6 +38,7 @@ from mys3d.registry.cluster import (
 )
 from mys3d.registry.codec import FORMAT, encode
 from mys3d.registry.comparing import CompareRows, CondemnRows
+from mys3d.registry.compression import SetCompression
 from mys3d.registry.deleted_buckets import PurgeBucket
 from mys3d.registry.dropped_events import AcknowledgeDropped
 from mys3d.registry.encryption import RewrapVersion
@@ -181,6 +182,7 @@ Command = (
     | LimitBucket
     | LimitUser
     | SetTrash
+    | SetCompression
     | PurgeObjects
     | PurgeBucket
     | UndoObject
@@ -323,6 +325,7 @@ __all__ = [
     "RotateKeys",
     "RunLifecycle",
     "SealLayout",
+    "SetCompression",
     "SetCors",
     "SetOwnership",
     "SetPassword",

@@ -47,6 +47,9 @@ class _Head(msgspec.Struct, frozen=True, array_like=True):
     acl: msgspec.Raw = msgspec.Raw()
     lock: msgspec.Raw = msgspec.Raw()
     sealing: Sealing | None = None
+    renamed_at: msgspec.Raw = msgspec.Raw()
+    history: msgspec.Raw = msgspec.Raw()
+    original_length: int | None = None
 
 
 _head: Final = decoder(_Head).decode
@@ -78,7 +81,9 @@ def count(reader: Reader, place: Place, after: bytes, limit: int, tally: Tally) 
             tally.markers_count += not found.etag
             tally.versions_count += found.etag != ""
             tally.objects_count += is_live
-            tally.bytes_count += found.size if found.sealing is None else found.sealing.length
+            tally.bytes_count += found.original_length or (
+                found.size if found.sealing is None else found.sealing.length
+            )
     return last or keys.UPLOADS
 
 

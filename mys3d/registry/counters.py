@@ -189,6 +189,7 @@ def _step_version(to: Held, version: Version, sign: int) -> None:
     else:
         to.versions_count += sign
         to.bytes_count += sign * version.length
+        to.saved_bytes += sign * version.saved_bytes
 
 
 def count_more(tx: Transaction, bucket: Bucket) -> None:

@@ -79,3 +79,12 @@ def blobs(blobs: Sequence[BlobRef]) -> str:
         if len(blob.digest) != DIGEST_BYTES or not 1 <= blob.length <= limits.blob_bytes_max:
             return f"a blob of {blob.length} bytes, with a digest of {len(blob.digest)}"
     return ""
+
+
+def original_length(length: int | None, *, is_encrypted: bool) -> str:
+    """Of a body that one PUT or part has compressed; None: it has not."""
+    if length is None:
+        return ""
+    if is_encrypted:
+        return "a body that is both compressed and encrypted"
+    return "" if 0 < length <= limits.put_bytes_max else f"an original length of {length} bytes"

@@ -59,9 +59,11 @@ class PutObject(msgspec.Struct, frozen=True, array_like=True, tag="put"):
     what: What = What.PUT  # or POST, of a form
     replica: Replica | None = None  # it comes from another bucket, and is refused as `replicas.admit` says
     data: bytes = b""  # of a small body that was not pushed: this command makes it durable
+    original_length: int | None = None  # None: it is not compressed
 
     def fault(self) -> str:
         fault = faults.keys(self.bucket, self.key) or faults.body(self.body, self.size) or faults.acl(self.acl)
+        fault = fault or faults.original_length(self.original_length, is_encrypted=self.sealing is not None)
         return fault or (carried.fault_of(self.body, self.data) if self.data else "")
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
@@ -93,6 +95,7 @@ class PutObject(msgspec.Struct, frozen=True, array_like=True, tag="put"):
             acl=acl,
             lock=buckets.lock_of_new(tx, self.bucket, self.lock, at.now),
             sealing=self.sealing,
+            original_length=self.original_length,
         )
         if self.replica is not None:
             admitted = replicas.admit(tx, at, self.bucket, self.key, version, self.replica)

@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.model.body import PartsBody
 from mys3d.model.names import BodyId, UploadId
 from mys3d.model.sealing import plain_length
-from mys3d.model.uploads import Part, PartRun, PartTable
+from mys3d.model.uploads import Part, PartRun, PartTable, runs_of
 from mys3d.registry import keys
 from mys3d.registry.codec import FORMAT, decoder, encode
 from mys3d.registry.transaction import Reader, Transaction
@@ -27,6 +27,7 @@ class PartTableRow(msgspec.Struct, frozen=True, array_like=True):
 
     format: int
     runs: tuple[PartRun, ...]
+    has_lengths: bool = False  # some parts are compressed, and the runs hold original lengths instead of stored sizes
 
 
 class LeftoversRow(msgspec.Struct, frozen=True, array_like=True):
@@ -67,14 +68,20 @@ def all_parts(reader: Reader) -> Iterator[tuple[bytes, Part]]:
 
 
 def part_table(reader: Reader, body: BodyId) -> PartTable | None:
-    """Where the parts of a body lie. None: it has none, or was removed and reaped."""
+    """The table of a body as it is stored. None: it has none, or was removed and reaped."""
     row = reader.get(keys.part_table(body))
-    return None if row is None else _unpacked(row)
+    return None if row is None else _unpacked(row)[0]
 
 
 @lru_cache(maxsize=limits.part_tables_kept)  # ranged reads of one object ask for it again and again
-def _unpacked(row: bytes) -> PartTable:
-    return PartTable(_table(row).runs)
+def _unpacked(row: bytes) -> tuple[PartTable, bool]:
+    record = _table(row)
+    return PartTable(record.runs), record.has_lengths
+
+
+def part_lengths_of(reader: Reader, body: PartsBody) -> PartTable | None:
+    """As `parts_of`, in the bytes that clients see of an object that is not encrypted."""
+    return part_table(reader, body.body)
 
 
 def plain_parts_of(reader: Reader, body: PartsBody) -> PartTable | None:
@@ -88,8 +95,8 @@ def _decrypted(row: bytes) -> PartTable:
     return PartTable(tuple(replace(run, size=plain_length(run.size)) for run in _table(row).runs))
 
 
-def put_part_table(tx: Transaction, body: BodyId, runs: tuple[PartRun, ...]) -> None:
-    tx.put(keys.part_table(body), encode(PartTableRow(FORMAT, runs)))
+def put_part_table(tx: Transaction, body: BodyId, runs: tuple[PartRun, ...], has_lengths: bool = False) -> None:
+    tx.put(keys.part_table(body), encode(PartTableRow(FORMAT, runs, has_lengths)))
 
 
 def drop_part_table(tx: Transaction, body: BodyId) -> None:
@@ -111,13 +118,23 @@ def drop_leftovers(tx: Transaction, body: BodyId) -> None:
 
 
 def parts_of(reader: Reader, body: PartsBody) -> PartTable | None:
-    """Where the parts of an object lie. None: the body was removed and reaped."""
-    return part_table(reader, body.body)
+    """Where the parts of an object lie in its stored bytes. None: the body was removed and reaped.
+
+    If some are compressed, this reads the row of each part. Requests of clients do not need it then.
+    """
+    row = reader.get(keys.part_table(body.body))
+    if row is None:
+        return None
+    table, has_lengths = _unpacked(row)
+    if not has_lengths:
+        return table
+    sizes = [(number, each.size) for number, each in parts(reader, body.body) if table.names(number)]
+    return PartTable(runs_of(sizes)) if len(sizes) == table.parts_count else None
 
 
 def part_at(reader: Reader, body: PartsBody, ordinal: int) -> Part | None:
     """One part of an object, by its place from 1. None: there are fewer, or the body was removed and reaped."""
-    table = parts_of(reader, body)
+    table = part_table(reader, body.body)
     if table is None or table.part_range(ordinal) is None:
         return None
     return part(reader, body.body, table.number(ordinal))

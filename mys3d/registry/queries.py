@@ -15,7 +15,7 @@ from mys3d.registry.keyring import credential, credentials, key_generation, keyr
 from mys3d.registry.layout import layout
 from mys3d.registry.members import has_token, incarnations, member, members, voters
 from mys3d.registry.parts import bodies_with_leftovers as leftovers
-from mys3d.registry.parts import named_parts, parts_of, plain_parts_of, uploaded_parts
+from mys3d.registry.parts import named_parts, part_lengths_of, parts_of, plain_parts_of, uploaded_parts
 from mys3d.registry.parts import part_at as part
 from mys3d.registry.passwords import password
 from mys3d.registry.references import average_partition, referenced, references_count
@@ -32,7 +32,8 @@ __all__ = [
     "called", "cluster", "completed", "cors", "credential", "credentials", "dead_body", "encryption_key",
     "encryption_keys", "extent", "find_user", "gc_epoch", "gc_held_until", "groups", "has_token", "incarnations",
     "key_generation", "keyring", "layout", "leftovers", "live", "member", "members", "members_of", "named_parts",
-    "newest", "newest_key", "now", "outcome", "part", "parts_of", "password", "plain_parts_of", "policies",
+    "newest", "newest_key", "now", "outcome", "part", "part_lengths_of", "parts_of", "password", "plain_parts_of",
+    "policies",
     "policy", "reapable_from", "referenced", "references_count", "rights", "root_credential", "settings",
     "single_copies", "single_writer", "upload", "uploaded_parts", "uploads_orphaned", "user", "user_named",
     "user_of_email", "users", "version", "voters",

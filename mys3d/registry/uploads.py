@@ -184,10 +184,12 @@ class PutPart(msgspec.Struct, frozen=True, array_like=True, tag="part"):
     layout_epoch: Epoch
     gc_epoch: GcEpoch
     salt: bytes = b""  # of a part of an encrypted upload
+    original_length: int | None = None  # None: it is not compressed
 
     def fault(self) -> str:
         is_number = 1 <= self.number <= limits.parts_max
         fault = faults.keys(self.bucket, self.key) or faults.number(self.upload) or faults.body(self.body, self.size)
+        fault = fault or faults.original_length(self.original_length, is_encrypted=bool(self.salt))
         return fault or ("" if is_number else f"part {self.number}")
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
@@ -201,7 +203,7 @@ class PutPart(msgspec.Struct, frozen=True, array_like=True, tag="part"):
         replaced = before.body if before is not None else None
         bodies.disown(tx, at, replaced)
         references.change(tx, references.blobs_of(replaced), references.blobs_of(self.body))
-        part = Part(FORMAT, self.body, self.size, self.etag, at.now, self.checksums, self.salt)
+        part = Part(FORMAT, self.body, self.size, self.etag, at.now, self.checksums, self.salt, self.original_length)
         parts.put_part(tx, self.upload, self.number, part)
         grown = msgspec.structs.replace(
             found,
@@ -231,8 +233,9 @@ class CompleteUpload(msgspec.Struct, frozen=True, array_like=True, tag="complete
     etag: str
     checksums: tuple[Checksum, ...]
     precondition: Precondition = objects.Precondition()
-    length: int = 0  # of the plain text, when the upload is encrypted
+    length: int = 0  # that clients see, when the upload is encrypted or has compressed parts
     replica: Replica | None = None  # it comes from another bucket, and is refused as `replicas.admit` says
+    has_lengths: bool = False  # some parts are compressed, and `runs` hold original lengths instead of stored sizes
 
     def fault(self) -> str:
         fault = faults.keys(self.bucket, self.key) or faults.number(self.upload) or faults.number(self.length)
@@ -267,6 +270,7 @@ class CompleteUpload(msgspec.Struct, frozen=True, array_like=True, tag="complete
             acl=acl,
             lock=buckets.lock_of_new(tx, self.bucket, found.lock, at.now),
             sealing=None if found.sealing is None else msgspec.structs.replace(found.sealing, length=self.length),
+            original_length=self.length if self.has_lengths else None,
         )
         if self.replica is not None:
             admitted = replicas.admit(tx, at, self.bucket, self.key, version, self.replica)
@@ -335,7 +339,7 @@ def _gathered(tx: Transaction, command: CompleteUpload, upload: Upload) -> Parts
     parts_count = sum(run.count for run in command.runs)
     body = BodyId(command.upload)
     bodies.put_body(tx, body, BodyRow(FORMAT, owners_count=1, blobs_count=0, extents_count=0, size=command.size))
-    parts.put_part_table(tx, body, command.runs)
+    parts.put_part_table(tx, body, command.runs, command.has_lengths)
     if parts_count < upload.parts_count:
         parts.put_leftovers(tx, body, 0)
     drop_upload(tx, command.bucket, command.key, command.upload)
@@ -366,18 +370,20 @@ def _again(tx: Transaction, at: Moment, command: CompleteUpload) -> Outcome:
 
 def _fault_of_runs(command: CompleteUpload) -> str:
     """Numbers ascend, and the sizes make that of the object."""
-    stop = 1
+    stop, is_encrypted = 1, command.length != 0 and not command.has_lengths
     for run in command.runs:
-        length = plain_length(run.size) if command.length else run.size
+        length = plain_length(run.size) if is_encrypted else run.size
         if run.first < stop or run.count < 1 or not 0 <= length <= limits.put_bytes_max:
             return f"parts {run.first} and {run.count - 1} more, of {run.size} bytes, behind part {stop - 1}"
         stop = run.first + run.count
     size = sum(run.count * run.size for run in command.runs)
-    length = sum(run.count * plain_length(run.size) for run in command.runs) if command.length else size
+    length = sum(run.count * plain_length(run.size) for run in command.runs) if is_encrypted else size
     if not 1 < stop <= limits.parts_max + 1 or length > limits.object_bytes_max:
         return f"parts up to {stop - 1}, of {size} bytes"
-    if command.length not in (0, length):
+    if (command.length or command.has_lengths) and command.length != length:
         return f"length {command.length} for parts with {length} bytes of plain text"
+    if command.has_lengths:
+        return faults.number(command.size)
     return "" if size == command.size else f"size {command.size} for parts of {size} bytes"
 
 
@@ -443,16 +449,19 @@ def check_part_tables(reader: Reader) -> Iterator[str]:
         assert table is not None, "a row that was scanned is there"
         if (found is None) == (dead is None or not dead.is_parts):
             yield f"table {body}: is of no body"
-        elif found is not None and (found.size, found.extents_count) != (table.size, 0):
-            yield f"table {body}: {table.size} bytes are not the {found.size} of its body"
+        elif found is not None:
+            size = (parts.parts_of(reader, PartsBody(body, table.parts_count)) or table).size
+            if (found.size, found.extents_count) != (size, 0):
+                yield f"table {body}: {size} bytes are not the {found.size} of its body"
     for key, _ in reader.scan(*keys.stretch(keys.LEFTOVERS)):
         body = keys.body_id(key)
         if bodies.find(reader, body) is None or parts.part_table(reader, body) is None:
             yield f"leftovers {body}: are of no body"
     for key, version in versions.all_versions(reader):
         if isinstance(version.body, PartsBody):
-            table = parts.part_table(reader, version.body.body)
-            if table is None or (table.size, table.parts_count) != (version.size, version.body.parts_count):
+            table, stored = parts.part_table(reader, version.body.body), parts.parts_of(reader, version.body)
+            expected = version.original_length or version.size, version.size, version.body.parts_count
+            if table is None or stored is None or (table.size, stored.size, table.parts_count) != expected:
                 yield f"row {key.hex()}: {version.size} bytes are not those of the parts it names"
 
 

@@ -21,6 +21,7 @@ from mys3d.model.digest import digest_of
 from mys3d.model.encryption import Method
 from mys3d.model.objects import Sealing, Version
 from mys3d.objects.codec import AS_STORED
+from mys3d.objects.compressed import codec_for_reading
 from mys3d.objects.encrypted import Encrypted, open_key
 from mys3d.objects.read import decode
 from mys3d.ports import Bytes, KeyServer
@@ -80,7 +81,7 @@ class ObjectReader:
         codec = self._customer_codec(version.sealing) or await open_key(self, self._vault, version)
         if codec is AS_STORED:
             raise Unavailable(_NEEDS_CUSTOMER_KEY)
-        return decode(self, self._stored, version, codec.of(version), 0, version.length)
+        return decode(self, self._stored, version, codec_for_reading(codec, version), 0, version.length)
 
     def read_blob(self, blob: BlobRef) -> Bytes:
         """Raises Unavailable if no copy is intact, SourceUnreachable."""
