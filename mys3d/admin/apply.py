@@ -34,7 +34,7 @@ from mys3d.policy.ready_made import ACTIONS
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.accounts import AccountDocument
-from mys3d.registry.commands import CreateBucket, SetVersioning
+from mys3d.registry.commands import CreateBucket, SetCompression, SetVersioning
 from mys3d.registry.documents import POLICY, BucketPolicy, put_bucket_policy
 from mys3d.registry.rights import of_group
 from mys3d.registry.transaction import Reader
@@ -304,6 +304,8 @@ async def _configure(ports: Ports, wanted: Bucket) -> None:
     if text and POLICY.of(view, bucket.id) is None:
         ready_made = POLICY.put(bucket.id, BucketPolicy(text))  # not strict: `public` allows the tags of uploads
         await ports.registry.propose(put_bucket_policy(view, bucket.id, text) if wanted.policy else ready_made)
+    if wanted.compression and not bucket.compresses:
+        await ports.registry.propose(SetCompression(bucket.id, is_on=True))
 
 
 async def _attach(ports: Ports, thing: Group | User, policies: Sequence[tuple[str, tuple[str, ...]]]) -> None:

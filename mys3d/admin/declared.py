@@ -39,6 +39,7 @@ class Bucket:
     public: str | None = None  # a word of `PUBLIC`
     policy: str | None = None  # a document in place of the word
     versioning: bool | None = None
+    compression: bool | None = None
     tags: tuple[tuple[str, str], ...] | None = None  # by key
 
 
@@ -269,7 +270,9 @@ def _only(value: Any) -> ReadyMade:
     return ReadyMade(value)
 
 
-_OF_BUCKETS: Final[Mapping[str, Read]] = {"public": _public, "policy": _table, "versioning": _bool, "tags": _tags}
+_OF_BUCKETS: Final[Mapping[str, Read]] = {
+    "public": _public, "policy": _table, "versioning": _bool, "compression": _bool, "tags": _tags,
+}  # fmt: skip
 _OF_GROUPS: Final[Mapping[str, Read]] = {"policies": _texts}
 _OF_USERS: Final[dict[str, Read]] = {"email": _text, "policies": _texts, "groups": _texts, "keys": _table}
 _OF_KEYS: Final[dict[str, Read]] = {"only": _only, "buckets": _bucket_names}

@@ -115,6 +115,8 @@ def _of_bucket(reader: Reader, thing: Bucket) -> Iterator[tuple[str, str, str]]:
         yield "public", known.get(text, "what its policy says"), thing.public
     if thing.versioning is not None:
         yield "versioning", _word(bucket.versioning is Versioning.ENABLED), _word(thing.versioning)
+    if thing.compression is not None:
+        yield "compression", _word(bucket.compresses), _word(thing.compression)
     if thing.tags is not None:
         yield "tags", _tags(bucket.configuration.tags), _tags(thing.tags)
 

@@ -1,4 +1,4 @@
-"""What buckets and users hold, and their quotas.        Floor: admin. Called by: the table of calls.
+"""What buckets and users hold, their quotas, and compression.        Floor: admin. Called by: the table of calls.
 
 Law: the figures of one answer are those of one log index, after every write that was acknowledged before the call.
 """
@@ -16,7 +16,7 @@ from mys3d.model.buckets import Bucket
 from mys3d.model.usage import Held, Quota
 from mys3d.ports import Ports
 from mys3d.registry import counters, queries, usage
-from mys3d.registry.commands import LimitBucket, LimitUser
+from mys3d.registry.commands import LimitBucket, LimitUser, SetCompression
 from mys3d.registry.transaction import Reader
 
 
@@ -39,6 +39,8 @@ class Used(msgspec.Struct, frozen=True):
     is_counted: bool  # False: a bucket of an earlier release is still being counted, and the figures may be too low
     owner: str = ""  # of a bucket
     trash_days: int = 0  # of a bucket
+    saved_bytes: int = 0  # by which compression has made the versions in `bytes_count` smaller
+    compression: bool = False  # of a bucket: it is turned on
 
 
 def _used(name: str, held: Held, quota: Quota | None, *, is_counted: bool) -> Used:
@@ -50,7 +52,8 @@ def used_by(reader: Reader, bucket: Bucket) -> Used:
     found = counters.counters(reader, bucket.id)
     held, quota = (Held(), None) if found is None else (found.held, found.quota)
     used = _used(bucket.name, held, quota, is_counted=found is not None and found.reached is None)
-    return msgspec.structs.replace(used, owner=queries.called(reader, bucket.owner), trash_days=bucket.trash_days)
+    owner = queries.called(reader, bucket.owner)
+    return msgspec.structs.replace(used, owner=owner, trash_days=bucket.trash_days, compression=bucket.compresses)
 
 
 async def of_buckets(ports: Ports, request: calls.BucketUsage) -> list[Used]:
@@ -112,3 +115,12 @@ async def set_quota(ports: Ports, request: calls.SetQuota) -> Used:
     if request.bucket:
         return (await of_buckets(ports, calls.BucketUsage(request.bucket)))[0]
     return (await of_users(ports, calls.UserUsage(request.user)))[0]
+
+
+async def set_compression(ports: Ports, request: calls.SetCompression) -> Used:
+    """Raises Rejected NO_SUCH_BUCKET, Unavailable (also while a node has an earlier release), OutcomeUnknown."""
+    await ports.registry.barrier()
+    bucket = bucket_of(ports.registry.view(), request.bucket)
+    if bucket.compresses != request.enabled:
+        await ports.registry.propose(SetCompression(bucket.id, request.enabled))
+    return used_by(ports.registry.view(), bucket_of(ports.registry.view(), request.bucket))

@@ -1,4 +1,4 @@
-"""`bucket`: list, create, count, empty and delete buckets.        Floor: top. Called by: root.
+"""`bucket`: list, create, compress, count, empty and delete buckets.        Floor: top. Called by: root.
 
 Law: nothing is deleted that was not counted and confirmed before. An interrupted command may be typed again.
 """
@@ -20,7 +20,7 @@ from mys3d.model.units import size
 
 @click.group()
 def bucket() -> None:
-    """List, create, count, empty and delete buckets."""
+    """List, create, compress, count, empty and delete buckets."""
 
 
 @bucket.command("list")
@@ -52,6 +52,29 @@ def bucket_create(owner: str, data: str | None, as_json: bool, name: str) -> Non
     """Create a bucket."""
     made = call_node(data_directory(data), calls.CreateBucket(name, owner))
     echo(json.dumps(made) if as_json else f"created {made['name']} for {made['owner']}")
+
+
+@bucket.command("compression")
+@data_option
+@json_option
+@click.argument("name")
+@click.argument("state", type=click.Choice(["on", "off"]), required=False)
+def bucket_compression(data: str | None, as_json: bool, name: str, state: str | None) -> None:
+    """Show whether a bucket compresses new objects, or turn that on or off.
+
+    Objects that are stored already stay as they are. Encrypted objects are never compressed.
+    """
+    directory = data_directory(data)
+    if state is not None:
+        used = call_node(directory, calls.SetCompression(name, state == "on"))
+    elif name:
+        (used,) = call_node(directory, calls.BucketUsage(name))
+    else:
+        raise Failure("expected the name of a bucket", "mys3d bucket list", Exit.USAGE)
+    saved = used.get("saved_bytes", 0)  # a node of an earlier release reports neither field
+    savings = f"; {size(saved)} of {size(used['bytes_count'])} saved" if saved > 0 else ""
+    setting = "on" if used.get("compression") else "off"
+    echo(json.dumps(used) if as_json else f"{name}: compression is {setting}{savings}")
 
 
 @bucket.command("count")

@@ -30,7 +30,8 @@ _user_option = click.option("--user", metavar="USER", default="", help="All buck
 def usage(users: bool, user: str, data: str | None, as_json: bool, bucket: str) -> None:
     """Show exactly what buckets or users hold, and their quotas.
 
-    SIZE is that of all versions. A quota counts unfinished uploads and the trash as well.
+    SIZE is that of all versions, and SAVED the part of it that compression saves.
+    A quota counts unfinished uploads and the trash as well.
     """
     directory, of_users = data_directory(data), users or bool(user)
     if bucket and of_users:
@@ -43,7 +44,11 @@ def usage(users: bool, user: str, data: str | None, as_json: bool, bucket: str) 
         echo(json.dumps(found))
         return
     head = ["USER" if of_users else "BUCKET", "OBJECTS", "OLD VERSIONS", "SIZE", "UPLOADS", "TRASH", "QUOTA"]
-    print_table([head, *map(_cells, found)])
+    rows = [head, *map(_cells, found)]
+    if any(each.get("compression") or each.get("saved_bytes") for each in found):
+        for row, saved in zip(rows, ["SAVED", *map(_saved, found)], strict=True):
+            row.insert(head.index("SIZE") + 1, saved)
+    print_table(rows)
     if not all(each["is_counted"] for each in found):
         echo("buckets of an earlier release are still being counted: some figures are too low", err=True)
     if not (bucket or of_users) and (deleted := call_node(directory, calls.ListDeletedBuckets())):
@@ -65,6 +70,11 @@ def _cells(used: dict[str, Any]) -> list[str]:
     ]
     counts = (used["objects_count"], used["versions_count"] - used["objects_count"])
     return [used["name"], *map(str, counts), size(used["bytes_count"]), *others, _limits(used) or "-"]
+
+
+def _saved(used: dict[str, Any]) -> str:
+    saved = used["saved_bytes"]
+    return f"{size(saved)} ({100 * saved // used['bytes_count']} %)" if saved > 0 else "-"
 
 
 def _limits(used: dict[str, Any]) -> str:

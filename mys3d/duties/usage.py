@@ -20,6 +20,7 @@ from mys3d.registry.usage import Census
 
 OBJECTS: Final = Gauge("mys3d_usage_objects", "In all buckets: current, noncurrent, uploads, trash.", "kind")
 BYTES: Final = Gauge("mys3d_usage_bytes", "In all buckets, without copies: versions, uploads, trash.", "kind")
+SAVED: Final = Gauge("mys3d_compression_saved_bytes", "By which compression has made all versions smaller.", "kind")
 FULLEST: Final = Gauge("mys3d_quota_used_ratio", "How much of its quota the fullest bucket or user uses.", "of")
 
 
@@ -49,7 +50,7 @@ class Usage:
             values = await self._ports.registry.scan(_values)
         except Unavailable:  # the other metrics say why, and have to be served
             values = []
-        for gauge in (OBJECTS, BYTES, FULLEST):
+        for gauge in (OBJECTS, BYTES, SAVED, FULLEST):
             gauge.clear()
         for gauge, label, value in values:
             gauge.set(value, label)
@@ -75,6 +76,7 @@ def _values(reader: Reader) -> list[tuple[Gauge, str, float]]:
         (BYTES, "versions", total.bytes_count),
         (BYTES, "uploads", total.uploads_bytes),
         (BYTES, "trash", total.trash_bytes),
+        (SAVED, "versions", total.saved_bytes),
         (FULLEST, "bucket", max(of_buckets, default=0)),
         (FULLEST, "user", max(of_users, default=0)),
     ]

@@ -81,6 +81,7 @@ TEXTS: Final = {
     "minio_s3_traffic_sent_bytes": "Bytes of response bodies.",
     "minio_software_version_info": "1, with the version of a node.",
     "minio_usage_last_activity_nano_seconds": "Time since objects were last counted: each write counts.",
+    "mys3d_bucket_compression_saved_bytes": "By which compression has made the versions of a bucket smaller.",
     "mys3d_bucket_quota_used_ratio": "How much of the nearer limit of its quota a bucket uses.",
     "mys3d_bucket_trash_bytes": "Bytes in the trash of a bucket.",
     "mys3d_user_quota_used_ratio": "How much of the nearer limit of its quota a user uses.",
@@ -151,6 +152,8 @@ async def buckets(parts: Parts) -> Page:
     for name, bucket in nlargest(most, counted.buckets.items(), key=lambda each: each[1].held.total_bytes):
         _add_usage(page, "minio_bucket", bucket.held, bucket=name)
         page.add("mys3d_bucket_trash_bytes", bucket.held.trash_bytes, bucket=name)
+        if bucket.held.saved_bytes:
+            page.add("mys3d_bucket_compression_saved_bytes", bucket.held.saved_bytes, bucket=name)
         if bucket.quota is not None:
             page.add("mys3d_bucket_quota_used_ratio", bucket.quota.share(bucket.held), bucket=name)
             if bucket.quota.bytes_max is not None:

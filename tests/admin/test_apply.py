@@ -27,7 +27,10 @@ from mys3d.registry.rights import of_user
 Node = tuple[Ports, Vault]
 ROOT = AccessKey("AKIAROOT")
 DOCUMENT: dict[str, Any] = {
-    "buckets": {"new": {"public": "read", "versioning": True, "tags": {"team": "web"}}, "plain": {}},
+    "buckets": {
+        "new": {"public": "read", "versioning": True, "compression": True, "tags": {"team": "web"}},
+        "plain": {},
+    },
     "policies": {"keep": {"Statement": [{"Effect": "Deny", "Action": "s3:DeleteObject*", "Resource": "*"}]}},
     "groups": {"team": {"policies": ["read-only"]}},
     "users": {
@@ -70,7 +73,7 @@ def check_all(node: Node) -> None:
     """Everything of DOCUMENT is there, with all that it says."""
     view, vault = node[0].registry.view(), node[1]
     bucket = queries.bucket(view, BucketName("new"))
-    assert bucket is not None and bucket.versioning is Versioning.ENABLED
+    assert bucket is not None and bucket.versioning is Versioning.ENABLED and bucket.compresses
     assert (bucket.owner, bucket.configuration.tags) == (ROOT, (("team", "web"),))
     policy = POLICY.of(view, bucket.id)
     assert policy is not None and "s3:GetObject" in policy.text
@@ -169,7 +172,7 @@ async def test_what_exists_is_left_as_it_is_and_the_difference_is_named(node: No
     await create_user(ports, calls.CreateUser("ann"))
     await create_key(ports, vault, calls.CreateKey("ann", access_key="app", secret_key="another secret"))
     document = {
-        "buckets": {"photos": {"public": "read", "versioning": True}},
+        "buckets": {"photos": {"public": "read", "versioning": True, "compression": True}},
         "users": {"ann": {"policies": ["read-only"]}, "app": {"secret": "a-secret"}},
     }
     done = await start(node, document)
@@ -178,6 +181,7 @@ async def test_what_exists_is_left_as_it_is_and_the_difference_is_named(node: No
     assert found == [
         ("photos", "public", "none", "read"),
         ("photos", "versioning", "false", "true"),
+        ("photos", "compression", "false", "true"),
         ("ann", "policies", "none", "read-only"),
         ("app", "user", "ann", "app"),
         ("app", "secret", "another one", "the same"),

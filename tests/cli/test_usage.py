@@ -32,3 +32,18 @@ def test_a_limit_that_is_not_named_stays(mys3d: Any, answering: Any) -> None:
     for limit in ("--size", "--objects"):
         assert "above 0" in mys3d("quota", "photos", limit, "0").stderr
     assert "either a bucket" in mys3d("quota").stderr
+
+
+def test_savings_have_a_column_once_a_bucket_compresses(mys3d: Any, answering: Any) -> None:
+    answering([USED | {"saved_bytes": 2000}, USED | {"name": "videos", "compression": True}], [], [])
+    lines = [line.split("  ") for line in mys3d("usage").stdout.splitlines()]
+    cells = [[cell.strip() for cell in line if cell] for line in lines]
+    assert [line[cells[0].index("SAVED")] for line in cells] == ["SAVED", "2.0 KB (66 %)", "-"]
+
+
+def test_compression_is_turned_on_and_shown(mys3d: Any, answering: Any) -> None:
+    sent = answering(USED | {"compression": True}, [USED | {"saved_bytes": 2000}])
+    assert mys3d("bucket", "compression", "photos", "on").stdout == "photos: compression is on\n"
+    assert mys3d("bucket", "compression", "photos").stdout == "photos: compression is off; 2.0 KB of 3.0 KB saved\n"
+    assert [body for _, body in sent] == [{"bucket": "photos", "enabled": True}, {"bucket": "photos"}]
+    assert "expected the name of a bucket" in mys3d("bucket", "compression", "").stderr

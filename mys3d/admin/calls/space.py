@@ -1,4 +1,4 @@
-"""Calls about usage, quotas, the trash and reclaiming space.        Floor: admin (pure)."""
+"""Calls about usage, quotas, compression, the trash and reclaiming space.        Floor: admin (pure)."""
 
 from typing import Annotated
 
@@ -34,6 +34,14 @@ class SetQuota(Request, frozen=True):
     user: Annotated[str, Meta(description="Or the user whose buckets are limited together.")] = ""
     bytes_max: Annotated[int | None, Meta(description="Bytes, at least 1. Without it: no such limit.")] = None
     objects_max: Annotated[int | None, Meta(description="Objects, at least 1. Without it: no such limit.")] = None
+
+
+@call("compression-set", "usage.set_compression", Right.CHANGE)
+class SetCompression(Request, frozen=True):
+    """Turn the compression of new objects in a bucket on or off."""
+
+    bucket: Bucket
+    enabled: Annotated[bool, Meta(description="Compress what is written from now on.")]
 
 
 @call("reclaim", "reclaim.reclaim", Right.CHANGE, reads=lambda request: request.only_show)

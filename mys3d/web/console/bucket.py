@@ -7,6 +7,7 @@ from functools import partial
 import trio
 from quart import Response
 
+from mys3d.admin import calls
 from mys3d.admin.usage import used_by
 from mys3d.duties.trends import Point, Trend
 from mys3d.errors import S3Error
@@ -139,6 +140,12 @@ def _missing(visit: Visit, bucket: Bucket) -> str:
     """A permission that opening and closing the bucket needs: the first that is missing, if one is."""
     lacking = (visit.visitor.lacks(each, bucket.name) for each in publishing.NEEDED)
     return next(filter(None, lacking), publishing.NEEDED[0])
+
+
+@page("/set-compression", "POST")
+async def set_compression(visit: Visit) -> Response:
+    used = await visit.visitor.ask(calls.SetCompression(visit.given["name"], visit.given["state"] == "on"))
+    return visit.go("bucket", visit.t("Saved."), name=used.name)
 
 
 @page("/publish-bucket", "POST")

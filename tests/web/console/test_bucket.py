@@ -87,3 +87,14 @@ async def test_who_may_not_read_the_policy_learns_only_that_the_bucket_is_public
     page = await root.get("bucket?name=photos")
     assert (page.status, "Everyone may read" in page.text) == (200, True)
     assert "of the policy" not in page.text
+
+
+async def test_compression_is_turned_on_and_off_and_its_savings_are_shown(root: Any, visitor: Any) -> None:
+    assert "New objects are not compressed" in (await root.get("bucket?name=pictures")).text
+    await root.post("set-compression", name="pictures", state="on")
+    await visitor.s3("PUT", "pictures", "zeros", body=bytes(50_000))
+    page = await root.get("bucket?name=pictures")
+    assert "Saved by compression 50" in page.text
+    assert "Turn compression off" in page.text
+    await root.post("set-compression", name="pictures", state="off")
+    assert "Turn compression on" in (await root.get("bucket?name=pictures")).text
