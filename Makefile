@@ -329,10 +329,11 @@ rot-registry: setup ## Flip bits in the files of a stopped registry
 
 # ceph/s3-tests against three nodes, counted by area: S3TESTS is a checkout of it. SUBSET="-k multipart" runs some of it,
 # EXTENDED=1 also what needs headers of SigV2, accounts and STS, and EXTENDED=only nothing else.
+# COMPRESSION=1 turns compression on in each bucket that the suite creates.
 # KEEP=docs/yardstick.json keeps the counts for `make docs`.
 .PHONY: s3-tests
 s3-tests: setup ## Run ceph/s3-tests; S3TESTS=path of a checkout
-	@$(BIN)/python -m tests.yardstick $(if $(EXTENDED),--extended $(EXTENDED)) $(if $(KEEP),--keep $(KEEP)) $(if $(REVISION),--revision $(REVISION)) $(if $(SUBSET),--subset='$(SUBSET)') $(or $(S3TESTS),$(error S3TESTS=path of a checkout of https://github.com/ceph/s3-tests))
+	@$(BIN)/python -m tests.yardstick $(if $(EXTENDED),--extended $(EXTENDED)) $(if $(COMPRESSION),--compression) $(if $(KEEP),--keep $(KEEP)) $(if $(REVISION),--revision $(REVISION)) $(if $(SUBSET),--subset='$(SUBSET)') $(or $(S3TESTS),$(error S3TESTS=path of a checkout of https://github.com/ceph/s3-tests))
 
 # After a change of dependencies: both locks, from pyproject.toml alone. Needs uv. Expat comes with Python: the release
 # that it should have at least is `expat_version_min` in mys3d/limits/.

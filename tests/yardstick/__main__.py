@@ -12,11 +12,13 @@ import sys
 import tempfile
 import venv
 from collections.abc import Sequence
+from contextlib import nullcontext
 from pathlib import Path
 from urllib.parse import urlsplit
 
 from mys3d.cli import admin_client
 from tests.yardstick.cluster import cluster
+from tests.yardstick.compression import serving
 from tests.yardstick.report import FAILED, kept, read_junit, record_of, table
 from tests.yardstick.users import DAY_SECONDS, KMS_KEYS, configuration, create_users
 
@@ -57,6 +59,7 @@ def main() -> int:
         default="",
         help="SigV2 headers, IAM accounts and STS: 1: as well, and tenants of Ceph; only: alone",
     )
+    parser.add_argument("--compression", action="store_true", help="turn it on in each bucket that the suite creates")
     parser.add_argument("--workers", type=int, default=2)
     parser.add_argument("--out", type=Path, default=OWN / "result.json", help="where the record goes")
     parser.add_argument("--revision", default="", help="of the suite, when it is a copy and no repository")
@@ -67,7 +70,7 @@ def main() -> int:
         parser.error(f"{chosen.suite} is no checkout of https://github.com/ceph/s3-tests")
     python = environment(suite)
     with tempfile.TemporaryDirectory(prefix="mys3d-yardstick-") as place:
-        documents = run(suite, python, Path(place), passes_of(chosen))
+        documents = run(suite, python, Path(place), passes_of(chosen), chosen.compression)
     cases = [case for document in documents for case in read_junit(document)]
     record = record_of(cases, chosen.revision or revision(suite), _MARKS[chosen.extended])
     chosen.out.parent.mkdir(parents=True, exist_ok=True)
@@ -114,9 +117,15 @@ def environment(suite: Path) -> Path:
     return python
 
 
-def run(suite: Path, python: Path, place: Path, passes: Sequence[Pass]) -> list[str]:
+def run(suite: Path, python: Path, place: Path, passes: Sequence[Pass], compresses: bool = False) -> list[str]:
     """Run the suite against a new cluster, pass by pass. Returns what each wrote as JUnit XML."""
-    with cluster(place) as facts:
+    compressed: list[str] = []
+
+    def turn_on(bucket: str) -> None:
+        admin_client.ask_any(place / "data", "POST", "/compression-set", {"bucket": bucket, "enabled": True})
+        compressed.append(bucket)
+
+    with cluster(place) as facts, serving(place, turn_on) if compresses else nullcontext({}) as plugin:
         address = urlsplit(facts["nodes"][0]["s3"])
         sections = create_users(lambda action, asked: admin_client.ask_any(place / "data", "POST", f"/{action}", asked))
         for name in KMS_KEYS:
@@ -125,7 +134,7 @@ def run(suite: Path, python: Path, place: Path, passes: Sequence[Pass]) -> list[
         assert address.hostname is not None and address.port is not None
         told = place / "s3tests.conf"
         kept = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "PYTEST_", "S3_"))}
-        kept |= {"S3TEST_CONF": str(told), "AWS_EC2_METADATA_DISABLED": "true"}
+        kept |= {"S3TEST_CONF": str(told), "AWS_EC2_METADATA_DISABLED": "true"} | plugin
         command = [str(python), "-m", "pytest", "-q", "--no-header", "--tb=short", "-p", "no:cacheprovider"]
         documents = []
         for words, classes in passes:
@@ -136,6 +145,8 @@ def run(suite: Path, python: Path, place: Path, passes: Sequence[Pass]) -> list[
             if not found.exists():
                 raise SystemExit("the suite did not run: see above")
             documents.append(found.read_text())
+        if compresses:
+            print(f"compression was turned on in {len(compressed)} buckets")
         return documents
 
 
