@@ -12,21 +12,27 @@ import msgspec
 import trio
 
 from mys3d.admin import calls
+from mys3d.auth import needs
 from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import acting_as, principal_of
+from mys3d.auth.needs import Need
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.access import account_number, scoped
 from mys3d.model.audit import Answer, Question, Removed
 from mys3d.model.members import Member
 from mys3d.model.names import AccessKey, BucketName, Instant, ObjectKey, UserId
-from mys3d.policy.decide import ANONYMOUS, CLUSTER, OF_VERSIONS, Resource, Verdict
+from mys3d.model.snapshots import Address, address_of
+from mys3d.policy.decide import ANONYMOUS, OF_VERSIONS, READ_SNAPSHOT, Resource, Verdict, admin_resource
 from mys3d.policy.facts import Context, Principal
 from mys3d.policy.of_buckets import SPELLED
 from mys3d.policy.reasons import Reasons, explain
 from mys3d.ports import Ports
 from mys3d.registry import members, queries
 from mys3d.registry.rights import of_role
+from mys3d.registry.snapshot_buckets import real_bucket, snapshot_at
+from mys3d.registry.snapshot_rows import SnapshotView
 from mys3d.registry.transaction import Reader
+from mys3d.s3.table import TABLE
 
 
 class Found(msgspec.Struct, frozen=True):
@@ -120,7 +126,8 @@ async def _ask_all(ports: Ports, question: Question) -> dict[str, Answer | str]:
 
 
 async def simulate(ports: Ports, request: calls.Simulate) -> Reasons:
-    """Decide as for a request to S3. Raises Rejected (NO_SUCH_USER, NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable."""
+    """Decide as for a request to S3. Raises Rejected (NO_SUCH_USER, NO_SUCH_BUCKET, NO_SUCH_SNAPSHOT,
+    INVALID_COMMAND), Unavailable."""
     await ports.registry.barrier()
     principal = await ports.registry.scan(lambda reader: _principal(reader, request.user))
     view = ports.registry.view()
@@ -133,12 +140,15 @@ async def simulate(ports: Ports, request: calls.Simulate) -> Reasons:
         action, query["versionId"] = _BASES[action], "null"
     headers = {"referer": request.referer} if request.referer else {}
     context = Context(request.source_ip, request.tls, headers, query, ports.clock.now)
-    verdict = await decide_now(ports, principal, action, _resource(view, request.resource, action), context)
+    for need in _needs(view, request.resource, action):
+        verdict = await decide_now(ports, principal, need.action, need.resource, context)
+        if not verdict.is_allowed:
+            break
     return explain(verdict, _names(view, verdict))
 
 
 _LISTING: Final = "s3:ListAllMyBuckets"  # concerns no bucket
-_OF_CLUSTER: Final = {right.lower(): right for right in map(calls.right_to, calls.BY_RECORD)}
+_OF_CLUSTER: Final = {right.lower(): right for right in (*map(calls.right_to, calls.BY_RECORD), READ_SNAPSHOT)}
 _BASES: Final[Mapping[str, str]] = {named: action for action, named in OF_VERSIONS.items()}
 
 
@@ -169,11 +179,35 @@ def _principal(reader: Reader, words: str) -> Principal:
     return principal_of(reader, credential)
 
 
-def _resource(reader: Reader, text: str, action: str) -> Resource:
-    """The bucket or object as it is; an object that is not there yet has no tags and no grants."""
+def _needs(reader: Reader, text: str, action: str) -> list[Need]:
+    """All decisions that the request would take, in their order; at least one."""
     name, _, key = text.removeprefix("s3://").removeprefix("arn:aws:s3:::").partition("/")
+    address = address_of(name)
     if action in _OF_CLUSTER.values():
-        return Resource(arn=CLUSTER)
+        bucket = real_bucket(reader, name)
+        return [Need(action, admin_resource(action, name if bucket is None else bucket.name))]
+    if address is not None:
+        return _needs_in_snapshot(reader, name, address, key, action)
+    resource = _resource(reader, name, key, action)
+    if action == "s3:DeleteBucket" and resource.bucket is not None:
+        return list(needs.to_delete_bucket(resource.bucket))
+    return [Need(action, resource)]
+
+
+def _needs_in_snapshot(reader: Reader, name: str, address: Address, key: str, action: str) -> list[Need]:
+    if not any(row.reads_snapshots and row.action == action for row in TABLE.values()):
+        raise Rejected(Reason.INVALID_COMMAND, f"no one may use {action} in a snapshot: it can only be listed and read")
+    bucket = real_bucket(reader, name)
+    snapshot = None if bucket is None else snapshot_at(reader, bucket.id, address)
+    if bucket is None or snapshot is None:
+        raise Rejected(Reason.NO_SUCH_SNAPSHOT, name)
+    version = queries.live(SnapshotView(reader, bucket.id, snapshot.id), bucket.id, ObjectKey(key)) if key else None
+    places = [Resource(bucket, key)] if version is None else needs.places_in_snapshot(reader, bucket, key, version)
+    return [needs.to_read_snapshots(bucket), *(Need(action, place) for place in places)]
+
+
+def _resource(reader: Reader, name: str, key: str, action: str) -> Resource:
+    """The bucket or object as it is; an object that is not there yet has no tags and no grants."""
     if action in ("s3:CreateBucket", _LISTING):
         return Resource(name=name if action != _LISTING else "")
     bucket = queries.bucket(reader, BucketName(name))

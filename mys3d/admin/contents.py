@@ -28,7 +28,7 @@ from mys3d.objects.bulk_delete import Progress, Result, delete_page, resume
 from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
 from mys3d.registry import contents, counters, queries
-from mys3d.registry.commands import CreateBucket, DeleteBucket
+from mys3d.registry.commands import CreateBucket, DeleteBucket, DeleteBucketWithSnapshots
 from mys3d.registry.contents import Place, Tally
 from mys3d.registry.transaction import Reader
 
@@ -188,7 +188,7 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
     await ports.registry.barrier()
     bucket = bucket_of(ports.registry.view(), request.bucket)
     state = _opened(request.confirm, Progress, bucket, request.prefix)
-    whole = [Need("s3:DeleteBucket", Resource(bucket))] if request.with_bucket else []
+    whole = needs.to_delete_bucket(bucket) if request.with_bucket else ()
     await authors.check(ports, caller, [needs.to_list(bucket, request.prefix), *whole])
 
     async def delete(page: contents.Page) -> Result:
@@ -201,11 +201,12 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
         return Emptied(removed_count, state.left_count, _sealed(state, bucket, request.prefix), why)
     is_deleted = False
     if request.with_bucket:
+        command = DeleteBucketWithSnapshots if bucket.newest_snapshot else DeleteBucket  # as it was checked above
         try:
-            await ports.registry.propose(DeleteBucket(bucket.id, bucket.name))
+            await ports.registry.propose(command(bucket.id, bucket.name))
             is_deleted = True
         except Rejected as refusal:
-            if refusal.reason is not Reason.BUCKET_NOT_EMPTY:
+            if refusal.reason not in (Reason.BUCKET_NOT_EMPTY, Reason.HAS_SNAPSHOTS):
                 raise
             why = why or "the bucket holds something that came after it was counted"
     return Emptied(removed_count, state.kept_count, "", why, is_deleted)

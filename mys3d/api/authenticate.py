@@ -16,10 +16,11 @@ from mys3d.auth import sessions
 from mys3d.auth.identities import principal_of
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.access import Credential
-from mys3d.model.names import AccessKey, BucketName, Instant
+from mys3d.model.names import AccessKey, Instant
 from mys3d.policy.decide import ANONYMOUS
 from mys3d.policy.facts import Principal
 from mys3d.registry import queries
+from mys3d.registry.snapshot_buckets import real_bucket
 from mys3d.s3 import dates, location, sigv2, sigv4, uri
 from mys3d.s3.chunked import ChunkSigner
 from mys3d.s3.message import Request
@@ -102,7 +103,7 @@ def check_region(services: Services, claim: sigv4.Claim, bucket: str) -> None:
     """
     if claim.region == services.region:
         return
-    found = queries.bucket(services.ports.registry.view(), BucketName(bucket)) if bucket else None
+    found = real_bucket(services.ports.registry.view(), bucket) if bucket else None
     if found is None:
         if location.has_buckets(claim.region, services.region):
             return

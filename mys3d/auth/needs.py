@@ -15,10 +15,12 @@ from msgspec.structs import replace
 from mys3d.model.acl import Acl, Ownership
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.locks import Mode
-from mys3d.model.names import Instant, UserId
+from mys3d.model.names import Instant, ObjectKey, UserId
 from mys3d.model.objects import Version
-from mys3d.policy.decide import Resource
+from mys3d.policy.decide import DELETE_SNAPSHOT, READ_SNAPSHOT, Resource, admin_resource
 from mys3d.policy.facts import Context
+from mys3d.registry import versions
+from mys3d.registry.transaction import Reader
 
 ANY: Final = "*"  # after a prefix, it stands for keys that are not known yet: only a wildcard of a policy matches it
 
@@ -34,7 +36,7 @@ class Need(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         bucket, key = self.resource.bucket, self.resource.key or self.query.get("prefix", "")
-        name = self.resource.name if bucket is None else bucket.name
+        name = (self.resource.name or self.resource.arn) if bucket is None else bucket.name
         return f"{self.action} for {name}/{key}" if key else f"{self.action} for {name}"
 
     def within(self, context: Context) -> Context:
@@ -56,6 +58,35 @@ def to_read(bucket: Bucket, key: str, version: Version) -> Iterator[Need]:
     yield Need("s3:GetObject", place_of(bucket, key, version))
     if version.content.tags:
         yield Need("s3:GetObjectTagging", place_of(bucket, key, version))
+
+
+def to_read_snapshots(bucket: Bucket) -> Need:
+    """Beside the permissions to list and read the bucket itself."""
+    return Need(READ_SNAPSHOT, admin_resource(READ_SNAPSHOT, bucket.name))
+
+
+def to_delete_snapshots(bucket: Bucket) -> Need:
+    return Need(DELETE_SNAPSHOT, admin_resource(DELETE_SNAPSHOT, bucket.name))
+
+
+def to_delete_bucket(bucket: Bucket) -> Iterator[Need]:
+    yield Need("s3:DeleteBucket", Resource(bucket))
+    if bucket.newest_snapshot:
+        yield to_delete_snapshots(bucket)
+
+
+def places_in_snapshot(reader: Reader, bucket: Bucket, key: str, version: Version) -> list[Resource]:
+    """An object of a snapshot is read only by those who may read all of these, so its past never grants anything.
+
+    They have the grants and tags of what the key holds now (none, if it holds nothing), those that the version has
+    now if the bucket still keeps it, and those that it has in the snapshot. `reader`: the present rows.
+    """
+    live = versions.live(reader, bucket.id, ObjectKey(key))
+    places = [Resource(bucket, key) if live is None else place_of(bucket, key, live)]
+    for each in (versions.made_at(reader, bucket.id, ObjectKey(key), version.id), version):
+        if each is not None and (place := place_of(bucket, key, each)) not in places:
+            places.append(place)
+    return places
 
 
 def to_write(bucket: Bucket, key: str, version: Version, writer: UserId) -> Iterator[Need]:

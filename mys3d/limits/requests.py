@@ -64,6 +64,7 @@ list_uploads_max: Final = 1000  # S3 API, ListMultipartUploads max-uploads
 page_bytes_max: Final = 8 * MIB  # 1,000 keys of 1,024 bytes, each written as a reference of 6, and their rows
 pages_bytes_max: Final = 64 * MIB  # of all pages that are made or sent
 list_keys_max: Final = 1000  # S3 API, ListObjectsV2 max-keys
+list_skipped_keys_max: Final = 20_000  # that one page of a snapshot passes over, because the snapshot lacks them
 list_keys_at_once: Final = 254  # made into XML together; with the row after them, whole reads of `rows_ahead_max`
 delete_keys_max: Final = 1000  # S3 API, DeleteObjects
 delete_command_bytes_max: Final = 64 * KIB  # keys of one DeleteObjects command; longer requests are split

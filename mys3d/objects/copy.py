@@ -16,6 +16,7 @@ from mys3d.engine.copy import Known, store_range
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.names import BucketId, ObjectKey, VersionId
 from mys3d.model.objects import Checksum, Version
+from mys3d.model.snapshots import Snapshot
 from mys3d.objects.codec import PLAIN, Codec
 from mys3d.objects.compressed import codec_for_writing
 from mys3d.objects.read import OpenObject, open_object
@@ -24,6 +25,7 @@ from mys3d.ports import ObjectPorts
 from mys3d.registry import queries
 from mys3d.registry.commands import CopyObject, RenameObject
 from mys3d.registry.outcomes import Applied
+from mys3d.registry.snapshot_buckets import view_of
 from mys3d.registry.transaction import Reader
 
 
@@ -33,6 +35,7 @@ class Place:
 
     bucket: BucketId
     key: ObjectKey
+    snapshot: Snapshot | None = None  # in which the source of a copy is; None: in the bucket as it is now
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +83,7 @@ async def copy_object(
             is_current=version is None,
             acl=new.acl,
             lock=new.lock,
+            source_snapshot=0 if source.snapshot is None else source.snapshot.id,
         )
         try:
             return found, await ports.registry.propose(command)
@@ -133,6 +137,9 @@ async def rename_object(
 
 
 def _source(reader: Reader, place: Place, version: VersionId | None) -> Version | None:
+    rows = reader if place.snapshot is None else view_of(reader, place.bucket, place.snapshot)
+    if rows is None:
+        return None
     if version is None:
-        return queries.live(reader, place.bucket, place.key)
-    return queries.version(reader, place.bucket, place.key, version)
+        return queries.live(rows, place.bucket, place.key)
+    return queries.version(rows, place.bucket, place.key, version)

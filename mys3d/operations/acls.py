@@ -255,7 +255,7 @@ class GetObjectAcl(msgspec.Struct, frozen=True):
     version_id: Annotated[str | None, Query("versionId")] = None
 
 
-@operation("GET", "/{Bucket}/{Key+}?acl", GetObjectAcl)
+@operation("GET", "/{Bucket}/{Key+}?acl", GetObjectAcl, reads_snapshots=True)
 async def get_object_acl(call: Call, request: GetObjectAcl) -> Response:
     key = object_key(request.key)
     named = version_ids.parse(request.version_id)

@@ -13,6 +13,7 @@ import msgspec
 from mys3d import limits
 from mys3d.api.restrictions import Granted
 from mys3d.api.services import Services
+from mys3d.auth import needs
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.access import ROOT_ACCOUNT
 from mys3d.model.acl import Grants, Ownership, private_to
@@ -28,6 +29,7 @@ from mys3d.policy import canned
 from mys3d.policy.decide import ANONYMOUS, Resource
 from mys3d.registry import commands, queries
 from mys3d.registry.commands import SetVersioning
+from mys3d.registry.snapshot_buckets import real_bucket
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import dates, location, tokens, xml
 from mys3d.s3.location import REGION_HEADER
@@ -180,24 +182,24 @@ class HeadBucket(msgspec.Struct, frozen=True):
     replica: Annotated[str | None, Header(REPLICA_HEADER)] = None  # another mys3d checks its target
 
 
-@operation("HEAD", "/{Bucket}", HeadBucket, action="s3:ListBucket")
+@operation("HEAD", "/{Bucket}", HeadBucket, action="s3:ListBucket", reads_snapshots=True)
 async def head_bucket(call: Call, request: HeadBucket) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
     try:
         bucket = await bucket_now(call, request.bucket)
     except S3Error as error:
-        existing = queries.bucket(registry.view(), BucketName(request.bucket))
+        existing = real_bucket(registry.view(), request.bucket)
         if existing is None:
             raise
         # SDKs find the region of a bucket this way, unsigned or signed for another region.
         raise error.with_headers((REGION_HEADER, region_of(call.services, existing))) from error
     headers = [
         XML_TYPE,
-        _arn(bucket.name),
+        _arn(BucketName(request.bucket)),
         (b"x-amz-access-point-alias", b"false"),
     ]  # S3 sends the type with no body too
-    if request.replica is not None:
+    if request.replica is not None and call.snapshot is None:
         headers.append((REPLICA_HEADER.encode(), site_of(bucket).encode()))
     return Response(200, headers + _headers_of(call.services, bucket))
 
@@ -219,7 +221,7 @@ class GetBucketLocation(msgspec.Struct, frozen=True):
     bucket: Annotated[str, Uri("Bucket")]
 
 
-@operation("GET", "/{Bucket}?location", GetBucketLocation)
+@operation("GET", "/{Bucket}?location", GetBucketLocation, reads_snapshots=True)
 async def get_bucket_location(call: Call, request: GetBucketLocation) -> Response:
     await call.services.ports.registry.barrier()
     bucket = await bucket_now(call, request.bucket)
@@ -236,12 +238,26 @@ class DeleteBucket(msgspec.Struct, frozen=True):
 async def delete_bucket(call: Call, request: DeleteBucket) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
     try:
-        await propose_for(call, bucket, commands.DeleteBucket(bucket.id, bucket.name))
+        await _delete(call, bucket)
     except Rejected as refusal:
         if refusal.reason is Reason.BUCKET_NOT_EMPTY and bucket.versioning is not Versioning.NEVER:
             raise S3Error("BucketNotEmpty", _HOLDS_VERSIONS) from refusal
         raise
     return Response(204)
+
+
+async def _delete(call: Call, bucket: Bucket) -> None:
+    """Delete an empty bucket, and its snapshots if the caller may. Raises S3Error AccessDenied; as `propose_for`."""
+    try:
+        await propose_for(call, bucket, commands.DeleteBucket(bucket.id, bucket.name))
+    except Rejected as refusal:
+        if refusal.reason is not Reason.HAS_SNAPSHOTS:
+            raise
+        need = needs.to_delete_snapshots(bucket)
+        if not await call.may_also(need):
+            why = f"The bucket has snapshots, so deleting it takes the permission {need.action} as well."
+            raise S3Error("AccessDenied", why) from refusal
+        await propose_for(call, bucket, commands.DeleteBucketWithSnapshots(bucket.id, bucket.name))
 
 
 _HOLDS_VERSIONS: Final = (
@@ -346,7 +362,7 @@ class GetBucketVersioning(msgspec.Struct, frozen=True):
     bucket: Annotated[str, Uri("Bucket")]
 
 
-@operation("GET", "/{Bucket}?versioning", GetBucketVersioning)
+@operation("GET", "/{Bucket}?versioning", GetBucketVersioning, reads_snapshots=True)
 async def get_bucket_versioning(call: Call, request: GetBucketVersioning) -> Response:
     """Where versions were never kept, the answer has no status (S3 API, GetBucketVersioning)."""
     await call.services.ports.registry.barrier()

@@ -21,11 +21,13 @@ from mys3d import limits
 from mys3d.api.services import Services
 from mys3d.auth.decisions import decide_now, policy_of
 from mys3d.auth.identities import identified_briefly
+from mys3d.auth.needs import Need, places_in_snapshot
 from mys3d.auth.sessions import is_alive
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.names import BucketName, ObjectKey, VersionId, parse_bucket_name
 from mys3d.model.objects import Version
+from mys3d.model.snapshots import Snapshot
 from mys3d.operations.answers import owner_element
 from mys3d.operations.payload import Payload
 from mys3d.policy.decide import ANONYMOUS, Resource, Verdict
@@ -34,12 +36,29 @@ from mys3d.ports import Event
 from mys3d.registry import queries
 from mys3d.registry.commands import Command
 from mys3d.registry.outcomes import Applied
+from mys3d.registry.snapshot_buckets import view_of
+from mys3d.registry.snapshot_rows import SnapshotView
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import dates, version_ids
 from mys3d.s3.tags import TagSet
 
 Allowed = tuple[Bucket, Version | None]  # a bucket, or one object in it
 _OWNERS_ONLY: Final = "Only the account that owns a bucket may read or change its policy."
+
+
+class OpenSnapshot(msgspec.Struct, frozen=True):
+    """A snapshot that a request names, and whose caller has the permission to read snapshots."""
+
+    name: str  # as a bucket
+    bucket: Bucket
+    row: Snapshot
+
+    def view(self, reader: Reader) -> SnapshotView:
+        """Raises S3Error NoSuchBucket: it was deleted meanwhile."""
+        view = view_of(reader, self.bucket.id, self.row)
+        if view is None:
+            raise S3Error("NoSuchBucket", "The snapshot was deleted.", BucketName=self.name)
+        return view
 
 
 class Call(msgspec.Struct, frozen=True):
@@ -57,6 +76,12 @@ class Call(msgspec.Struct, frozen=True):
     allowed: Allowed | None = None  # the resource on which `action` was allowed, before the document was read
     event: Event = msgspec.field(default_factory=lambda: Event("", "", ""))  # what the audit log will say of it
     user_info: Mapping[str, object] | None = None  # claims that the console has fetched for a sign-in
+    snapshot: OpenSnapshot | None = None  # None: the bucket is meant as it is now
+
+    def rows(self) -> Reader:
+        """The rows in which the request finds its object. Raises S3Error NoSuchBucket."""
+        view = self.services.ports.registry.view()
+        return view if self.snapshot is None else self.snapshot.view(view)
 
     def acting(self, action: str) -> "Call":
         """The same request, for a check of another right."""
@@ -90,6 +115,13 @@ class Call(msgspec.Struct, frozen=True):
             if verdict.is_for_owners_only:
                 raise S3Error("MethodNotAllowed", _OWNERS_ONLY, ResourceType="BUCKETPOLICY")
             raise S3Error("AccessDenied")
+
+    async def may_also(self, need: Need) -> bool:
+        """True when the caller has a further permission. Otherwise the audit log learns why the request is refused."""
+        verdict = await self.acting(need.action).decide(need.resource)
+        if not verdict.is_allowed:
+            self.event.refusal = verdict
+        return verdict.is_allowed
 
     async def check_tags(self, bucket: Bucket, tags: TagSet) -> None:
         """Raise S3Error AccessDenied unless the caller may give these tags to the object that it uploads or copies."""
@@ -191,14 +223,17 @@ def is_decided_by_key(call: Call, bucket: Bucket) -> bool:
 
 
 def bucket_known(call: Call, name: str) -> Bucket:
-    """Return the bucket as applied here now; what the caller may do with it is not decided yet.
+    """Return the bucket as applied here now, also for its open snapshot; what the caller may do is not decided yet.
 
     Raises S3Error: NoSuchBucket, AccessDenied (its owner is not the expected one, or its requesters pay).
     """
     view = call.services.ports.registry.view()
     found = queries.bucket(view, BucketName(name))
     if found is None:
-        raise S3Error("NoSuchBucket", BucketName=name)
+        if call.snapshot is None or call.snapshot.name != name:
+            raise S3Error("NoSuchBucket", BucketName=name)
+        found = queries.bucket_by_id(call.snapshot.view(view), call.snapshot.bucket.id)
+        assert found is not None, "the bucket of a snapshot exists"
     if call.expected_owner is not None and owner_element(view, found.owner)["ID"] != call.expected_owner:
         raise S3Error("AccessDenied")
     if found.name == call.event.bucket:  # and not the source of a copy
@@ -292,7 +327,7 @@ async def object_now(
     """
     bucket = bucket_known(call, name)
     try:
-        version = (find or version_meant)(call.services.ports.registry.view(), bucket, key, named)
+        version = (find or version_meant)(call.rows(), bucket, key, named)
     except S3Error as error:
         raise await unseen(call, bucket, error) from error
     await check_allowed(call, bucket, version)
@@ -311,7 +346,22 @@ async def object_for_write(call: Call, name: str, key: ObjectKey, named: Version
 
 def check_allowed(call: Call, bucket: Bucket, version: Version) -> Awaitable[None]:
     """Raise S3Error AccessDenied unless the caller may do with this object what it asks for."""
+    if call.snapshot is not None:
+        return _check_in_snapshot(call, bucket, version)
     return call.check(Resource(bucket, call.key, version.acl, version.content.tags))
+
+
+async def _check_in_snapshot(call: Call, bucket: Bucket, version: Version) -> None:
+    places = places_in_snapshot(call.services.ports.registry.view(), bucket, call.key, version)
+    try:
+        for place in places:
+            await call.check(place)
+    except S3Error:
+        if len(places) > 1:
+            call.event.message = (
+                "the object's grants and tags have to allow it both in the snapshot and as they are now"
+            )
+        raise
 
 
 async def unseen(call: Call, bucket: Bucket, error: S3Error) -> S3Error:
@@ -397,7 +447,7 @@ def version_headers(bucket: Bucket, version: Version) -> list[tuple[bytes, bytes
 async def lock_headers(call: Call, bucket: Bucket, version: Version) -> list[tuple[bytes, bytes]]:
     """What an answer about a version says of its lock, to those who may know it."""
     lock, place = version.lock, Resource(bucket, call.key, version.acl, version.content.tags)
-    if lock is None:
+    if lock is None or call.snapshot is not None:  # a lock of the past says nothing about the present
         return []
     found = []
     if lock.mode is not None and await call.acting("s3:GetObjectRetention").may(place):

@@ -42,6 +42,7 @@ from mys3d.operations.encryption import encryption_of, opened, source_key
 from mys3d.operations.lifecycle import expiry_headers
 from mys3d.operations.locking import lock_of, with_lock
 from mys3d.operations.objects import check_part_number, object_key
+from mys3d.operations.snapshots import open_source
 from mys3d.operations.storing import REDIRECT, Described, content_of, named_headers, precondition_of
 from mys3d.operations.uploads import commit_part, kept_algorithm, open_upload
 from mys3d.policy.decide import Resource
@@ -82,14 +83,14 @@ async def copy_object(call: Call, request: CopyObject) -> Response:
     version_id = version_ids.parse(named.version_id)
     wish = _Wish(request, named, call.services.guesses_types)
     precondition = precondition_of(request.if_match, request.if_none_match)
-    call = _naming(call, named)
+    call, of_source = await _with_source(call, named)
     bucket = await bucket_for_write(call, request.bucket)
     acl = await object_acl(call, bucket, request)
     lock = await lock_of(call, bucket, request)
     codec = await encryption_of(call, bucket, request)
-    of_source = _at_source(call, named.key, named.version_id)
     source = await bucket_of_source(of_source, named.bucket)
-    place, ports = Place(source.id, object_key(named.key)), call.services.ports
+    snapshot = None if of_source.snapshot is None else of_source.snapshot.row
+    place, ports = Place(source.id, object_key(named.key), snapshot), call.services.ports
     kept: tuple[Checksum, ...] = ()
 
     async def describe(version: Version) -> Copy:
@@ -122,9 +123,14 @@ async def copy_object(call: Call, request: CopyObject) -> Response:
     return Response(200, headers, _copy_result(version, applied.detail, kept))
 
 
-def _naming(call: Call, named: CopySource) -> Call:
-    """The same request, with its source in the words of policies, however the client encoded it."""
-    return call.saying({"s3:x-amz-copy-source": f"{named.bucket}/{named.key}"})
+async def _with_source(call: Call, named: CopySource) -> tuple[Call, Call]:
+    """The same request, and the one for checks of its source. Raises as `open_source`.
+
+    The first has the source as policies name it: decoded, and with the real bucket in place of a snapshot.
+    """
+    of_source = await open_source(_at_source(call, named.key, named.version_id), named.bucket)
+    bucket = named.bucket if of_source.snapshot is None else of_source.snapshot.bucket.name
+    return call.saying({"s3:x-amz-copy-source": f"{bucket}/{named.key}"}), of_source
 
 
 def _at_source(call: Call, key: str, version: str | None = None) -> Call:
@@ -137,7 +143,7 @@ def _at_source(call: Call, key: str, version: str | None = None) -> Call:
 async def _no_source(call: Call, bucket: Bucket, key: ObjectKey, version_id: VersionId | None) -> S3Error:
     """Why a source cannot be copied."""
     try:
-        source_meant(call.services.ports.registry.view(), bucket, key, version_id)
+        source_meant(call.rows(), bucket, key, version_id)
     except S3Error as error:
         return await unseen(call, bucket, error)
     return await unseen(call, bucket, S3Error("NoSuchKey", Key=key))  # it was away a moment ago
@@ -357,10 +363,10 @@ class UploadPartCopy(msgspec.Struct, frozen=True):
 async def upload_part_copy(call: Call, request: UploadPartCopy) -> Response:
     check_part_number(request.part_number)
     named = copy_source.parse(request.copy_source, call.services.domains)
-    call = _naming(call, named)
+    call, of_source = await _with_source(call, named)
     bucket = await bucket_for_write(call, request.bucket)
     upload = await open_upload(call, bucket, object_key(request.key), request.upload_id)
-    version = await _part_source(call, named)
+    version = await _part_source(of_source, named)
     _check_part_conditions(request, version, call.services.ports.clock.now())
     codec = await opened(call, request, upload.record.sealing)
     source = open_object(call.services.ports, version, await opened(call, source_key(request), version.sealing))
@@ -383,16 +389,14 @@ async def upload_part_copy(call: Call, request: UploadPartCopy) -> Response:
     return Response(200, headers, xml.write("CopyPartResult", tree))
 
 
-async def _part_source(call: Call, named: CopySource) -> Version:
+async def _part_source(of_source: Call, named: CopySource) -> Version:
     """Return the version to copy from. Raises S3Error, Unavailable."""
     version_id = version_ids.parse(named.version_id)
-    of_source = _at_source(call, named.key, named.version_id)
     bucket = await bucket_of_source(of_source, named.bucket)
     key = object_key(named.key)
-    registry = call.services.ports.registry
-    await registry.barrier()
+    await of_source.services.ports.registry.barrier()
     try:
-        version = source_meant(registry.view(), bucket, key, version_id)
+        version = source_meant(of_source.rows(), bucket, key, version_id)
     except S3Error as error:
         raise await unseen(of_source, bucket, error) from error
     await check_allowed(of_source, bucket, version)

@@ -14,11 +14,11 @@ from mys3d.api.services import Services
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.buckets import Bucket
 from mys3d.model.cors import CorsRule
-from mys3d.model.names import BucketName
 from mys3d.operations.answers import XML_TYPE
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
 from mys3d.registry import commands, queries
 from mys3d.registry.codec import RowDamaged
+from mys3d.registry.snapshot_buckets import real_bucket
 from mys3d.s3 import cors, uri, xml
 from mys3d.s3.message import Request, Response
 from mys3d.s3.router import resource_type
@@ -159,7 +159,7 @@ def _target(services: Services, request: Request) -> Target:
 
 
 def _bucket(services: Services, name: str) -> Bucket | None:
-    return queries.bucket(services.ports.registry.view(), BucketName(name))
+    return real_bucket(services.ports.registry.view(), name)
 
 
 def _rules(services: Services, bucket: Bucket, request: Request, origin: str) -> tuple[CorsRule, ...]:

@@ -21,6 +21,7 @@ from mys3d.api.services import Services
 from mys3d.engine.budget import BufferBudget, Reservation
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.declarations import Declaration, Impact
+from mys3d.model.snapshots import BUCKET_SUFFIX
 from mys3d.operations import (
     access_logging,
     acls,
@@ -59,6 +60,7 @@ from mys3d.operations.call import (
 from mys3d.operations.objects import object_key
 from mys3d.operations.payload import Payload, read_document, read_text
 from mys3d.operations.refusals import UNBUILT, refuse_unbuilt
+from mys3d.operations.snapshots import enter_snapshot
 from mys3d.policy.decide import ANONYMOUS, OF_VERSIONS, Resource
 from mys3d.policy.facts import Context
 from mys3d.ports import Event
@@ -181,6 +183,8 @@ class _Operation(S3Exchange):
 
     async def read(self) -> None:
         call, row, wire = self._call, self._row, self._wire
+        if wire.target.bucket.endswith(BUCKET_SUFFIX):
+            call = self._call = await enter_snapshot(call, row, wire.target.bucket)
         if not wire.target.bucket or call.action == "s3:CreateBucket":
             await _authorise_without_bucket(call, wire.target.bucket)
         if row.payload is None:

@@ -21,7 +21,7 @@ from mys3d.model.buckets import Bucket
 from mys3d.model.objects import Checksum, Version
 from mys3d.model.uploads import Part, Upload
 from mys3d.operations.answers import XML_TYPE, header, owner_element, quoted, region_of
-from mys3d.operations.call import Call, bucket_now
+from mys3d.operations.call import Call, OpenSnapshot, bucket_now
 from mys3d.operations.encryption import lacks_key, opened
 from mys3d.operations.lifecycle import abort_headers
 from mys3d.operations.objects import object_key
@@ -39,6 +39,7 @@ from mys3d.registry.listing import (
     list_versions,
     passed,
 )
+from mys3d.registry.snapshot_buckets import list_snapshot
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import checksums, dates, tokens, upload_ids, uri, version_ids, xml
 from mys3d.s3.location import REGION_HEADER
@@ -88,11 +89,11 @@ class ListObjects(List, frozen=True):
     marker: Annotated[str, Query("marker")] = ""
 
 
-@operation("GET", "/{Bucket}?list-type=2", ListObjectsV2, action="s3:ListBucket")
+@operation("GET", "/{Bucket}?list-type=2", ListObjectsV2, action="s3:ListBucket", reads_snapshots=True)
 async def list_objects_v2(call: Call, request: ListObjectsV2) -> Response:
     after = tokens.read(request.continuation_token) or after_marker(request, request.start_after or "")
     bucket, page = await _object_page(call, request, after, shows_owner=request.fetch_owner)
-    tree = named(request, bucket)
+    tree = named(request)
     if request.start_after is not None:
         tree["StartAfter"] = shown(request, request.start_after)
     if request.continuation_token is not None:
@@ -104,14 +105,15 @@ async def list_objects_v2(call: Call, request: ListObjectsV2) -> Response:
     return _object_list(call, bucket, tree, page)
 
 
-@operation("GET", "/{Bucket}", ListObjects, action="s3:ListBucket")
+@operation("GET", "/{Bucket}", ListObjects, action="s3:ListBucket", reads_snapshots=True)
 async def list_objects_v1(call: Call, request: ListObjects) -> Response:
-    bucket, page = await _object_page(call, request, after_marker(request, request.marker), shows_owner=True)
-    tree = named(request, bucket)
+    bucket, page = await _object_page(call, request, _position(call, request, request.marker), shows_owner=True)
+    tree = named(request)
     if xml.is_holdable(request.prefix):  # S3 API: only ListObjectsV2 encodes it; SDKs decode it there alone
         tree["Prefix"] = request.prefix
     tree["Marker"] = shown(request, request.marker)
-    if page.is_truncated and request.delimiter:  # S3 API: "returned only if you have the delimiter request parameter"
+    # S3 API: "returned only if you have the delimiter request parameter". A page of a snapshot may have no last key.
+    if page.is_truncated and (request.delimiter or call.snapshot is not None):
         tree["NextMarker"] = shown(request, page.next_after)
     tree |= cut(request, is_truncated=page.is_truncated)
     return _object_list(call, bucket, tree, page)
@@ -139,8 +141,15 @@ async def _object_page(call: Call, request: List, after: str, *, shows_owner: bo
     registry = call.services.ports.registry
     await registry.barrier()
     bucket = await bucket_now(call, request.bucket)
-    render = partial(_render_objects, request=request, bucket=bucket, after=after, shows_owner=shows_owner)
-    return bucket, await registry.scan(render)
+    render = _render_objects if call.snapshot is None else partial(_render_snapshot, call.snapshot)
+    return bucket, await registry.scan(
+        partial(render, request=request, bucket=bucket, after=after, shows_owner=shows_owner)
+    )
+
+
+def _position(call: Call, request: Folded, marker: str) -> str:
+    """As `after_marker`, for lists without tokens. A page of a snapshot may have ended within a common prefix."""
+    return after_marker(request, marker) if call.snapshot is None else marker
 
 
 def check_encoding(encoding_type: str | None) -> None:
@@ -167,6 +176,23 @@ def _render_objects(reader: Reader, request: List, bucket: Bucket, after: str, *
         count, after = count + len(page.entries) + len(page.common_prefixes), page.next_after
         if not page.is_truncated or count == keys_max(request):
             return _ObjectRows(contents + prefixes, count, page.is_truncated, after)
+
+
+def _render_snapshot(
+    snapshot: OpenSnapshot, reader: Reader, request: List, bucket: Bucket, after: str, *, shows_owner: bool
+) -> _ObjectRows:
+    """As `_render_objects`. Raises S3Error NoSuchBucket."""
+    write, page = writer_of(request), _snapshot_page(reader, snapshot, request, after)
+    rows = [
+        _contents(page, write, owners(reader, bucket) if shows_owner else None),
+        xml.joined(prefix_rows(page, write)),
+    ]
+    return _ObjectRows(rows, len(page.entries) + len(page.common_prefixes), page.is_truncated, page.next_after)
+
+
+def _snapshot_page(reader: Reader, snapshot: OpenSnapshot, request: List, after: str) -> Page:
+    view = snapshot.view(reader)
+    return list_snapshot(view, snapshot.bucket.id, request.prefix, request.delimiter, after, keys_max(request))
 
 
 def _contents(page: Page, write: Writer, owner_of: Callable[[Version], str] | None) -> bytes:
@@ -212,8 +238,8 @@ def after_marker(request: Folded, marker: str) -> str:
 # Every list tells its own markers between these two, which is the order of S3.
 
 
-def named(request: List, bucket: Bucket) -> dict[str, xml.Node]:
-    return {"Name": bucket.name, "Prefix": shown(request, request.prefix)}
+def named(request: List) -> dict[str, xml.Node]:
+    return {"Name": request.bucket, "Prefix": shown(request, request.prefix)}
 
 
 def cut(request: List, *, is_truncated: bool) -> dict[str, xml.Node]:
@@ -263,15 +289,17 @@ class ListObjectVersions(List, frozen=True):
     version_id_marker: Annotated[str, Query("version-id-marker")] = ""
 
 
-@operation("GET", "/{Bucket}?versions", ListObjectVersions, action="s3:ListBucketVersions")
+@operation("GET", "/{Bucket}?versions", ListObjectVersions, action="s3:ListBucketVersions", reads_snapshots=True)
 async def list_object_versions(call: Call, request: ListObjectVersions) -> Response:
     check_encoding(request.encoding_type)
-    start = _start_of_versions(request)
+    start = _start_of_versions(call, request)
     registry = call.services.ports.registry
     await registry.barrier()
     bucket = await bucket_now(call, request.bucket)
-    page = await registry.scan(partial(_render_versions, request=request, bucket=bucket, start=start))
-    tree = named(request, bucket)
+    page = await registry.scan(
+        partial(_render_versions, request=request, bucket=bucket, start=start, snapshot=call.snapshot)
+    )
+    tree = named(request)
     tree |= {"KeyMarker": shown(request, request.key_marker), "VersionIdMarker": request.version_id_marker}
     if page.next is not None:
         tree["NextKeyMarker"] = shown(request, page.next.key)
@@ -289,9 +317,9 @@ class _VersionRows:
     next: Start | None  # where the next page begins. None: this is the last one
 
 
-def _start_of_versions(request: ListObjectVersions) -> Start:
+def _start_of_versions(call: Call, request: ListObjectVersions) -> Start:
     """Raises S3Error InvalidArgument."""
-    after = after_marker(request, request.key_marker)
+    after = _position(call, request, request.key_marker)
     if not request.version_id_marker:
         return Start(after)
     if not request.key_marker:
@@ -305,10 +333,15 @@ def _start_of_versions(request: ListObjectVersions) -> Start:
     return Start(after, version if after == request.key_marker else None)
 
 
-def _render_versions(reader: Reader, request: ListObjectVersions, bucket: Bucket, start: Start) -> _VersionRows:
+def _render_versions(
+    reader: Reader, request: ListObjectVersions, bucket: Bucket, start: Start, snapshot: OpenSnapshot | None
+) -> _VersionRows:
     """Cut a page and write its rows; runs in the reader's thread, because a thousand rows take milliseconds."""
     write = writer_of(request)
-    page = list_versions(reader, bucket.id, request.prefix, request.delimiter, start, keys_max(request))
+    if snapshot is None:
+        page = list_versions(reader, bucket.id, request.prefix, request.delimiter, start, keys_max(request))
+    else:  # it has one version of each key
+        page = _snapshot_page(reader, snapshot, request, start.key)
     owner_of = owners(reader, bucket)
     pairs = zip(written_keys(page, write), page.entries, strict=True)
     rows = [_version_row(key, entry, owner_of(entry.version)) for key, entry in pairs]

@@ -140,7 +140,7 @@ class HeadObject(Read, frozen=True):
     pass
 
 
-@operation("GET", "/{Bucket}/{Key+}", GetObject)
+@operation("GET", "/{Bucket}/{Key+}", GetObject, reads_snapshots=True)
 async def get_object(call: Call, request: Read) -> Response:
     version, named = await _meant(call, request)
     codec = PLAIN
@@ -162,7 +162,7 @@ async def get_object(call: Call, request: Read) -> Response:
     return Response(206 if sent.content_range else 200, headers, data, sent.stop - sent.start)
 
 
-@operation("HEAD", "/{Bucket}/{Key+}", HeadObject, action="s3:GetObject")
+@operation("HEAD", "/{Bucket}/{Key+}", HeadObject, action="s3:GetObject", reads_snapshots=True)
 def head_object(call: Call, request: HeadObject) -> Awaitable[Response]:
     return get_object(call, request)
 
@@ -188,9 +188,9 @@ async def _meant(call: Call, request: Read) -> tuple[Version, Headers]:
     headers = [_NO_SNIFFING, *version_headers(bucket, version)]
     if version.lock is not None:
         headers += await lock_headers(call, bucket, version)
-    if bucket.heeded:
+    if bucket.heeded and call.snapshot is None:  # nothing in a snapshot expires or is replicated
         headers += expiry_headers(call, bucket, key, version.id)
-    if bucket.heeded or version.history is not None:
+    if (bucket.heeded or version.history is not None) and call.snapshot is None:
         headers += replicas.status_headers(call, bucket, key, version)
     if call.services.sandboxes_pages and mime.is_page(request.response_content_type or version.content.content_type):
         headers.append(_SANDBOX)
@@ -319,7 +319,7 @@ class GetObjectAttributes(msgspec.Struct, frozen=True):
     customer_key_md5: Annotated[str | None, Header("x-amz-server-side-encryption-customer-key-md5")] = None
 
 
-@operation("GET", "/{Bucket}/{Key+}?attributes", GetObjectAttributes)
+@operation("GET", "/{Bucket}/{Key+}?attributes", GetObjectAttributes, reads_snapshots=True)
 async def get_object_attributes(call: Call, request: GetObjectAttributes) -> Response:
     key = object_key(request.key)
     named = version_ids.parse(request.version_id)

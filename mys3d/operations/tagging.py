@@ -131,7 +131,7 @@ class GetObjectTagging(msgspec.Struct, frozen=True):
     version_id: Annotated[str | None, Query("versionId")] = None
 
 
-@operation("GET", "/{Bucket}/{Key+}?tagging", GetObjectTagging)
+@operation("GET", "/{Bucket}/{Key+}?tagging", GetObjectTagging, reads_snapshots=True)
 async def get_object_tagging(call: Call, request: GetObjectTagging) -> Response:
     key = object_key(request.key)
     named = version_ids.parse(request.version_id)

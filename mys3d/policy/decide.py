@@ -24,6 +24,14 @@ from mys3d.policy.work import Steps, finish
 
 ANONYMOUS: Final = Principal(AccessKey(""), UserId(""), is_root=False)
 CLUSTER: Final = "arn:mys3d:admin:::cluster"  # what the rights to calls of the admin API are about
+# The part of it that concerns one bucket. It is not the S3 ARN, so `"Action": "*"` on a bucket does not reach it.
+_IN_CLUSTER: Final = "arn:mys3d:admin:::bucket/"
+READ_SNAPSHOT: Final = "mys3d:ReadSnapshot"
+DELETE_SNAPSHOT: Final = "mys3d:DeleteSnapshot"
+# The permissions of the cluster that can be granted for single buckets.
+PER_BUCKET: Final = frozenset(
+    (READ_SNAPSHOT, DELETE_SNAPSHOT, "mys3d:CreateSnapshot", "mys3d:ListSnapshots", "mys3d:RestoreSnapshot")
+)
 
 
 class Resource(msgspec.Struct, frozen=True):
@@ -37,6 +45,11 @@ class Resource(msgspec.Struct, frozen=True):
     attached: "Attached | None" = None  # the policy of the bucket. None: it has none
     name: str = ""  # of a bucket that is to be created
     arn: str = ""  # of what is no bucket: a user, group, policy or role of the caller's account
+
+
+def admin_resource(action: str, bucket: str = "") -> Resource:
+    """What a `mys3d:` action is decided on. `bucket`: the name of the only bucket that the request concerns, if any."""
+    return Resource(arn=f"{_IN_CLUSTER}{bucket}" if bucket and action in PER_BUCKET else CLUSTER)
 
 
 class Attached(msgspec.Struct, frozen=True):
@@ -184,6 +197,7 @@ _UNSIGNED: Final = Finding(None, "{action} needs a signed request")
 _STRANGER: Final = Finding(None, "the bucket {bucket} belongs to {owner}, not to {user}")
 _HEAD: Final = Finding(Effect.ALLOW, "{user} is the head of its account")
 _CLUSTER: Final = Finding(None, "the cluster belongs to root, and {user} needs a policy that allows {action}")
+_SNAPSHOTS: Final = Finding(None, "snapshots belong to root, and {user} needs a policy that allows {action}")
 _FOREIGN: Final = Finding(Effect.DENY, "the cluster belongs to root, and {user} is in the account of someone else")
 _MEMBER: Final = Finding(None, "{user} is a member of an account, and may do what policies allow")
 
@@ -193,8 +207,11 @@ def _ownership(principal: Principal, action: str, resource: Resource, _: Context
     bucket = resource.bucket
     if bucket is None and principal == ANONYMOUS:
         return _LISTED if action == "s3:ListAllMyBuckets" else _UNSIGNED
-    if resource.arn == CLUSTER and not (principal.is_root and not principal.member):
-        return _FOREIGN if principal.member and principal.account != ROOT_ACCOUNT else _CLUSTER
+    if bucket is None and resource.arn.startswith((CLUSTER, _IN_CLUSTER)):
+        if principal.member and principal.account != ROOT_ACCOUNT:
+            return _FOREIGN
+        if principal.member or not principal.is_root:
+            return _SNAPSHOTS if action in PER_BUCKET else _CLUSTER
     if principal.member:
         return _MEMBER
     if bucket is None:
@@ -350,6 +367,7 @@ def _request(
         facts_of(principal, name, resource.tags, context, None if bucket is None else bucket.owner),
         None,
         context.implied_by,
+        CLUSTER if bucket is None and place.startswith(_IN_CLUSTER) else "",
     )
 
 

@@ -47,6 +47,7 @@ class Request(NamedTuple):
     facts: Facts
     unclaimed: Facts | None = None  # for a member of another account: `facts` without the keys in `CLAIMED`
     implied_by: str = ""  # for the tags of an upload: the action that allows them too, if a policy `implies_tags`
+    parent: str = ""  # the ARN of what contains the resource: a statement that names it names the resource too
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +96,8 @@ class Statement:
             if outcome is True or (outcome is not False and (yield from outcome)):
                 is_found = True
                 break
+        if request.parent and not is_found:
+            return (yield from self.mismatching(request._replace(resource=request.parent, parent="")))
         if is_found == self.is_not_resources:
             return "Resource"
         for condition in self.conditions:

@@ -19,9 +19,11 @@ from mys3d.model.changes import What
 from mys3d.model.locks import Lock, Mode
 from mys3d.model.names import BucketId, Epoch, GcEpoch, Instant, ObjectKey, VersionId
 from mys3d.model.objects import Checksum, Content, Replica, Sealing, Version
+from mys3d.model.snapshots import SnapshotId
 from mys3d.registry import bodies, buckets, carried, encryption, faults, members, replicas, versions
 from mys3d.registry.codec import FORMAT
 from mys3d.registry.outcomes import Applied, Moment, Outcome, VersionRemoved, VersionsRemoved
+from mys3d.registry.snapshot_rows import SnapshotView
 from mys3d.registry.transaction import Transaction
 
 
@@ -124,9 +126,11 @@ class CopyObject(msgspec.Struct, frozen=True, array_like=True, tag="cp"):
     is_current: bool = True  # False: the client named this version, visible or not
     acl: Acl | None = None  # never that of the source
     lock: Lock | None = None  # never that of the source
+    source_snapshot: int = 0  # the id of the snapshot that has the source; 0: its bucket has it
 
     def fault(self) -> str:
         fault = faults.number(self.source_version) or faults.keys(self.bucket, self.key)
+        fault = fault or faults.number(self.source_snapshot)
         return fault or faults.keys(self.source_bucket, self.source_key) or faults.acl(self.acl)
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
@@ -327,6 +331,10 @@ class DeleteObjects(msgspec.Struct, frozen=True, array_like=True, tag="rms"):
 
 def _source(tx: Transaction, command: CopyObject) -> Version | None:
     bucket, key = command.source_bucket, command.source_key
+    if command.source_snapshot:  # if it was deleted meanwhile, a row with this version still owns the body
+        return versions.made_at(
+            SnapshotView(tx, bucket, SnapshotId(command.source_snapshot)), bucket, key, command.source_version
+        )
     if not command.is_current:
         return versions.made_at(tx, bucket, key, command.source_version)
     live = versions.live(tx, bucket, key)

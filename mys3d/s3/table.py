@@ -105,6 +105,7 @@ class Row:
     paths: tuple[tuple[str, bool], ...]  # names of the fields from the path; True: the bucket, else the key
     others: tuple[Field, ...]  # of several headers, from the body
     required: frozenset[str]  # names of fields
+    reads_snapshots: bool  # its bucket may be a snapshot
     is_page: bool  # it answers with a page of a list
     run: Callable[..., Awaitable[Response]]
 
@@ -135,12 +136,15 @@ def operation(
     *,
     action: str = "",
     grants: Callable[..., Awaitable[Any]] | None = None,
+    reads_snapshots: bool = False,
 ) -> Callable[[Handler], Handler]:
     """Put the decorated function into the table, under the name of `record`.
 
     `action`: the right that it needs, where Amazon names it differently from the operation. `grants`: the
     operation can give others access, and this function says which. The audit log gets no field of a record.
+    `reads_snapshots`: its bucket may be a snapshot; it must then read objects through `Call.rows`.
     """
+    assert not reads_snapshots or method in ("GET", "HEAD"), "a snapshot never changes"
     impact = Impact.GRANT if grants is not None else Impact.READ if method in ("GET", "HEAD") else Impact.CHANGE
 
     def enter(run: Handler) -> Handler:
@@ -162,6 +166,7 @@ def operation(
             is_overridable=any(name.startswith(_OVERRIDE) for name in queries),
             paths=tuple((field.name, field.place.name == "Bucket") for field in fields if isinstance(field.place, Uri)),
             others=tuple(field for field in fields if not isinstance(field.place, Uri | Header | Query)),
+            reads_snapshots=reads_snapshots,
             is_page=record.__name__.startswith("List") and not record.__name__.startswith("Listen"),
             required=frozenset(field.name for field in fields if field.is_required),
             run=run,

@@ -26,11 +26,12 @@ from mys3d.model.access import bare
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import AccessKey, BucketName, UserId
 from mys3d.model.sessions import Session
-from mys3d.policy.decide import CLUSTER, Resource, Verdict
+from mys3d.policy.decide import Resource, Verdict, admin_resource
 from mys3d.policy.facts import Context, Principal
 from mys3d.policy.work import Budget, Exhausted
 from mys3d.ports import ADMIN, Event, Ports
 from mys3d.registry import queries
+from mys3d.registry.snapshot_buckets import real_bucket
 from mys3d.s3.message import Request, Response
 from mys3d.s3.signer import Signer, path_of, query_of
 from mys3d.web.console.parts import Parts
@@ -123,9 +124,8 @@ class Visitor:
         call, context = call_of(record), self._context()
         event = Event(os.urandom(8).hex().upper(), ADMIN, self.remote, call.name, self.principal, agent=_AGENT)
         missing = f"You need the permission {right_to(call.record)}."
-        demand = Demand(
-            Resource(arn=CLUSTER), context, Refusal(HTTPStatus.FORBIDDEN, "AccessDenied", missing, event.request)
-        )
+        resource = admin_resource(right_to(call.record), getattr(record, "bucket", ""))
+        demand = Demand(resource, context, Refusal(HTTPStatus.FORBIDDEN, "AccessDenied", missing, event.request))
 
         def answer(request: Record) -> Awaitable[object]:
             caller = author_of(self.ports.registry.view(), self.principal, context)
@@ -183,8 +183,8 @@ class Visitor:
 
     def _resource(self, action: str, name: str, key: str) -> Resource:
         if not action.startswith("s3:"):
-            return Resource(arn=CLUSTER)
-        bucket = queries.bucket(self.ports.registry.view(), BucketName(name)) if name else None
+            return admin_resource(action, name)
+        bucket = real_bucket(self.ports.registry.view(), name) if name else None
         return Resource(bucket, key, name=name)
 
     def _decided(self, action: str, resource: Resource) -> Verdict:
