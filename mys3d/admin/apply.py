@@ -34,9 +34,10 @@ from mys3d.policy.ready_made import ACTIONS
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.accounts import AccountDocument
-from mys3d.registry.commands import CreateBucket, SetCompression, SetVersioning
+from mys3d.registry.commands import CreateBucket, SetCompression, SetSnapshotSchedule, SetVersioning
 from mys3d.registry.documents import POLICY, BucketPolicy, put_bucket_policy
 from mys3d.registry.rights import of_group
+from mys3d.registry.snapshots import SCHEDULE
 from mys3d.registry.transaction import Reader
 
 _ATTEMPTS_MAX: Final = 10  # when others change the same rights at the same time
@@ -306,6 +307,8 @@ async def _configure(ports: Ports, wanted: Bucket) -> None:
         await ports.registry.propose(put_bucket_policy(view, bucket.id, text) if wanted.policy else ready_made)
     if wanted.compression and not bucket.compresses:
         await ports.registry.propose(SetCompression(bucket.id, is_on=True))
+    if wanted.snapshots is not None and wanted.snapshots.total and SCHEDULE.of(view, bucket.id) is None:
+        await ports.registry.propose(SetSnapshotSchedule(bucket.id, *msgspec.structs.astuple(wanted.snapshots)))
 
 
 async def _attach(ports: Ports, thing: Group | User, policies: Sequence[tuple[str, tuple[str, ...]]]) -> None:

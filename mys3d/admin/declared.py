@@ -17,6 +17,7 @@ from mys3d.admin.rights import checked_policy
 from mys3d.errors import Rejected, S3Error
 from mys3d.model.access import ReadyMade
 from mys3d.model.names import BucketName, parse_bucket_name
+from mys3d.model.snapshot_schedules import Period, Retention
 from mys3d.policy.language import VERSIONS, PolicyFault, parse_policy
 from mys3d.policy.of_buckets import check_of_bucket
 from mys3d.policy.ready_made import ACTIONS
@@ -41,6 +42,7 @@ class Bucket:
     versioning: bool | None = None
     compression: bool | None = None
     tags: tuple[tuple[str, str], ...] | None = None  # by key
+    snapshots: Retention | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -246,6 +248,15 @@ def _tags(value: Any) -> tuple[tuple[str, str], ...]:
         raise ValueError(error.message) from error
 
 
+def _retention(value: Any) -> Retention:
+    is_right = isinstance(value, dict) and all(name in tuple(Period) and type(value[name]) is int for name in value)
+    _expect(is_right, "counts by period, such as { hourly = 24, daily = 7, weekly = 4 }")
+    retention = Retention(**value)
+    if fault := retention.fault():
+        raise ValueError(fault)
+    return retention
+
+
 def _bucket_name(value: str) -> str:
     return parse_bucket_name(value)
 
@@ -272,6 +283,7 @@ def _only(value: Any) -> ReadyMade:
 
 _OF_BUCKETS: Final[Mapping[str, Read]] = {
     "public": _public, "policy": _table, "versioning": _bool, "compression": _bool, "tags": _tags,
+    "snapshots": _retention,
 }  # fmt: skip
 _OF_GROUPS: Final[Mapping[str, Read]] = {"policies": _texts}
 _OF_USERS: Final[dict[str, Read]] = {"email": _text, "policies": _texts, "groups": _texts, "keys": _table}

@@ -13,10 +13,12 @@ from mys3d.auth.vault import Vault
 from mys3d.model.access import Rights
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import AccessKey, UserId
+from mys3d.model.snapshot_schedules import Schedule
 from mys3d.policy.language import VERSIONS
 from mys3d.registry import queries
 from mys3d.registry.documents import POLICY
 from mys3d.registry.rights import READY_MADE, of_group, of_user
+from mys3d.registry.snapshots import SCHEDULE
 from mys3d.registry.transaction import Reader
 
 # As `mc anonymous set` writes them, to the letter: each of the two knows what the other wrote.
@@ -119,6 +121,8 @@ def _of_bucket(reader: Reader, thing: Bucket) -> Iterator[tuple[str, str, str]]:
         yield "compression", _word(bucket.compresses), _word(thing.compression)
     if thing.tags is not None:
         yield "tags", _tags(bucket.configuration.tags), _tags(thing.tags)
+    if thing.snapshots is not None:
+        yield "snapshots", str((SCHEDULE.of(reader, bucket.id) or Schedule()).retention), str(thing.snapshots)
 
 
 def _word(value: bool) -> str:

@@ -1,20 +1,28 @@
-"""Take, list and delete the snapshots of buckets.        Floor: admin. Called by: the table of calls.
+"""Take, list, schedule and delete the snapshots of buckets.        Floor: admin. Called by: the table of calls.
 
 Law: a call that is repeated after a lost answer neither takes nor deletes a second snapshot.
 """
+
+from functools import partial
 
 import msgspec
 
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.contents import bucket_of
+from mys3d.auth import authors
+from mys3d.auth.needs import Need
 from mys3d.errors import Reason, Rejected
+from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
-from mys3d.model.snapshots import Snapshot, fault_of_name
+from mys3d.model.snapshot_schedules import Retention, Schedule, fault_of_manual_name
+from mys3d.model.snapshots import Snapshot, bucket_name_of, fault_of_name
+from mys3d.model.units import span
 from mys3d.model.usage import Held
+from mys3d.policy.decide import CLUSTER, Resource
 from mys3d.ports import Ports
 from mys3d.registry import counters, queries, snapshots
-from mys3d.registry.commands import CreateSnapshot, DeleteSnapshot
+from mys3d.registry.commands import CreateSnapshot, DeleteSnapshot, SetSnapshotSchedule
 from mys3d.registry.transaction import Reader
 
 
@@ -28,6 +36,7 @@ class SnapshotInfo(msgspec.Struct, frozen=True):
     objects_count: int | None  # None: the bucket was still being counted
     bytes_count: int | None  # None: not known, because the bucket had older versions
     schedule: str  # the period whose schedule took it; empty: it stays until it is deleted
+    read_as: str  # the name of the read-only bucket for S3 clients
 
 
 class BucketSnapshots(msgspec.Struct, frozen=True):
@@ -37,19 +46,23 @@ class BucketSnapshots(msgspec.Struct, frozen=True):
     snapshots: list[SnapshotInfo]  # oldest first
     snapshot_count: int  # versions that only snapshots still hold
     snapshot_bytes: int
+    schedule: Retention  # all 0: it has none
 
 
 class SnapshotPage(msgspec.Struct, frozen=True):
-    buckets: list[BucketSnapshots]  # the one that was named, or those with snapshots
+    buckets: list[BucketSnapshots]  # the one that was named, or those with snapshots or a schedule
     after: str = ""  # empty: these were the last
 
 
 async def create_snapshot(ports: Ports, request: calls.CreateSnapshot) -> SnapshotInfo:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND, NAME_TAKEN, TOO_MANY), Unavailable, OutcomeUnknown."""
-    if fault := fault_of_name(request.name):
+    if fault := fault_of_name(request.name) or fault_of_manual_name(request.name):
         raise Rejected(Reason.INVALID_COMMAND, fault)
     await ports.registry.barrier()
     bucket = bucket_of(ports.registry.view(), request.bucket)
+    if (existing := snapshots.find(ports.registry.view(), bucket.id, request.name)) is not None:
+        age = span(max(0, ports.clock.now() - existing.created_at) / 1000)
+        raise Rejected(Reason.NAME_TAKEN, f"{bucket.name} already has the snapshot {request.name}, taken {age} ago")
     await ports.registry.propose(CreateSnapshot(bucket.id, request.name))
     return _info(bucket, snapshot_of(ports.registry.view(), bucket, request.name))
 
@@ -62,7 +75,7 @@ async def list_snapshots(ports: Ports, request: calls.ListSnapshots) -> Snapshot
             return SnapshotPage([_of_bucket(reader, bucket_of(reader, request.bucket))])
         buckets, listed, count = queries.buckets(reader, request.after, limits.buckets_listed_max), [], 0
         for bucket in buckets:
-            if (own := _of_bucket(reader, bucket)).snapshots:
+            if (own := _of_bucket(reader, bucket)).snapshots or own.schedule.total:
                 listed.append(own)
                 count += len(own.snapshots)
             if count >= limits.snapshots_listed_max:
@@ -84,6 +97,26 @@ async def delete_snapshot(ports: Ports, request: calls.DeleteSnapshot) -> Snapsh
     return _info(bucket, snapshot)
 
 
+async def schedule_snapshots(
+    ports: Ports, request: calls.ScheduleSnapshots, caller: Author | None = None
+) -> BucketSnapshots:
+    """To lower a count or turn it off, a visitor also needs the permission to delete snapshots.
+
+    Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND, TOO_MANY), S3Error AccessDenied, Unavailable, OutcomeUnknown.
+    """
+    await ports.registry.barrier()
+    bucket = bucket_of(ports.registry.view(), request.bucket)
+    counts = (request.hourly, request.daily, request.weekly)
+    try:
+        await ports.registry.propose(SetSnapshotSchedule(bucket.id, *counts, may_lower=caller is None))
+    except Rejected as refusal:
+        if refusal.reason is not Reason.HAS_SNAPSHOTS:
+            raise
+        await authors.check(ports, caller, [Need(calls.right_to(calls.DeleteSnapshot), Resource(arn=CLUSTER))])
+        await ports.registry.propose(SetSnapshotSchedule(bucket.id, *counts, may_lower=True))
+    return await ports.registry.scan(partial(_of_bucket, bucket=bucket))
+
+
 def snapshot_of(reader: Reader, bucket: Bucket, name: str) -> Snapshot:
     """Raises Rejected NO_SUCH_SNAPSHOT."""
     snapshot = None if fault_of_name(name) else snapshots.find(reader, bucket.id, name)
@@ -95,9 +128,10 @@ def snapshot_of(reader: Reader, bucket: Bucket, name: str) -> Snapshot:
 def _of_bucket(reader: Reader, bucket: Bucket) -> BucketSnapshots:
     held = counters.held(reader, bucket.id) or Held()
     own = [_info(bucket, snapshot) for snapshot in snapshots.of_bucket(reader, bucket.id)]
-    return BucketSnapshots(bucket.name, own, held.snapshot_count, held.snapshot_bytes)
+    schedule = snapshots.SCHEDULE.of(reader, bucket.id) or Schedule()
+    return BucketSnapshots(bucket.name, own, held.snapshot_count, held.snapshot_bytes, schedule.retention)
 
 
 def _info(bucket: Bucket, snapshot: Snapshot) -> SnapshotInfo:
-    figures = (snapshot.objects_count, snapshot.bytes_count)
-    return SnapshotInfo(bucket.name, snapshot.name, snapshot.id, snapshot.created_at, *figures, snapshot.schedule)
+    details = (snapshot.objects_count, snapshot.bytes_count, snapshot.schedule, bucket_name_of(bucket, snapshot))
+    return SnapshotInfo(bucket.name, snapshot.name, snapshot.id, snapshot.created_at, *details)

@@ -102,7 +102,7 @@ def _in_words(refused: str) -> Failure | None:
         return Failure(name)
     if reason == Reason.DESTINATION_UNFIT:
         return Failure(name, code=Exit.REFUSED)
-    if reason == Reason.DISKS_UNFIT:
+    if reason == Reason.DISKS_UNFIT or (reason in (Reason.NAME_TAKEN, Reason.TOO_MANY) and "snapshot" in name):
         return with_advice(name, Exit.REFUSED)
     if reason not in _REFUSALS or not name or " " in name:
         return None

@@ -41,7 +41,7 @@ COMMANDS: Final = {
     "quota": ("mys3d.cli.usage", "quota", "Show or change the limits of a bucket or a user."),
     "trash": ("mys3d.cli.trash", "trash", "Keep what is deleted or overwritten for some days."),
     "undo": ("mys3d.cli.trash", "undo", "Restore deleted or overwritten objects, or a deleted bucket."),
-    "snapshot": ("mys3d.cli.snapshot", "snapshot", "Take, list, restore and delete snapshots of buckets."),
+    "snapshot": ("mys3d.cli.snapshot", "snapshot", "Take, schedule, restore and delete snapshots of buckets."),
     "handover": ("mys3d.cli.handover", "handover", "Create a bucket and a key for it, to hand over to someone."),
     "user": ("mys3d.cli.access", "user", "Create, list and delete users."),
     "key": ("mys3d.cli.access", "key", "Create, change and delete the access keys of users."),

@@ -1,4 +1,4 @@
-"""`snapshot`: take, list and delete the snapshots of buckets.        Floor: top. Called by: root.
+"""`snapshot`: take, list, schedule and delete the snapshots of buckets.        Floor: top. Called by: root.
 
 Law: only the snapshot that the operator confirmed is deleted, even if its name was used again meanwhile.
 """
@@ -6,25 +6,29 @@ Law: only the snapshot that the operator confirmed is deleted, even if its name 
 import json
 import time
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 
 import click
 
+from mys3d import limits
 from mys3d.admin import calls
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
-from mys3d.cli.trash import counted, local_time, pages
+from mys3d.cli.trash import local_time, pages
 from mys3d.cli.usage import print_table
+from mys3d.model.snapshot_schedules import Period, Retention, fault_of_manual_name
 from mys3d.model.snapshots import fault_of_name
-from mys3d.model.units import size
+from mys3d.model.units import counted, size
+
+_KEPT: Final = click.IntRange(0, limits.scheduled_snapshots_max)
 
 
 @click.group()
 def snapshot() -> None:
-    """Take, list, restore and delete snapshots of buckets."""
+    """Take, schedule, restore and delete snapshots of buckets."""
 
 
 @snapshot.command("create")
@@ -41,8 +45,10 @@ def snapshot_create(data: str | None, as_json: bool, bucket: str, name: str | No
     name = time.strftime("%Y-%m-%d-%H%M%S", time.gmtime()) if name is None else name
     if fault := fault_of_name(name):
         raise Failure(f"{fault}, found {name!r}", code=Exit.USAGE)
+    if fault := fault_of_manual_name(name):
+        raise Failure(fault, "choose another name, or see `mys3d snapshot schedule --help`", Exit.USAGE)
     taken = call_node(data_directory(data), calls.CreateSnapshot(bucket, name))
-    echo(json.dumps(taken) if as_json else f"took the snapshot {name} of {bucket}")
+    echo(json.dumps(taken) if as_json else f"took the snapshot {name} of {bucket}: s3://{taken['read_as']}")
 
 
 @snapshot.command("list")
@@ -50,23 +56,34 @@ def snapshot_create(data: str | None, as_json: bool, bucket: str, name: str | No
 @json_option
 @click.argument("bucket", default="")
 def snapshot_list(data: str | None, as_json: bool, bucket: str) -> None:
-    """List the snapshots of a bucket, or of all buckets."""
+    """List the snapshots and the schedule of a bucket, or of all buckets.
+
+    READ AS is the name of the read-only bucket for S3 clients.
+    """
     buckets = [each for page in pages(data_directory(data), calls.ListSnapshots(bucket)) for each in page["buckets"]]
     if as_json:
         echo(json.dumps(buckets))
         return
     rows = [_cells(each) for own in buckets for each in own["snapshots"]]
-    print_table([["BUCKET", "SNAPSHOT", "TAKEN", "OBJECTS", "SIZE"], *rows])
+    print_table([["BUCKET", "SNAPSHOT", "TAKEN", "OBJECTS", "SIZE", "SCHEDULE", "READ AS"], *rows])
     for own in buckets:
+        if any(own["schedule"].values()):
+            echo(_schedule_line(own))
         if own["snapshot_count"]:
-            held = f"{counted(own['snapshot_count'])} ({size(own['snapshot_bytes'])})"
+            held = f"{counted(own['snapshot_count'], 'object')} ({size(own['snapshot_bytes'])})"
             echo(f"{own['bucket']}: only snapshots still hold {held}")
 
 
 def _cells(info: Mapping[str, Any]) -> list[str]:
     count = "-" if info["objects_count"] is None else str(info["objects_count"])
     length = "-" if info["bytes_count"] is None else size(info["bytes_count"])
-    return [info["bucket"], info["name"], local_time(info["created_at"]), count, length]
+    taken = local_time(info["created_at"])
+    return [info["bucket"], info["name"], taken, count, length, info["schedule"] or "-", info["read_as"]]
+
+
+def _schedule_line(own: Mapping[str, Any]) -> str:
+    retention = Retention(**own["schedule"])
+    return f"{own['bucket']}: the schedule keeps {retention}" if retention.total else f"{own['bucket']}: no schedule"
 
 
 @snapshot.command("delete")
@@ -85,3 +102,39 @@ def snapshot_delete(yes: bool, data: str | None, as_json: bool, bucket: str, nam
     confirm(f"Delete the snapshot {name} of {bucket}, taken {local_time(info['created_at'])}, permanently?", yes)
     deleted = call_node(directory, calls.DeleteSnapshot(bucket, name, info["id"]))
     echo(json.dumps(deleted) if as_json else f"deleted the snapshot {name} of {bucket}")
+
+
+@snapshot.command("schedule")
+@click.option("--hourly", type=_KEPT, metavar="COUNT", help="Take one every hour, and keep this many.")
+@click.option("--daily", type=_KEPT, metavar="COUNT", help="Take one every day at 00:00 UTC, and keep this many.")
+@click.option("--weekly", type=_KEPT, metavar="COUNT", help="Take one every Monday at 00:00 UTC, and keep this many.")
+@click.option("--off", is_flag=True, help="Remove the schedule. Its snapshots stay until you delete them.")
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@data_option
+@json_option
+@click.argument("bucket")
+def snapshot_schedule(off: bool, yes: bool, data: str | None, as_json: bool, bucket: str, **counts: int | None) -> None:
+    """Show or change how many hourly, daily and weekly snapshots a bucket keeps.
+
+    A count that is not named stays. A lower one deletes the oldest snapshots, after a question. With 0 no more are
+    taken, and those that exist stay until you delete them.
+    """
+    wanted = {period: count for period, count in counts.items() if count is not None}
+    if off and wanted:
+        raise Failure("expected either --off or counts", "mys3d snapshot schedule --help", Exit.USAGE)
+    directory, wanted = data_directory(data), dict.fromkeys(counts, 0) if off else wanted
+    (before,) = call_node(directory, calls.ListSnapshots(bucket))["buckets"]
+    if fault := Retention(**before["schedule"] | wanted).fault():
+        raise Failure(fault, code=Exit.USAGE)
+    if expired := [name for period, count in wanted.items() if count for name in _taken_by(before, period)[:-count]]:
+        echo(f"beyond the new counts: {', '.join(expired)}", err=True)
+        confirm(f"Delete {counted(len(expired), 'snapshot')} of {bucket} permanently?", yes)
+    after = call_node(directory, calls.ScheduleSnapshots(bucket, **wanted)) if wanted else before
+    echo(json.dumps(after) if as_json else _schedule_line(after))
+    if kept := [name for period in Period if wanted.get(period) == 0 for name in _taken_by(before, period)]:
+        echo(f"kept until you delete them: {counted(len(kept), 'snapshot')} that the schedule took", err=True)
+
+
+def _taken_by(own: Mapping[str, Any], period: str) -> list[str]:
+    """The names of the snapshots that the schedule keeps for a period, oldest first."""
+    return [each["name"] for each in own["snapshots"] if each["schedule"] == period]

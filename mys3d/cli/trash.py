@@ -39,7 +39,7 @@ def trash() -> None:
 def trash_on(days: int, data: str | None, bucket: str) -> None:
     """Keep what is deleted or overwritten in a bucket from now on, and the bucket if it is deleted."""
     call_node(data_directory(data), calls.SetTrash(bucket, days))
-    echo(f"{bucket} keeps what is deleted or overwritten for {counted(days, 'day')}")
+    echo(f"{bucket} keeps what is deleted or overwritten for {_count(days, 'day')}")
 
 
 @trash.command("off")
@@ -48,7 +48,7 @@ def trash_on(days: int, data: str | None, bucket: str) -> None:
 def trash_off(data: str | None, bucket: str) -> None:
     """Keep nothing more. What is in the trash stays until its last day."""
     used = call_node(data_directory(data), calls.SetTrash(bucket, 0))
-    echo(f"{bucket} keeps nothing more; still in its trash: {counted(used['trash_count'])}")
+    echo(f"{bucket} keeps nothing more; still in its trash: {_count(used['trash_count'])}")
 
 
 @trash.command("list")
@@ -95,12 +95,12 @@ def trash_empty(dry_run: bool, yes: bool, data: str | None, place: str) -> None:
     if prefix:
         count = sum(len(page["objects"]) for page in pages(directory, calls.ListTrash(first["bucket"], prefix)))
     more = f", and the deleted bucket {first['bucket']}" if first["is_deleted"] and not prefix else ""
-    echo(f"in the trash of {place}: {counted(count)}{more}", err=not dry_run)
+    echo(f"in the trash of {place}: {_count(count)}{more}", err=not dry_run)
     if dry_run:
         return
     confirm("Remove all this for good?", yes)
     answers = pages(directory, calls.EmptyTrash(first["bucket"], first["listed_at"], prefix))
-    echo(f"removed {counted(sum(page['removed_count'] for page in answers))}{more}")
+    echo(f"removed {_count(sum(page['removed_count'] for page in answers))}{more}")
 
 
 @click.command()
@@ -147,9 +147,9 @@ def undo(
             echo(json.dumps(each) if as_json else words)
         for sentence in page["refused"]:
             echo(sentence, err=True)
-    echo(f"{'would restore' if dry_run else 'restored'} {counted(count)}", err=as_json)
+    echo(f"{'would restore' if dry_run else 'restored'} {_count(count)}", err=as_json)
     if refused_count:
-        raise Failure(f"{counted(refused_count)} could not be restored", f"mys3d trash list {name}", Exit.REFUSED)
+        raise Failure(f"{_count(refused_count)} could not be restored", f"mys3d trash list {name}", Exit.REFUSED)
 
 
 def _restored_bucket(directory: Path, name: str, new_name: str, *, dry_run: bool) -> str:
@@ -195,5 +195,5 @@ def local_time(instant: int) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(instant / 1000))
 
 
-def counted(count: int, noun: str = "object") -> str:
+def _count(count: int, noun: str = "object") -> str:
     return f"{count} {noun}{'' if count == 1 else 's'}"

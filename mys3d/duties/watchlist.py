@@ -16,6 +16,7 @@ from mys3d import limits
 from mys3d.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties.duty import Duty
 from mys3d.duties.inventories import INVENTORIES, RUNS
+from mys3d.duties.snapshot_schedules import schedule_warnings
 from mys3d.duties.warnings import time_of
 from mys3d.model import targets as forms
 from mys3d.model.access import Credential
@@ -25,7 +26,7 @@ from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import AppliedEntry, Ports
 from mys3d.registry import buckets, dropped_events, members, outbox, queries, replication, targets
 from mys3d.registry.buckets import PutDocument
-from mys3d.registry.commands import ChangeKey, NoteKeyUses, RecordCopies, SetReplication
+from mys3d.registry.commands import ChangeKey, NoteKeyUses, RecordCopies, SetReplication, TakeScheduledSnapshot
 from mys3d.registry.events import queue_of
 from mys3d.registry.replication import REPLICATION
 from mys3d.registry.transaction import Reader
@@ -214,9 +215,10 @@ def _is_due(key: Credential, now: int) -> bool:
 FINDERS: Final[Mapping[Kind, Callable[[Reader, Any, Instant], Iterator[Problem]]]] = {
     Kind.REPLICATION_FAILS: _of_replication,
     Kind.INVENTORY_FAILS: _of_inventories,
+    Kind.SNAPSHOT_FAILS: schedule_warnings,
     Kind.ACCESS_KEY_EXPIRES: _of_key,
 }
-_COMMANDS: Final = frozenset((ChangeKey, NoteKeyUses, PutDocument, RecordCopies, SetReplication))
+_COMMANDS: Final = frozenset((ChangeKey, NoteKeyUses, PutDocument, RecordCopies, SetReplication, TakeScheduledSnapshot))
 
 
 class Watchlist:
@@ -293,6 +295,8 @@ def _changed_by(command: object) -> list[tuple[Kind, int | str]]:
             return [(Kind.INVENTORY_FAILS, command.bucket)]
         case RecordCopies() | SetReplication():
             return [(Kind.REPLICATION_FAILS, command.bucket)]
+        case TakeScheduledSnapshot():  # a refused one is retried every minute, so it needs no scan
+            return [(Kind.SNAPSHOT_FAILS, command.bucket)]
     return []
 
 

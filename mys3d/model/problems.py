@@ -64,6 +64,7 @@ class Kind(enum.StrEnum):
     BACKUP_FAILS = "backup-fails"
     BACKUP_OVERDUE = "backup-overdue"
     BACKUP_UNVERIFIED = "backup-unverified"
+    SNAPSHOT_FAILS = "snapshot-fails"
     KEY_SERVER_FAILS = "key-server-fails"
     IDENTITY_PROVIDER_FAILS = "identity-provider-fails"
     CERTIFICATE_EXPIRES = "certificate-expires"

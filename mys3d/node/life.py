@@ -62,6 +62,7 @@ from mys3d.duties.rotation import rotation
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import Service, own_status
 from mys3d.duties.single_machine import CatchUp, SingleWriter
+from mys3d.duties.snapshot_schedules import SnapshotSchedules
 from mys3d.duties.sweeping import sweeping
 from mys3d.duties.trash import emptying_trash
 from mys3d.duties.usage import Usage
@@ -258,6 +259,7 @@ class Node:
             self.expiry,
             KeyServerProbe(self.ports).duty,
             identity_providers(self.ports, self.issuers),
+            SnapshotSchedules(self.ports).duty,
             Watchlist(self.ports).duty,
             ScheduledBackups(self.ports, self.keys.vault).duty,
             self.alerts.duty,

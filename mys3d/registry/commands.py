@@ -79,6 +79,7 @@ from mys3d.registry.schedules import (
 )
 from mys3d.registry.sign_outs import SignOut
 from mys3d.registry.single_machine import ReportCopied, SetSingleWriter
+from mys3d.registry.snapshot_schedules import SetSnapshotSchedule, TakeScheduledSnapshot
 from mys3d.registry.snapshots import CreateSnapshot, DeleteBucketWithSnapshots, DeleteSnapshot, SweepSnapshots
 from mys3d.registry.targets import PutTarget, RemoveTarget, ResealTarget
 from mys3d.registry.trash import PurgeObjects, SetTrash
@@ -187,6 +188,8 @@ Command = (
     | PurgeBucket
     | UndoObject
     | UndoBucket
+    | SetSnapshotSchedule
+    | TakeScheduledSnapshot
     | CreateSnapshot
     | DeleteSnapshot
     | DeleteBucketWithSnapshots
@@ -332,6 +335,7 @@ __all__ = [
     "SetReplication",
     "SetRights",
     "SetSingleWriter",
+    "SetSnapshotSchedule",
     "SetTrash",
     "SetVersioning",
     "SignOut",
@@ -340,6 +344,7 @@ __all__ = [
     "SweepSnapshots",
     "TagBucket",
     "TagVersion",
+    "TakeScheduledSnapshot",
     "UndoBucket",
     "UndoObject",
     "UpdateMember",

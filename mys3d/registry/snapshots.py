@@ -5,6 +5,7 @@ a sweep goes through the bucket's saved rows in bounded steps, and each step lea
 """
 
 from bisect import bisect
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Final
@@ -16,11 +17,13 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import BucketId, BucketName, ObjectKey
 from mys3d.model.objects import Version
+from mys3d.model.snapshot_schedules import Period, Retention, Schedule, fault_of_manual_name
 from mys3d.model.snapshots import Snapshot, SnapshotId, fault_of_name
 from mys3d.model.usage import Held
 from mys3d.registry import bodies, buckets, counters, faults, keys, references, snapshot_rows, versions
 from mys3d.registry.buckets import DeleteBucket
 from mys3d.registry.codec import FORMAT, decoder, encode
+from mys3d.registry.documents import Document
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
 
@@ -34,6 +37,7 @@ class Sweep(msgspec.Struct, frozen=True, array_like=True):
     waiting_count: int = 0  # deleted since it began: they need another pass
 
 
+SCHEDULE: Final = Document("snapshot-schedule", Schedule)
 _snapshot: Final = decoder(Snapshot).decode
 _sweep: Final = decoder(Sweep).decode
 _ROWS_OF_RELEASE: Final = 8  # that are touched to release a saved version, beside those of its blobs
@@ -48,6 +52,21 @@ def of_bucket(reader: Reader, bucket: BucketId) -> list[Snapshot]:
     """Oldest first; at most `limits.snapshots_max`."""
     rows = reader.scan(*keys.stretch(keys.snapshot(bucket, "")))
     return sorted((_snapshot(row) for _, row in rows), key=lambda snapshot: snapshot.id)
+
+
+def room(snapshots: Sequence[Snapshot], retention: Retention) -> int:
+    """How many more snapshots can be taken by hand, so that the bucket's schedule can always take its own."""
+    counts = Counter(snapshot.schedule for snapshot in snapshots)
+    lacking = sum(max(0, retention.of(period) - counts[period]) for period in Period)
+    reserved = lacking + limits.scheduled_snapshots_spare if retention.total else 0
+    return limits.snapshots_max - len(snapshots) - reserved
+
+
+def unschedule(tx: Transaction, bucket: BucketId, period: Period) -> None:
+    """Keep the snapshots of a period until someone deletes them."""
+    for snapshot in of_bucket(tx, bucket):
+        if snapshot.schedule == period:
+            tx.put(keys.snapshot(bucket, snapshot.name), encode(replace(snapshot, schedule="")))
 
 
 def sweep_of(reader: Reader, bucket: BucketId) -> Sweep | None:
@@ -77,9 +96,8 @@ class CreateSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
     schedule: str = ""  # as in `Snapshot`
 
     def fault(self) -> str:
-        return (
-            faults.number(self.bucket) or fault_of_name(self.name) or (self.schedule and fault_of_name(self.schedule))
-        )
+        of_schedule = fault_of_name(self.schedule) if self.schedule else fault_of_manual_name(self.name)
+        return faults.number(self.bucket) or fault_of_name(self.name) or of_schedule
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         bucket = buckets.bucket_by_id(tx, self.bucket)
@@ -87,8 +105,12 @@ class CreateSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
             return Rejected(Reason.NO_SUCH_BUCKET)
         if find(tx, bucket.id, self.name) is not None:
             return Rejected(Reason.NAME_TAKEN, f"{bucket.name} already has a snapshot named {self.name}")
-        if len(of_bucket(tx, bucket.id)) >= limits.snapshots_max:
+        existing, schedule = of_bucket(tx, bucket.id), SCHEDULE.of(tx, bucket.id)
+        if len(existing) >= limits.snapshots_max:
             return Rejected(Reason.TOO_MANY, f"{bucket.name} has {limits.snapshots_max} snapshots: delete one first")
+        if schedule is not None and not self.schedule and room(existing, schedule.retention) <= 0:
+            reserved = f"the schedule of {bucket.name} needs the rest of its {limits.snapshots_max} snapshots"
+            return Rejected(Reason.TOO_MANY, f"{reserved}: delete one that was taken by hand, or lower the schedule")
         sweep = sweep_of(tx, bucket.id)
         if sweep is not None and sweep.deleted_count + sweep.waiting_count >= limits.snapshots_max:
             return Rejected(Reason.TOO_MANY, f"deleted snapshots of {bucket.name} are still being removed: try later")
@@ -116,7 +138,7 @@ class DeleteSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="rmsnap")
         snapshot = find(tx, self.bucket, self.name)
         if snapshot is None or snapshot.id != self.snapshot:
             return Rejected(Reason.NO_SUCH_SNAPSHOT, self.name)
-        _delete(tx, self.bucket, [snapshot])
+        delete(tx, self.bucket, [snapshot])
         return Applied(at.index)
 
 
@@ -131,11 +153,11 @@ class DeleteBucketWithSnapshots(msgspec.Struct, frozen=True, array_like=True, ta
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         if snapshots := of_bucket(tx, self.bucket):
-            _delete(tx, self.bucket, snapshots)
+            delete(tx, self.bucket, snapshots)
         return DeleteBucket(self.bucket, self.name).apply(tx, at)
 
 
-def _delete(tx: Transaction, bucket_id: BucketId, snapshots: Sequence[Snapshot]) -> None:
+def delete(tx: Transaction, bucket_id: BucketId, snapshots: Sequence[Snapshot]) -> None:
     for snapshot in snapshots:
         tx.delete(keys.snapshot(bucket_id, snapshot.name))
     bucket, left = buckets.bucket_by_id(tx, bucket_id), of_bucket(tx, bucket_id)

@@ -288,3 +288,15 @@ async def test_a_bucket_policy_may_name_a_user_of_the_cluster_or_the_document(no
     policy = POLICY.of(view, bucket.id)
     assert policy is not None
     assert "arn:aws:iam:::user/ann" in policy.text
+
+
+async def test_a_declared_schedule_of_snapshots_is_set_once_and_compared_later(node: Node) -> None:
+    def document(counts: object) -> Any:
+        return {"buckets": {"new": {"snapshots": counts}}}
+
+    for wrong in ({"monthly": 1}, {"daily": True}, {"daily": -1}, {"daily": 241}, 7):
+        assert (await apply(node, document(wrong)))["faults"][0]["path"] == ("buckets", "new", "snapshots")
+    await apply(node, document({"hourly": 24, "weekly": 4}))
+    assert (await apply(node, document({"daily": 1})))["differences"] == [
+        {"thing": "new", "field": "snapshots", "here": "24 hourly, 4 weekly", "declared": "1 daily"}
+    ]

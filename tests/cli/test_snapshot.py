@@ -16,8 +16,9 @@ INFO = {
     "objects_count": 2,
     "bytes_count": None,
     "schedule": "",
+    "read_as": "photos--first-s3alias",
 }
-OWN = {"bucket": "photos", "snapshots": [INFO], "snapshot_count": 1, "snapshot_bytes": 3}
+OWN = {"bucket": "photos", "snapshots": [INFO], "snapshot_count": 1, "snapshot_bytes": 3, "schedule": {"hourly": 3}}
 PAGE = {"buckets": [OWN], "after": ""}
 
 
@@ -35,3 +36,15 @@ def test_only_the_snapshot_that_was_confirmed_is_deleted(mys3d: Any, answering: 
     assert mys3d("snapshot", "delete", "photos", "first").exit_code == Exit.REFUSED
     assert mys3d("snapshot", "delete", "photos", "first", "--yes").exit_code == Exit.OK
     assert sent[-1] == ("/snapshot-delete", {"bucket": "photos", "name": "first", "id": 7})
+
+
+def test_a_schedule_is_lowered_after_a_question_and_turned_off_without_one(mys3d: Any, answering: Any) -> None:
+    own = OWN | {"snapshots": [INFO | {"name": name, "schedule": "hourly"} for name in "abc"]}
+    page = {"buckets": [own], "after": ""}
+    sent = answering(page, page, page, page, OWN | {"schedule": {"hourly": 0, "daily": 0, "weekly": 0}})
+    assert mys3d("snapshot", "schedule", "photos").stdout == "photos: the schedule keeps 3 hourly\n"
+    assert mys3d("snapshot", "schedule", "photos", "--daily", "240").exit_code == Exit.USAGE
+    refused = mys3d("snapshot", "schedule", "photos", "--hourly", "1")
+    assert (refused.exit_code, refused.stderr.splitlines()[0]) == (Exit.REFUSED, "beyond the new counts: a, b")
+    assert "kept until you delete them: 3 snapshots" in mys3d("snapshot", "schedule", "photos", "--off").stderr
+    assert sent[-1] == ("/snapshot-schedule", {"bucket": "photos", "hourly": 0, "daily": 0, "weekly": 0})

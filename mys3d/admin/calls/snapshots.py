@@ -1,12 +1,15 @@
 """Calls about the snapshots of buckets.        Floor: admin (pure)."""
 
-from typing import Annotated
+from typing import Annotated, Final
 
 from msgspec import Meta
 
+from mys3d import limits
 from mys3d.admin.calls.table import Bucket, Request, Right, call
 
 SnapshotName = Annotated[str, Meta(min_length=1, description="The name of the snapshot.")]
+_Kept = Annotated[int, Meta(ge=0, le=limits.scheduled_snapshots_max)]
+_KEPT: Final = Meta(description="How many to keep. 0: take no more, and keep those that exist. Without it: as before.")
 
 
 @call("snapshot-create", "snapshots.create_snapshot", Right.CHANGE)
@@ -19,7 +22,7 @@ class CreateSnapshot(Request, frozen=True):
 
 @call("snapshot-list", "snapshots.list_snapshots", Right.READ)
 class ListSnapshots(Request, frozen=True):
-    """List the snapshots of a bucket, oldest first, or those of all buckets, a part with each call."""
+    """List the snapshots and the schedule of a bucket, or those of all buckets, a part with each call."""
 
     bucket: Annotated[str, Meta(description="Only those of this bucket.")] = ""
     after: Annotated[str, Meta(description="Continue: `after` of the last answer.")] = ""
@@ -32,3 +35,13 @@ class DeleteSnapshot(Request, frozen=True):
     bucket: Bucket
     name: SnapshotName
     id: Annotated[int, Meta(ge=0, le=2**62, description="Only if it has this id in snapshot-list. 0: any.")] = 0
+
+
+@call("snapshot-schedule", "snapshots.schedule_snapshots", Right.CHANGE)
+class ScheduleSnapshots(Request, frozen=True):
+    """Set how many hourly, daily and weekly snapshots a bucket keeps. A lower count deletes the oldest at once."""
+
+    bucket: Bucket
+    hourly: Annotated[_Kept | None, _KEPT] = None
+    daily: Annotated[_Kept | None, _KEPT] = None
+    weekly: Annotated[_Kept | None, _KEPT] = None

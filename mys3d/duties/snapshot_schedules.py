@@ -1,0 +1,91 @@
+"""Takes the snapshots that the schedules of buckets ask for.        Floor: duties. Called by: node, watchlist.
+
+Law: the registry decides again whether a snapshot is due, so a new leader takes no second one. Rows are read once an
+hour and after a change, and not at all while no bucket has a schedule.
+"""
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+from typing import Final
+
+from mys3d import limits
+from mys3d.duties.duty import NEVER, Duty
+from mys3d.model.names import BucketId, Instant
+from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.model.snapshot_schedules import HOUR_MS, Schedule
+from mys3d.ports import AppliedEntry, Ports
+from mys3d.registry import buckets
+from mys3d.registry.commands import SetSnapshotSchedule, TakeScheduledSnapshot, UndoBucket
+from mys3d.registry.snapshots import SCHEDULE
+from mys3d.registry.transaction import Reader
+
+SCHEDULE_FAILS: Final = Template(
+    "snapshot-schedule-fails",
+    Kind.SNAPSHOT_FAILS,
+    Severity.WARNING,
+    "The schedule of {subject} cannot take its snapshot: {reason}",
+    "The bucket has no recent snapshot. Its older ones are kept.",
+    "It is retried every minute. Wait if deleted snapshots are still being removed. Otherwise delete a snapshot of "
+    "this bucket.",
+)
+_CHANGES: Final = frozenset((SetSnapshotSchedule, UndoBucket))  # after which a bucket may have a new schedule
+
+
+class SnapshotSchedules:
+    """Knows for which hour all snapshots have been taken."""
+
+    def __init__(self, ports: Ports) -> None:
+        self._ports: Final = ports
+        self._is_changed = True
+        self._has_schedules = False  # at the last look
+        self._finished_hour: int | None = None
+        self.duty: Final = Duty(ports, "snapshot-schedules", self.take_due, self._rest_seconds, leader_only=True)
+        ports.registry.subscribe(self._on_applied)
+        ports.registry.on_replaced(self._note_change)
+
+    async def take_due(self) -> None:
+        """Raises Rejected, Unavailable, OutcomeUnknown."""
+        registry, hour = self._ports.registry, self._ports.clock.now() // HOUR_MS
+        if hour == self._finished_hour and not self._is_changed:
+            return
+        self._is_changed, self._has_schedules, self._finished_hour = False, True, None
+        after: BucketId | None = BucketId(0)
+        has_schedules = has_failed = False
+        while after is not None:
+            schedules, after = await registry.scan(partial(_schedules, after=after))
+            for bucket, schedule in schedules.items():
+                has_schedules = True
+                has_failed |= not await self._take(bucket, schedule)
+        self._has_schedules, self._finished_hour = has_schedules, None if has_failed else hour
+
+    async def _take(self, bucket: BucketId, schedule: Schedule) -> bool:
+        """False: a snapshot is still due."""
+        registry, now = self._ports.registry, self._ports.clock.now()
+        for period in schedule.due(now):
+            await registry.propose(TakeScheduledSnapshot(bucket, period, now, schedule.taken.get(period)))
+        return not (SCHEDULE.of(registry.view(), bucket) or Schedule()).due(now)
+
+    def _rest_seconds(self) -> float:
+        if not (self._is_changed or self._has_schedules):
+            return NEVER
+        return min(limits.snapshot_schedule_tick_seconds, (HOUR_MS - self._ports.clock.now() % HOUR_MS) / 1000)
+
+    def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
+        if any(type(entry.command) in _CHANGES for entry in entries):
+            self._note_change()
+
+    def _note_change(self) -> None:
+        self._is_changed = True
+        self.duty.wake()
+
+
+def _schedules(reader: Reader, after: BucketId) -> tuple[dict[BucketId, Schedule], BucketId | None]:
+    """Some schedules, and after which bucket the others are; None: there are no others."""
+    ids, last = SCHEDULE.buckets(reader, after, limits.buckets_listed_max)
+    return {bucket: schedule for bucket in ids if (schedule := SCHEDULE.of(reader, bucket)) is not None}, last
+
+
+def schedule_warnings(reader: Reader, bucket: BucketId, _: Instant) -> Iterator[Problem]:
+    schedule, name = SCHEDULE.of(reader, bucket), buckets.bucket_name(reader, bucket)
+    if schedule is not None and schedule.trouble and name is not None:
+        yield SCHEDULE_FAILS.problem(name, schedule.failing_since, reason=schedule.trouble)

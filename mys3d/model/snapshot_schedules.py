@@ -1,0 +1,90 @@
+"""Schedules of snapshots: their periods, and the names that they give.        Floor: model (pure).
+
+Called by: registry, duties, admin, cli. Law: hours, days and weeks are those of UTC, and weeks begin on Monday. Each
+has one name, which only a schedule can give.
+"""
+
+import enum
+import re
+from datetime import UTC, datetime, timedelta
+from typing import Final
+
+import msgspec
+
+from mys3d import limits
+
+HOUR_MS: Final = limits.day_ms // 24
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_LAST_HOUR: Final = (datetime(9999, 1, 1, tzinfo=UTC) - _EPOCH) // timedelta(hours=1)
+_FIRST_MONDAY: Final = -3 * 24  # the hour at which the week of 1970-01-01 began
+_RESERVED: Final = re.compile(r"(hourly-\d{4}-\d\d|(daily|weekly)-\d{4})-\d\d-\d\d")
+
+
+class Period(enum.StrEnum):
+    HOURLY = "hourly"
+    DAILY = "daily"
+    WEEKLY = "weekly"
+
+    @property
+    def hours(self) -> int:
+        return {Period.HOURLY: 1, Period.DAILY: 24, Period.WEEKLY: 7 * 24}[self]
+
+    def start(self, time: int) -> int:
+        """The hour since 1970 at which the period of this time began."""
+        hour = min(time // HOUR_MS, _LAST_HOUR)
+        return hour - (hour - _FIRST_MONDAY) % self.hours
+
+    def snapshot_name(self, time: int) -> str:
+        start = _EPOCH + timedelta(hours=self.start(time))
+        return f"{self}-{start:%Y-%m-%d-%H}" if self is Period.HOURLY else f"{self}-{start:%Y-%m-%d}"
+
+
+class Retention(msgspec.Struct, frozen=True):
+    """How many snapshots of each period a schedule keeps. 0: it takes none."""
+
+    hourly: int = 0
+    daily: int = 0
+    weekly: int = 0
+
+    def __str__(self) -> str:
+        return ", ".join(f"{self.of(period)} {period}" for period in Period if self.of(period)) or "none"
+
+    @property
+    def total(self) -> int:
+        return self.hourly + self.daily + self.weekly
+
+    def of(self, period: Period) -> int:
+        count: int = getattr(self, period)
+        return count
+
+    def fault(self) -> str:
+        if min(self.hourly, self.daily, self.weekly) >= 0 and self.total <= limits.scheduled_snapshots_max:
+            return ""
+        return f"a schedule keeps 0 to {limits.scheduled_snapshots_max} snapshots in all, found {self}"
+
+
+class Schedule(msgspec.Struct, frozen=True, array_like=True):
+    """The schedule of a bucket, and its state."""
+
+    retention: Retention = Retention()
+    taken: dict[Period, int] = {}  # the start of the period in which each took its last snapshot
+    trouble: str = ""  # why the last snapshot was refused; empty: it was taken
+    failing_since: int = 0
+
+    def due(self, time: int) -> list[Period]:
+        """The periods that lack their snapshot at this time.
+
+        The period just before the last one is not due, because the clock of a new leader may be seconds behind. An
+        earlier one is: the clocks had jumped ahead and were corrected, and the schedule must not wait for that date.
+        """
+        return [
+            period
+            for period in Period
+            if self.retention.of(period)
+            and self.taken.get(period) not in (period.start(time), period.start(time) + period.hours)
+        ]
+
+
+def fault_of_manual_name(name: str) -> str:
+    """Why only a schedule can give this name; empty: anyone can."""
+    return f"names such as {name} are reserved for schedules" if _RESERVED.fullmatch(name) else ""
