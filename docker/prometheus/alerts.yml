@@ -115,7 +115,7 @@ groups:
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
           description: >-
-            Add a disk or join a node, or delete objects and run `mys3d reclaim`.
+            Add a disk or join a node, or delete objects and their snapshots, and run `mys3d reclaim`.
 
       - alert: Mys3dDiskTakesNothing
         expr: (mys3d_disk_writable == 0 and mys3d_disk_offline == 0) unless mys3d_disk_leaving == 1

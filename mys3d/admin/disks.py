@@ -30,7 +30,7 @@ DISK_FULL: Final = Template(
     _DEGRADED,
     "{subject} is full: the remaining {free} are kept in reserve.",
     _FULL_RISK,
-    f"Delete objects and run `mys3d reclaim`, or {_ADD_NODE}",
+    f"Delete objects and their snapshots and run `mys3d reclaim`, or {_ADD_NODE}",
 )
 AT_CAPACITY: Final = Template(
     "at-capacity",
@@ -38,14 +38,18 @@ AT_CAPACITY: Final = Template(
     _DEGRADED,
     "{subject} holds as much as its configured capacity allows.",
     _FULL_RISK,
-    f"Raise node.capacity, delete objects and run `mys3d reclaim`, or {_ADD_NODE}",
+    f"Raise node.capacity, delete objects and their snapshots and run `mys3d reclaim`, or {_ADD_NODE}",
 )
 # With fewer than three nodes, one more takes nothing off the others.
 DISK_FULL_OF_FEW: Final = replace(
-    DISK_FULL, name="disk-full-of-few", remedy="Delete objects and run `mys3d reclaim`, or give it more space."
+    DISK_FULL,
+    name="disk-full-of-few",
+    remedy="Delete objects and their snapshots and run `mys3d reclaim`, or give it more space.",
 )
 AT_CAPACITY_OF_FEW: Final = replace(
-    AT_CAPACITY, name="at-capacity-of-few", remedy="Raise node.capacity, or delete objects and run `mys3d reclaim`."
+    AT_CAPACITY,
+    name="at-capacity-of-few",
+    remedy="Raise node.capacity, or delete objects and their snapshots and run `mys3d reclaim`.",
 )
 _REPLACE: Final = (
     "If the disk is only unmounted, mount it and restart {node}. If it has failed, mount a new one in its place and "

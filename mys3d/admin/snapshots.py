@@ -10,8 +10,7 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.contents import bucket_of
-from mys3d.auth import authors
-from mys3d.auth.needs import Need
+from mys3d.auth import authors, needs
 from mys3d.errors import Reason, Rejected
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
@@ -19,7 +18,6 @@ from mys3d.model.snapshot_schedules import Retention, Schedule, fault_of_manual_
 from mys3d.model.snapshots import Snapshot, bucket_name_of, fault_of_name
 from mys3d.model.units import span
 from mys3d.model.usage import Held
-from mys3d.policy.decide import CLUSTER, Resource
 from mys3d.ports import Ports
 from mys3d.registry import counters, queries, snapshots
 from mys3d.registry.commands import CreateSnapshot, DeleteSnapshot, SetSnapshotSchedule
@@ -112,7 +110,7 @@ async def schedule_snapshots(
     except Rejected as refusal:
         if refusal.reason is not Reason.HAS_SNAPSHOTS:
             raise
-        await authors.check(ports, caller, [Need(calls.right_to(calls.DeleteSnapshot), Resource(arn=CLUSTER))])
+        await authors.check(ports, caller, [needs.to_delete_snapshots(bucket)])
         await ports.registry.propose(SetSnapshotSchedule(bucket.id, *counts, may_lower=True))
     return await ports.registry.scan(partial(_of_bucket, bucket=bucket))
 

@@ -22,7 +22,7 @@ from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus
 class Space(msgspec.Struct, frozen=True):
     """Of the nodes that answered."""
 
-    stored_bytes: int | None = None  # of versions, uploads and the trash, without copies; None: not counted yet
+    stored_bytes: int | None = None  # of versions, uploads, trash and snapshots, without copies; None: not counted yet
     usable_bytes: int = 0  # of further objects
     reclaimable_bytes: int = 0  # that deleted objects still take on all disks together
 

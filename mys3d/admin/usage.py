@@ -41,6 +41,8 @@ class Used(msgspec.Struct, frozen=True):
     trash_days: int = 0  # of a bucket
     saved_bytes: int = 0  # by which compression has made the versions in `bytes_count` smaller
     compression: bool = False  # of a bucket: it is turned on
+    snapshot_count: int = 0  # versions that only snapshots still hold; in the totals
+    snapshot_bytes: int = 0
 
 
 def _used(name: str, held: Held, quota: Quota | None, *, is_counted: bool) -> Used:

@@ -31,7 +31,7 @@ def usage(users: bool, user: str, data: str | None, as_json: bool, bucket: str) 
     """Show exactly what buckets or users hold, and their quotas.
 
     SIZE is that of all versions, and SAVED the part of it that compression saves.
-    A quota counts unfinished uploads and the trash as well.
+    SNAPSHOTS is what only they still hold. A quota counts that, unfinished uploads and the trash as well.
     """
     directory, of_users = data_directory(data), users or bool(user)
     if bucket and of_users:
@@ -48,6 +48,9 @@ def usage(users: bool, user: str, data: str | None, as_json: bool, bucket: str) 
     if any(each.get("compression") or each.get("saved_bytes") for each in found):
         for row, saved in zip(rows, ["SAVED", *map(_saved, found)], strict=True):
             row.insert(head.index("SIZE") + 1, saved)
+    if any(each.get("snapshot_count") for each in found):  # a node of an earlier release does not report it
+        for row, held in zip(rows, ["SNAPSHOTS", *(_held(each, "snapshot") for each in found)], strict=True):
+            row.insert(-1, held)
     print_table(rows)
     if not all(each["is_counted"] for each in found):
         echo("buckets of an earlier release are still being counted: some figures are too low", err=True)
@@ -64,12 +67,13 @@ def print_table(rows: Sequence[Sequence[str]]) -> None:
 
 
 def _cells(used: dict[str, Any]) -> list[str]:
-    others = [
-        f"{used[f'{kind}_count']} ({size(used[f'{kind}_bytes'])})" if used[f"{kind}_count"] else "-"
-        for kind in ("uploads", "trash")
-    ]
+    others = [_held(used, kind) for kind in ("uploads", "trash")]
     counts = (used["objects_count"], used["versions_count"] - used["objects_count"])
     return [used["name"], *map(str, counts), size(used["bytes_count"]), *others, _limits(used) or "-"]
+
+
+def _held(used: dict[str, Any], kind: str) -> str:
+    return f"{used[f'{kind}_count']} ({size(used[f'{kind}_bytes'])})" if used.get(f"{kind}_count") else "-"
 
 
 def _saved(used: dict[str, Any]) -> str:

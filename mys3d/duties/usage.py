@@ -18,8 +18,10 @@ from mys3d.registry import usage
 from mys3d.registry.transaction import Reader
 from mys3d.registry.usage import Census
 
-OBJECTS: Final = Gauge("mys3d_usage_objects", "In all buckets: current, noncurrent, uploads, trash.", "kind")
-BYTES: Final = Gauge("mys3d_usage_bytes", "In all buckets, without copies: versions, uploads, trash.", "kind")
+OBJECTS: Final = Gauge("mys3d_usage_objects", "In all buckets: current, noncurrent, uploads, trash, snapshots.", "kind")
+BYTES: Final = Gauge(
+    "mys3d_usage_bytes", "In all buckets, without copies: versions, uploads, trash, snapshots.", "kind"
+)
 SAVED: Final = Gauge("mys3d_compression_saved_bytes", "By which compression has made all versions smaller.", "kind")
 FULLEST: Final = Gauge("mys3d_quota_used_ratio", "How much of its quota the fullest bucket or user uses.", "of")
 
@@ -73,9 +75,11 @@ def _values(reader: Reader) -> list[tuple[Gauge, str, float]]:
         (OBJECTS, "noncurrent", total.versions_count - total.objects_count),
         (OBJECTS, "uploads", total.uploads_count),
         (OBJECTS, "trash", total.trash_count),
+        (OBJECTS, "snapshots", total.snapshot_count),
         (BYTES, "versions", total.bytes_count),
         (BYTES, "uploads", total.uploads_bytes),
         (BYTES, "trash", total.trash_bytes),
+        (BYTES, "snapshots", total.snapshot_bytes),
         (SAVED, "versions", total.saved_bytes),
         (FULLEST, "bucket", max(of_buckets, default=0)),
         (FULLEST, "user", max(of_users, default=0)),

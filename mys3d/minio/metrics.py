@@ -83,6 +83,7 @@ TEXTS: Final = {
     "minio_usage_last_activity_nano_seconds": "Time since objects were last counted: each write counts.",
     "mys3d_bucket_compression_saved_bytes": "By which compression has made the versions of a bucket smaller.",
     "mys3d_bucket_quota_used_ratio": "How much of the nearer limit of its quota a bucket uses.",
+    "mys3d_bucket_snapshot_bytes": "Bytes that only the snapshots of a bucket still hold.",
     "mys3d_bucket_trash_bytes": "Bytes in the trash of a bucket.",
     "mys3d_user_quota_used_ratio": "How much of the nearer limit of its quota a user uses.",
     "mys3d_user_usage_bytes": "Bytes in the buckets of a user, as its quota counts them.",
@@ -152,6 +153,7 @@ async def buckets(parts: Parts) -> Page:
     for name, bucket in nlargest(most, counted.buckets.items(), key=lambda each: each[1].held.total_bytes):
         _add_usage(page, "minio_bucket", bucket.held, bucket=name)
         page.add("mys3d_bucket_trash_bytes", bucket.held.trash_bytes, bucket=name)
+        page.add("mys3d_bucket_snapshot_bytes", bucket.held.snapshot_bytes, bucket=name)
         if bucket.held.saved_bytes:
             page.add("mys3d_bucket_compression_saved_bytes", bucket.held.saved_bytes, bucket=name)
         if bucket.quota is not None:

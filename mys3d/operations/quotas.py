@@ -25,7 +25,11 @@ async def check_object(ports: ObjectPorts, bucket: BucketId, key: ObjectKey, len
     def freed(reader: Reader) -> int | None:
         is_kept = buckets.trash_days(reader, bucket) or buckets.versioning(reader, bucket) is Versioning.ENABLED
         found = None if is_kept else queries.version(reader, bucket, key, NULL_VERSION)
-        return None if found is None or found.is_marker else found.length
+        if found is None or found.is_marker:
+            return None
+        # With suspended versioning, a snapshot may not hold an older null version: the registry decides.
+        is_current = buckets.versioning(reader, bucket) is Versioning.NEVER
+        return None if is_current and found.id < buckets.snapshot_ids(reader, bucket)[0] else found.length
 
     await _check(ports, bucket, length, freed)
 

@@ -30,7 +30,14 @@ READ_SNAPSHOT: Final = "mys3d:ReadSnapshot"
 DELETE_SNAPSHOT: Final = "mys3d:DeleteSnapshot"
 # The permissions of the cluster that can be granted for single buckets.
 PER_BUCKET: Final = frozenset(
-    (READ_SNAPSHOT, DELETE_SNAPSHOT, "mys3d:CreateSnapshot", "mys3d:ListSnapshots", "mys3d:RestoreSnapshot")
+    (
+        READ_SNAPSHOT,
+        DELETE_SNAPSHOT,
+        "mys3d:CreateSnapshot",
+        "mys3d:ListSnapshots",
+        "mys3d:RestoreSnapshot",
+        "mys3d:ScheduleSnapshots",
+    )
 )
 
 

@@ -47,3 +47,10 @@ def test_compression_is_turned_on_and_shown(mys3d: Any, answering: Any) -> None:
     assert mys3d("bucket", "compression", "photos").stdout == "photos: compression is off; 2.0 KB of 3.0 KB saved\n"
     assert [body for _, body in sent] == [{"bucket": "photos", "enabled": True}, {"bucket": "photos"}]
     assert "expected the name of a bucket" in mys3d("bucket", "compression", "").stderr
+
+
+def test_usage_has_a_column_for_snapshots_once_they_hold_something(mys3d: Any, answering: Any) -> None:
+    answering([USED | {"snapshot_count": 2, "snapshot_bytes": 9}])
+    head, row = mys3d("usage", "photos").stdout.splitlines()
+    assert head.endswith("TRASH       SNAPSHOTS  QUOTA")
+    assert row.endswith("1 (2.0 KB)  2 (9 B)    4 of 3 objects")

@@ -4,8 +4,9 @@ from typing import Any
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.snapshots import create_snapshot
 from mys3d.admin.trash import set_trash, undo_object
-from mys3d.admin.usage import set_quota
+from mys3d.admin.usage import of_buckets, set_quota
 
 LARGE = bytes(limits.quota_early_bytes_min)
 
@@ -43,3 +44,15 @@ async def test_a_public_object_comes_back_private_once_that_is_blocked(bucket: A
     await bucket("PUT", "/photos?publicAccessBlock", block)
     await undo_object(bucket.services.ports, calls.UndoObject("photos", "k"))
     assert b"AllUsers" not in (await bucket("GET", "/photos/k?acl")).body
+
+
+async def test_an_object_that_a_snapshot_holds_makes_no_room_for_its_replacement(bucket: Any) -> None:
+    ports = bucket.services.ports
+    await set_quota(ports, calls.SetQuota("photos", bytes_max=len(LARGE)))
+    await bucket("PUT", "/photos/k", LARGE)
+    await create_snapshot(ports, calls.CreateSnapshot("photos", "full"))
+    refused = await bucket.send(bucket.signed("PUT", "/photos/k", LARGE), AssertionError("the body was read"))
+    assert refused.code == "QuotaExceeded"
+    assert (await bucket("DELETE", "/photos/k")).status == 204
+    (used,) = await of_buckets(ports, calls.BucketUsage("photos"))
+    assert (used.bytes_count, used.snapshot_bytes, used.total_bytes) == (0, len(LARGE), len(LARGE))

@@ -15,6 +15,6 @@ async def test_lowering_a_schedule_needs_the_permission_to_delete_snapshots(visi
     for count in (2, 3):
         await limited.ask(calls.ScheduleSnapshots("pictures", hourly=count))
     for count in (0, 2):
-        with pytest.raises(S3Error, match="lacks the permission mys3d:DeleteSnapshot"):
+        with pytest.raises(S3Error, match=r"lacks the permission mys3d:DeleteSnapshot for .*bucket/pictures"):
             await limited.ask(calls.ScheduleSnapshots("pictures", hourly=count, daily=9))
     assert (await visitor.ask(calls.ScheduleSnapshots("pictures", hourly=1))).schedule == Retention(hourly=1)
