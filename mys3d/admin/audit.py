@@ -9,14 +9,13 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 import msgspec
-import trio
 
 from mys3d.admin import calls
 from mys3d.auth import needs
 from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import acting_as, principal_of
 from mys3d.auth.needs import Need
-from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected
 from mys3d.model.access import account_number, scoped
 from mys3d.model.audit import Answer, Question, Removed
 from mys3d.model.members import Member
@@ -27,6 +26,7 @@ from mys3d.policy.facts import Context, Principal
 from mys3d.policy.of_buckets import SPELLED
 from mys3d.policy.reasons import Reasons, explain
 from mys3d.ports import Ports
+from mys3d.ports.asking import ask_all
 from mys3d.registry import members, queries
 from mys3d.registry.rights import of_role
 from mys3d.registry.snapshot_buckets import real_bucket, snapshot_at
@@ -106,23 +106,16 @@ def _checked(name: str, answer: Answer | str) -> Checked:
 
 async def _ask_all(ports: Ports, question: Question) -> dict[str, Answer | str]:
     """The answer of each member by its name, or why there is none."""
-    found: dict[str, Answer | str] = {}
 
-    async def ask(member: Member) -> None:
-        try:
-            if member.id == ports.node:
-                found[member.name] = await ports.audit.find(question)
-            elif member.level < members.AUDIT:
-                found[member.name] = "its software has no audit log: upgrade it"
-            else:
-                found[member.name] = await ports.peers.audit(member.id, question)
-        except Unavailable as error:
-            found[member.name] = str(error)
+    async def ask(member: Member) -> Answer | str:
+        if member.id == ports.node:
+            return await ports.audit.find(question)
+        if member.level < members.AUDIT:
+            return "its software has no audit log: upgrade it"
+        return await ports.peers.audit(member.id, question)
 
-    async with trio.open_nursery() as nursery:
-        for member in queries.members(ports.registry.view()):
-            nursery.start_soon(ask, member)
-    return dict(sorted(found.items()))
+    answers, errors = await ask_all(queries.members(ports.registry.view()), ask)
+    return dict(sorted((member.name, answer) for member, answer in (answers | errors).items()))
 
 
 async def simulate(ports: Ports, request: calls.Simulate) -> Reasons:

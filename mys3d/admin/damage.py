@@ -6,7 +6,7 @@ shown. A node that cannot be reached is reported by name and does not delay the 
 """
 
 import hashlib
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 
 import msgspec
 import trio
@@ -27,6 +27,7 @@ from mys3d.model.names import NULL_VERSION, BucketId, BucketName, Instant, NodeI
 from mys3d.model.scrub import ScrubReport
 from mys3d.objects.bulk_delete import delete_one
 from mys3d.ports import Ports
+from mys3d.ports.asking import ask_all
 from mys3d.registry import invariants, queries, trash
 from mys3d.registry.cluster import not_returned
 from mys3d.registry.commands import GiveUpVersion, Precondition, PurgeObjects, Wanted
@@ -220,19 +221,10 @@ async def scrub_nodes(ports: Ports, scrub: Scrub, request: calls.Scrub) -> list[
     members = [m for m in queries.members(ports.registry.view()) if request.node in (None, m.name, m.id)]
     if not members:
         raise Unavailable(f"no node of this cluster is called {request.node}")
-    answers: list[ScrubAnswer] = []
 
-    async def ask(member: Member) -> None:
-        try:
-            if member.id == ports.node:
-                report = await scrub.act(request.action)
-            else:
-                report = await ports.peers.scrub(member.id, request.action)
-            answers.append(ScrubAnswer(member.name, report))
-        except Unavailable as error:
-            answers.append(ScrubAnswer(member.name, None, str(error)))
+    def ask(member: Member) -> Awaitable[ScrubReport]:
+        return scrub.act(request.action) if member.id == ports.node else ports.peers.scrub(member.id, request.action)
 
-    async with trio.open_nursery() as nursery:
-        for member in members:
-            nursery.start_soon(ask, member)
+    reports, errors = await ask_all(members, ask)
+    answers = [ScrubAnswer(member.name, reports.get(member), errors.get(member, "")) for member in members]
     return sorted(answers, key=lambda answer: (len(answer.name), answer.name))

@@ -12,7 +12,6 @@ from functools import partial
 from typing import Final, TypeVar
 
 import msgspec
-import trio
 
 from mys3d import limits
 from mys3d.admin import calls
@@ -25,6 +24,7 @@ from mys3d.errors import Unavailable
 from mys3d.model.members import Member
 from mys3d.model.names import UserId
 from mys3d.ports import Ports
+from mys3d.ports.asking import ask_all
 from mys3d.registry import queries
 from mys3d.registry.members import LIVE
 
@@ -181,23 +181,18 @@ async def _parts(
     members = queries.members(ports.registry.view())
     chosen = members if node is None else (member_called(members, node),)
     question = msgspec.json.encode((calls.call_of(request).name, request))
-    parts: dict[str, Part] = {}
-    away: dict[str, str] = {}
 
-    async def ask(member: Member) -> None:
-        try:
-            if member.id == ports.node:
-                parts[member.name] = await own()
-            elif member.level < LIVE:
-                away[member.name] = "its software does not tell this: upgrade it"
-            else:
-                parts[member.name] = msgspec.json.decode(await ports.peers.ask(member.id, question), type=kind)
-        except Unavailable as error:
-            away[member.name] = str(error)
+    async def ask(member: Member) -> Part:
+        if member.id == ports.node:
+            return await own()
+        if member.level < LIVE:
+            raise Unavailable("its software does not tell this: upgrade it")
+        return msgspec.json.decode(await ports.peers.ask(member.id, question), type=kind)
 
-    async with trio.open_nursery() as nursery:
-        for member in chosen:
-            nursery.start_soon(ask, member)
+    parts, away = await ask_all(chosen, ask)
     if not parts:
-        raise Unavailable("; ".join(f"{name}: {why}" for name, why in away.items()) or "this node has no cluster yet")
-    return dict(sorted(parts.items())), tuple(sorted(away))
+        reasons = "; ".join(f"{member.name}: {why}" for member, why in away.items())
+        raise Unavailable(reasons or "this node has no cluster yet")
+    return dict(sorted((member.name, part) for member, part in parts.items())), tuple(
+        sorted(each.name for each in away)
+    )

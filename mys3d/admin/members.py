@@ -23,7 +23,6 @@ from mys3d.admin.troubles import Trouble
 from mys3d.auth.admission import (
     how_to_give_up,
     how_to_replace,
-    is_up,
     member_called,
     reachers_of,
     refuse_if_running,
@@ -41,6 +40,7 @@ from mys3d.model.members import Intent, Layout, Member, MemberState, SingleCopie
 from mys3d.model.names import NodeId
 from mys3d.placement import replicas_count, write_quorum
 from mys3d.ports import Ports
+from mys3d.ports.asking import is_within_reach
 from mys3d.registry import queries
 from mys3d.registry.commands import UpdateMember
 
@@ -88,7 +88,7 @@ class Presence:
     def now(cls, ports: Ports) -> "Presence":
         view = ports.registry.view()
         members = queries.members(view)
-        connected = frozenset(member.id for member in members if is_up(ports, member))
+        connected = frozenset(member.id for member in members if is_within_reach(ports, member.id))
         return cls(
             members, connected, _holding(queries.voters(view), queries.layout(view)), queries.single_copies(view)
         )

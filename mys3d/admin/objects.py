@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from functools import partial
 
 import msgspec
-import trio
 
 from mys3d import limits
 from mys3d.admin import calls
@@ -17,7 +16,7 @@ from mys3d.duties.repair import MissingCopies
 from mys3d.duties.service import examined
 from mys3d.engine.get import cut_body
 from mys3d.engine.scheme import present_scheme
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody
 from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import partition_of
@@ -25,6 +24,7 @@ from mys3d.model.members import Member
 from mys3d.model.names import ObjectKey
 from mys3d.model.objects import Version
 from mys3d.ports import Ports
+from mys3d.ports.asking import ask_all
 from mys3d.registry import members, queries
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import version_ids
@@ -122,26 +122,18 @@ async def _examine(
     ports: Ports, missing: MissingCopies, blobs: Sequence[tuple[int, BlobRef]]
 ) -> list[dict[Member, Copy]]:
     """What each member says of each blob, all members at once."""
-    found: list[dict[Member, Copy]] = [{} for _ in blobs]
     asked = [blob for _, blob in blobs]
 
-    async def ask(member: Member) -> None:
-        try:
-            if member.id == ports.node:
-                copies = await examined(ports, missing, asked)
-            elif member.level < members.COPIES:
-                copies = (Copy(CopyState.UNKNOWN),) * len(asked)
-            else:
-                copies = await ports.peers.examine(member.id, asked)
-        except Unavailable:
-            copies = (Copy(CopyState.AWAY),) * len(asked)
-        for of_blob, copy in zip(found, copies, strict=True):
-            of_blob[member] = copy
+    async def ask(member: Member) -> tuple[Copy, ...]:
+        if member.id == ports.node:
+            return await examined(ports, missing, asked)
+        if member.level < members.COPIES:
+            return (Copy(CopyState.UNKNOWN),) * len(asked)
+        return await ports.peers.examine(member.id, asked)
 
-    async with trio.open_nursery() as nursery:
-        for member in queries.members(ports.registry.view()) if asked else ():
-            nursery.start_soon(ask, member)
-    return found
+    answers, errors = await ask_all(queries.members(ports.registry.view()) if asked else (), ask)
+    away = dict.fromkeys(errors, Copy(CopyState.AWAY))
+    return [away | {member: copies[index] for member, copies in answers.items()} for index in range(len(asked))]
 
 
 def _shown(ports: Ports, start: int, blob: BlobRef, copies: dict[Member, Copy]) -> BlobCopies:

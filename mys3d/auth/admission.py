@@ -14,12 +14,12 @@ import msgspec
 import trio
 
 from mys3d import limits
-from mys3d.engine.survey import statuses
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.digest import digest_of
 from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions, Member, MemberState, SingleCopies
 from mys3d.model.names import Instant, NodeId
 from mys3d.ports import JoinAdmission, Ports
+from mys3d.ports.asking import ask_all, is_within_reach
 from mys3d.registry import queries
 from mys3d.registry.commands import CreateToken, JoinMember, UpdateMember
 from mys3d.registry.levels import LEVEL, obstacle
@@ -88,7 +88,7 @@ def member_called(members: tuple[Member, ...], name: str) -> Member:
 def replaceable(ports: Ports, name: str) -> Member:
     """The member with this name or id, if a new node may take its place. Raises Rejected: unknown, or it answers."""
     member = member_called(queries.members(ports.registry.view()), name)
-    if is_up(ports, member):
+    if is_within_reach(ports, member.id):
         raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers, and only a node that is down can be replaced")
     view = ports.registry.view()
     refuse_loss_of_single_copies(queries.members(view), queries.single_copies(view), member)
@@ -102,9 +102,10 @@ async def refuse_if_reached(ports: Ports, member: Member) -> None:
 
 async def reachers_of(ports: Ports, member: Member) -> list[str]:
     """The names of the other members that say that they reach this one."""
-    others = {each.id: each.name for each in queries.members(ports.registry.view()) if each.id != member.id}
-    answers = await statuses(ports, filter(ports.peers.reachable, others), limits.status_deadline_seconds)
-    return [others[node] for node, status in answers.items() if member.id in (status.reaches or ())]
+    names = {each.id: each.name for each in queries.members(ports.registry.view())}
+    others = [node for node in names if node not in (ports.node, member.id) and ports.peers.reachable(node)]
+    answers, _ = await ask_all(others, ports.peers.status, limits.status_deadline_seconds)
+    return [names[node] for node, status in answers.items() if member.id in (status.reaches or ())]
 
 
 def refuse_if_running(member: Member, reachers: Sequence[str]) -> None:
@@ -127,10 +128,6 @@ def how_to_give_up(members: Sequence[Member], member: Member) -> str:
     """For a member that is down with the only copy of some writes."""
     forced = f"mys3d remove {word_for(members, member)} --force --force"
     return f"start it; if it is lost for good, accept the loss of its last writes: {forced}"
-
-
-def is_up(ports: Ports, member: Member) -> bool:
-    return member.id == ports.node or ports.peers.reachable(member.id)
 
 
 def name_or_id(members: Sequence[Member], member: Member) -> str:
@@ -209,7 +206,7 @@ async def _add(ports: Ports, command: JoinMember) -> None:
     except Rejected as error:
         view = ports.registry.view()
         holder = next((member for member in queries.members(view) if member.name == command.name), None)
-        if error.reason is not Reason.NAME_TAKEN or holder is None or is_up(ports, holder):
+        if error.reason is not Reason.NAME_TAKEN or holder is None or is_within_reach(ports, holder.id):
             raise
         advice = f"to take its place, {how_to_replace(queries.members(view), holder)}"
         raise Rejected(Reason.NAME_TAKEN, f"{holder.name} is a member that does not answer: {advice}") from error

@@ -16,10 +16,10 @@ from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.rebuilds import Outlook, Rebuild, Stage, reached, rebuilds
 from mys3d.engine.scheme import present_layout
-from mys3d.engine.survey import statuses
 from mys3d.model.members import Intent, Member, MemberState, partition_bits
 from mys3d.model.names import Instant, NodeId
 from mys3d.ports import NodeStatus, Ports
+from mys3d.ports.asking import is_within_reach, statuses
 from mys3d.registry import members, queries
 from mys3d.registry.commands import UpdateMember
 
@@ -115,14 +115,11 @@ class Absences:
         """True for a member that is up and has no mark, or that is known to be away and is no home."""
         if member.state is not MemberState.ACTIVE:
             return True
-        if self._is_near(member.id):
+        if is_within_reach(self._ports, member.id):
             return not (member.away_since or member.is_excluded or member.former_partitions)
         if not member.away_since or member.is_storage():
             return False
         return member.id not in nodes_of(present_layout(self._ports).base)
-
-    def _is_near(self, node: NodeId) -> bool:
-        return node == self._ports.node or self._ports.peers.reachable(node)
 
     async def _look(self) -> None:
         registry = self._ports.registry
@@ -146,19 +143,20 @@ class Absences:
     def _outlook(self, answers: dict[NodeId, NodeStatus]) -> Outlook:
         ports, view = self._ports, self._ports.registry.view()
         everyone = queries.members(view)
-        up = reached(answers).union(member.id for member in everyone if self._is_near(member.id))
+        up = reached(answers).union(member.id for member in everyone if is_within_reach(self._ports, member.id))
         disks = {node: answer.disk for node, answer in answers.items()} | {ports.node: ports.blobs.usage()}
         sampled_at, sample = self._sample
         partition = sample if trio.current_time() - sampled_at < limits.absence_steady_seconds else _NO_SAMPLE
         return Outlook(everyone, present_layout(ports), queries.settings(view), ports.clock.now(), up, disks, partition)
 
     def _watch(self, known: Outlook) -> list[Watched]:
+        ports = self._ports
         now, plans, before = trio.current_time(), {each.node: each for each in rebuilds(known)}, self._seen
         self._seen, watched = {}, []
         for member in known.members:
             node, state = member.id, (member.id in known.up, member.intent)
             since = before[node][1] if node in before and before[node][0] == state else now
             self._seen[node] = (state, since)
-            is_following = node == self._ports.node or (self._is_near(node) and self._ports.registry.caught_up(node))
+            is_following = node == ports.node or (ports.peers.reachable(node) and ports.registry.caught_up(node))
             watched.append(Watched(member, now - since, is_following, plans.get(node)))
         return watched

@@ -15,7 +15,7 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.duties.duty import NEVER, Duty, is_witness
+from mys3d.duties.duty import NEVER, Duty, is_witness, on_commands
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.engine.scheme import present_layout
@@ -25,13 +25,13 @@ from mys3d.model.body import BlobRef, batches
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch, LogIndex, NodeId, Partition
 from mys3d.placement import copies_per_node, mirrors_per_node, replicas_of
-from mys3d.ports import AppliedEntry, DirectoryUsage, Misplaced, Ports
+from mys3d.ports import DirectoryUsage, Misplaced, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, ChangeSettings, InitialiseCluster, ReleaseLayout
 
 COPIED_BYTES: Final = Counter("mys3d_disk_copied_bytes_total", "Bytes of blobs that got lacking copies on own disks.")
 
-_DECIDING: Final = frozenset({BeginLayout, ChangeSettings, InitialiseCluster, ReleaseLayout})
+_DECIDING: Final = (BeginLayout, ChangeSettings, InitialiseCluster, ReleaseLayout)
 _ANY_TOUCH: Final = GcEpoch(2**63)
 
 
@@ -66,13 +66,9 @@ class DiskCopying:
         self._bytes_most = 0  # that the running round had to copy and move
         self.duty: Final = Duty(ports, "disk-copies", self._look, self._rest_seconds)
         ports.disks.subscribe_suspicions(self._on_suspicion)
-        ports.registry.subscribe(self._on_applied)
+        on_commands(ports.registry, _DECIDING, self._on_setting)
         ports.registry.on_replaced(self._on_setting)
         self._on_suspicion(None, 0)
-
-    def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
-        if any(type(entry.command) in _DECIDING for entry in entries):
-            self._on_setting()
 
     def _on_setting(self) -> None:
         with suppress(Unavailable):  # the rows are damaged: this is called again when they are replaced

@@ -5,7 +5,7 @@ continue it, and only damage to the node itself ends a duty.
 """
 
 import math
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable
 from operator import attrgetter
 from typing import Final
 
@@ -15,7 +15,7 @@ import trio
 from mys3d import limits
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.meters import Work
-from mys3d.ports import AppliedEntry, Ports
+from mys3d.ports import Ports, Registry
 from mys3d.registry import queries
 from mys3d.registry.commands import Command
 
@@ -53,13 +53,12 @@ class Duty:
         self._look: Final = look
         self._rest_seconds: Final = rest_seconds if callable(rest_seconds) else lambda: rest_seconds
         self._leader_only: Final = leader_only
-        self._changes: Final = frozenset(changes)
         self._pace_seconds: Final = pace_seconds
         self._woken = trio.Event()
         self._failing_since = NEVER  # on the clock of trio
         self._is_known_to_fail = False  # it was logged
         if changes:
-            ports.registry.subscribe(self._on_applied)
+            on_commands(ports.registry, changes, self.wake)
 
     def wake(self) -> None:
         """Run the next step now, or right after the running one."""
@@ -110,9 +109,11 @@ class Duty:
             log.warning("duty.failing", duty=self.name, why=trouble)
             self._is_known_to_fail = True
 
-    def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
-        if not self._changes.isdisjoint(map(_kind_of, entries)):
-            self.wake()
+
+def on_commands(registry: Registry, kinds: Iterable[type[Command]], listener: Callable[[], None]) -> None:
+    """Call `listener` after each applied batch that has a command of one of these kinds."""
+    wanted = frozenset(kinds)
+    registry.subscribe(lambda entries: None if wanted.isdisjoint(map(_kind_of, entries)) else listener())
 
 
 def is_witness(ports: Ports) -> bool:

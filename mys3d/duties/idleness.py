@@ -12,9 +12,9 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.engine.survey import statuses
 from mys3d.model.names import NodeId
 from mys3d.ports import AppliedEntry, NodeStatus, Ports
+from mys3d.ports.asking import statuses
 from mys3d.registry.commands import BumpGcEpoch, CompareRows
 
 

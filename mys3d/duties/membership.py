@@ -31,6 +31,7 @@ from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.members import Intent, Layout, Member, MemberState
 from mys3d.model.names import Epoch, NodeId, Partition
 from mys3d.ports import Ports
+from mys3d.ports.asking import is_within_reach
 from mys3d.registry import queries
 from mys3d.registry.commands import (
     BeginLayout,
@@ -231,14 +232,14 @@ class Membership:
             self._may_seal(layout, members),
             leader=self._ports.node,
             incarnation=self._ports.registry.incarnation_of,
-            is_up=lambda node: node == self._ports.node or self._ports.peers.reachable(node),
+            is_up=lambda node: is_within_reach(self._ports, node),
             is_silent=lambda node: self._silence(node) >= dead_after,
         )
 
     def _listen(self, members: tuple[Member, ...]) -> None:
         """Note since when each member has not been reachable from here."""
         for member in members:
-            if member.id == self._ports.node or self._ports.peers.reachable(member.id):
+            if is_within_reach(self._ports, member.id):
                 self._silent_since.pop(member.id, None)
             else:
                 self._silent_since.setdefault(member.id, trio.current_time())

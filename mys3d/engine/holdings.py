@@ -17,6 +17,7 @@ from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch, NodeId
 from mys3d.ports import ObjectPorts
+from mys3d.ports.asking import ask_all
 from mys3d.registry import queries
 
 
@@ -45,14 +46,10 @@ async def homes_holding(
         for node in scheme.final_homes(partition_of(blob.digest)):
             questions.setdefault(node, []).append(blob)
 
-    async def ask(node: NodeId) -> None:
-        with suppress(Unavailable):
-            for blob in compress(questions[node], await held_at(ports, node, questions[node], touch)):
-                holders[blob].add(node)
-
-    async with trio.open_nursery() as nursery:
-        for node in questions:
-            nursery.start_soon(ask, node)
+    answers, _ = await ask_all(questions, lambda node: held_at(ports, node, questions[node], touch))
+    for node, held in answers.items():
+        for blob in compress(questions[node], held):
+            holders[blob].add(node)
     return holders
 
 

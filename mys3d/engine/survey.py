@@ -1,16 +1,12 @@
 """Which blobs the members lack, and which nodes are away and may have them.        Floor: engine.
 
-Called by: get, duties, admin, auth.
+Called by: get, repair, admin.
 Law: bytes are gone only when every member that was not removed answered, none of them holds them, and none has a
 directory out of service. Otherwise they may come back with the nodes that are named.
 """
 
-import math
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
 from typing import Final
-
-import trio
 
 from mys3d import limits
 from mys3d.engine.holdings import held_at
@@ -18,8 +14,8 @@ from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.digest import Digest
 from mys3d.model.members import Member, MemberState
-from mys3d.model.names import NodeId
-from mys3d.ports import DiskUsage, NodeStatus, ObjectPorts
+from mys3d.ports import DiskUsage, ObjectPorts
+from mys3d.ports.asking import ask_all
 from mys3d.registry import queries
 
 
@@ -57,31 +53,11 @@ class Survey:
         self.is_complete &= not is_checking and len(unfound) < limits.unfound_listed_max
 
 
-async def statuses(
-    ports: ObjectPorts, nodes: Iterable[NodeId] | None = None, seconds: float = math.inf
-) -> dict[NodeId, NodeStatus]:
-    """Ask the other ones of `nodes` at once; None: all members within reach. Some may not answer in time."""
-    if nodes is None:
-        nodes = filter(ports.peers.reachable, [member.id for member in queries.members(ports.registry.view())])
-    answers: dict[NodeId, NodeStatus] = {}
-
-    async def ask(node: NodeId) -> None:
-        with suppress(Unavailable):
-            answers[node] = await ports.peers.status(node)
-
-    with trio.move_on_after(seconds):
-        async with trio.open_nursery() as nursery:
-            for node in nodes:
-                if node != ports.node:
-                    nursery.start_soon(ask, node)
-    return answers
-
-
 async def survey_members(ports: ObjectPorts, unfound: Sequence[Unfound] = (), *, is_checking: bool = False) -> Survey:
     """Ask every member but a witness, at once. `unfound` and `is_checking` are what this node would answer itself."""
     survey = Survey()
     members = [member for member in queries.members(ports.registry.view()) if not member.is_witness]
-    answers = await statuses(ports, [member.id for member in members])
+    answers, _ = await ask_all([member.id for member in members if member.id != ports.node], ports.peers.status)
     for member in members:
         if member.id == ports.node:
             survey.add(member, ports.blobs.usage(), unfound, is_checking=is_checking)

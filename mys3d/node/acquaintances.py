@@ -15,13 +15,13 @@ import trio
 from mys3d import limits
 from mys3d.auth.keychain import Keychain
 from mys3d.consensus.consensus import Consensus
-from mys3d.duties.duty import NEVER, Duty
+from mys3d.duties.duty import NEVER, Duty, on_commands
 from mys3d.errors import Unavailable
 from mys3d.model.members import Member, MemberState
 from mys3d.model.names import NodeId
 from mys3d.peers.identity import Identity
 from mys3d.peers.network import PeerNetwork
-from mys3d.ports import AppliedEntry, Ports
+from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import (
     InitialiseCluster,
@@ -64,7 +64,7 @@ class Acquaintances:
         self._writing: Final = Duty(ports, "identity", self._write_down, NEVER)
         watching = Duty(ports, "acquaintances", self._watch, limits.acquaintances_look_seconds)
         self.duties: Final = (self._writing, watching)
-        consensus.subscribe(self._on_applied)
+        on_commands(consensus, _CHANGES, self._look)
         consensus.on_replaced(self._look)
         self._look()
 
@@ -141,10 +141,6 @@ class Acquaintances:
     def _written(self, seeds: dict[NodeId, str], certificates: dict[NodeId, bytes]) -> Identity:
         written = self.identity.with_seeds(seeds, certificates)
         return written.with_cluster_key(self._keys.cluster_key) if self._keys.is_registered else written
-
-    def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
-        if any(isinstance(entry.command, _CHANGES) for entry in entries):
-            self._look()
 
     def _look(self) -> None:
         """Pass the members of the cluster to both: from the rows, or before there are any, from the answer to the
