@@ -16,7 +16,7 @@ from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch, NodeId
-from mys3d.ports import ObjectPorts
+from mys3d.ports import GatewayPorts, ObjectPorts
 from mys3d.ports.asking import ask_all
 from mys3d.registry import queries
 
@@ -24,6 +24,8 @@ from mys3d.registry import queries
 async def held_at(ports: ObjectPorts, node: NodeId, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
     """For each blob: does `node` hold it, durable and verified? It queues the others for repair, because they may have
     been found damaged just now. Raises Unavailable, also for an unreadable copy: after a "no" it may count as lost."""
+    if isinstance(ports, GatewayPorts):
+        return await ports.delegate.held_at(node, blobs, touch)
     if node != ports.node:
         return await ports.peers.have(node, blobs, touch)
     answers = []

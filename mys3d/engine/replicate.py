@@ -92,7 +92,7 @@ async def replicate(
     """Push a verified blob to all its homes and return who holds it. Raises Unavailable below the write quorum."""
     homes = layout.homes(partition_of(digest))
     if isinstance(ports, GatewayPorts):
-        return await ports.copier.copy(homes, digest, data, touch)
+        return await ports.delegate.copy_to(homes, digest, data, touch)
     return await copy_to(ports, homes, digest, data, touch)
 
 

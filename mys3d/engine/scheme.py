@@ -21,7 +21,7 @@ from mys3d.model.digest import partition_of
 from mys3d.model.members import Layout, Member
 from mys3d.model.names import NodeId, Partition
 from mys3d.placement import write_quorum
-from mys3d.ports import Bytes, ObjectPorts
+from mys3d.ports import Bytes, ObjectPorts, Ports
 from mys3d.registry import queries
 from mys3d.registry.transaction import Reader
 
@@ -88,7 +88,7 @@ def present_layout(ports: ObjectPorts) -> Layout:
     return layout
 
 
-def is_lacking(ports: ObjectPorts, blob: BlobRef) -> bool:
+def is_lacking(ports: Ports, blob: BlobRef) -> bool:
     """True when this node should hold a blob that is still named, and does not. Raises Unavailable."""
     if ports.blobs.holds(blob.digest) or ports.node not in present_scheme(ports).homes(partition_of(blob.digest)):
         return False

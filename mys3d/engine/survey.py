@@ -14,7 +14,7 @@ from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.digest import Digest
 from mys3d.model.members import Member, MemberState
-from mys3d.ports import DiskUsage, ObjectPorts
+from mys3d.ports import DiskUsage, GatewayPorts, ObjectPorts, Ports
 from mys3d.ports.asking import ask_all
 from mys3d.registry import queries
 
@@ -22,12 +22,19 @@ from mys3d.registry import queries
 async def verdict(ports: ObjectPorts, blob: BlobRef, why: Unavailable) -> Rejected | Unavailable:
     """The error for a client when no node has the bytes: retryable only if a retry may succeed."""
     is_named = queries.references_count(ports.registry.view(), blob.digest) > 0  # else its object was removed meanwhile
-    if not is_named or ports.blobs.holds(blob.digest):  # held: it could not be read just now
+    away = await absent_holders(ports, blob) if is_named else None
+    if away is None:
         return why
-    away = (await survey_members(ports)).away
     if away:
         return Unavailable(f"{why}; {', '.join(away)} may still hold it")
     return Rejected(Reason.BYTES_LOST, str(why))
+
+
+async def absent_holders(ports: ObjectPorts, blob: BlobRef) -> list[str] | None:
+    """The nodes and directories that are away and may have a blob. None: it is here, and could not be read just now."""
+    if isinstance(ports, GatewayPorts):
+        return await ports.delegate.absent_holders(blob)
+    return None if ports.blobs.holds(blob.digest) else (await survey_members(ports)).away
 
 
 class Survey:
@@ -53,7 +60,7 @@ class Survey:
         self.is_complete &= not is_checking and len(unfound) < limits.unfound_listed_max
 
 
-async def survey_members(ports: ObjectPorts, unfound: Sequence[Unfound] = (), *, is_checking: bool = False) -> Survey:
+async def survey_members(ports: Ports, unfound: Sequence[Unfound] = (), *, is_checking: bool = False) -> Survey:
     """Ask every member but a witness, at once. `unfound` and `is_checking` are what this node would answer itself."""
     survey = Survey()
     members = [member for member in queries.members(ports.registry.view()) if not member.is_witness]
@@ -69,7 +76,7 @@ async def survey_members(ports: ObjectPorts, unfound: Sequence[Unfound] = (), *,
     return survey
 
 
-async def held_by_no_one(ports: ObjectPorts, survey: Survey, blobs: Sequence[BlobRef]) -> set[Digest]:
+async def held_by_no_one(ports: Ports, survey: Survey, blobs: Sequence[BlobRef]) -> set[Digest]:
     """Those of `blobs` that no member holds. A member that does not answer counts as away."""
     lost = {blob.digest for blob in blobs}
     touch = queries.gc_epoch(ports.registry.view())

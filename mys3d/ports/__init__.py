@@ -168,15 +168,6 @@ class ObjectBlobs(Protocol):
         the loop without yielding, others in a thread."""
         ...
 
-    async def have(self, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
-        """True when the blob is held, durable and verified within the last 24 h (it is verified now when it was not),
-        on as many disks as after a `put`: lacking copies are made now. A held blob is touched at `touch`."""
-        ...
-
-    def holds(self, digest: Digest) -> bool: ...
-
-    def usage(self) -> DiskUsage: ...
-
 
 class Blobs(ObjectBlobs, Protocol):
     async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:
@@ -191,6 +182,15 @@ class Blobs(ObjectBlobs, Protocol):
     async def put_many(self, blobs: Sequence[tuple[Digest, bytes]], touch: GcEpoch) -> None:
         """As `put` for each of up to `limits.commit_blobs_max` small blobs. If it raises, some may be held."""
         ...
+
+    async def have(self, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
+        """True when the blob is held, durable and verified within the last 24 h (it is verified now when it was not),
+        on as many disks as after a `put`: lacking copies are made now. A held blob is touched at `touch`."""
+        ...
+
+    def holds(self, digest: Digest) -> bool: ...
+
+    def usage(self) -> DiskUsage: ...
 
     def forget(self, digest: Digest, touch_max: GcEpoch) -> bool:
         """Delete a blob unless it was touched after `touch_max`, is being written, or a touch since then may have been
@@ -248,12 +248,6 @@ class ObjectPeers(Protocol):
         Raises Damaged when `node` found its copy damaged."""
         ...
 
-    async def have(self, node: NodeId, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
-        """For each blob: does `node` hold it, durable and verified? Held blobs are touched at `touch`."""
-        ...
-
-    async def status(self, node: NodeId) -> NodeStatus: ...
-
 
 class Peers(ObjectPeers, Protocol):
     async def push(self, node: NodeId, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
@@ -264,6 +258,12 @@ class Peers(ObjectPeers, Protocol):
     def incoming(self) -> frozenset[Digest]:
         """The blobs whose push to this node has begun to arrive, and is not stored yet. A hint only."""
         ...
+
+    async def have(self, node: NodeId, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
+        """For each blob: does `node` hold it, durable and verified? Held blobs are touched at `touch`."""
+        ...
+
+    async def status(self, node: NodeId) -> NodeStatus: ...
 
     async def scrub(self, node: NodeId, action: ScrubAction) -> ScrubReport:
         """Start, pause or query the scrub of `node`; returns its state."""
@@ -385,14 +385,16 @@ class Entropy(Protocol):
         ...
 
 
-class Copier(Protocol):
-    """Makes the copies of blobs for a process that has neither disks nor peers."""
+class Delegate(Protocol):
+    """What a gateway leaves to its node, which runs the function of the engine that has the same name."""
 
-    async def copy(
+    async def copy_to(
         self, homes: tuple[NodeId, ...], digest: Digest, data: Sequence[Buffer], touch: GcEpoch
-    ) -> tuple[NodeId, ...]:
-        """As `engine.replicate.copy_to`."""
-        ...
+    ) -> tuple[NodeId, ...]: ...
+
+    async def held_at(self, node: NodeId, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]: ...
+
+    async def absent_holders(self, blob: BlobRef) -> list[str] | None: ...
 
 
 class Repairs(Protocol):
@@ -567,7 +569,7 @@ class GatewayPorts:
     carrier: ObjectCarrier
     audit: ObjectAudit
     key_server: KeyServer | None
-    copier: Copier
+    delegate: Delegate
     pace: Pace = field(default_factory=Pace)
 
 

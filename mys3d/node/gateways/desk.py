@@ -18,7 +18,9 @@ from mys3d.blobs.outside import Location
 from mys3d.duties.access_logs import LogTarget
 from mys3d.duties.recent import Recent, Served
 from mys3d.engine.get import read_here
+from mys3d.engine.holdings import held_at
 from mys3d.engine.replicate import copy_to
+from mys3d.engine.survey import absent_holders
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.changes import Requester
 from mys3d.model.digest import Digest
@@ -27,7 +29,7 @@ from mys3d.node.gateways.calls import Client, GatewaySide, Load, Lookups, NodeSi
 from mys3d.node.gateways.feed import Feed
 from mys3d.node.gateways.line import Bulk, Line
 from mys3d.policy.delivery import Origin
-from mys3d.ports import DiskUsage, NodeStatus, Ports, WrappingKey
+from mys3d.ports import Ports, WrappingKey
 from mys3d.ports.requesters import CAUSE
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command
@@ -90,12 +92,6 @@ class Desk(NodeSide, Lookups):
     def page(self, state: int, start: bytes, stop: bytes, reverse: bool) -> Page:
         return self.feed.page(state, start, stop, reverse)
 
-    def holds(self, digest: Digest) -> bool:
-        return self._ports.blobs.holds(digest)
-
-    def usage(self) -> DiskUsage:
-        return self._ports.blobs.usage()
-
     async def barrier(self, rows: dict[bytes, bool]) -> LogIndex:
         index = await self._ports.registry.barrier()
         self._wanted |= rows
@@ -127,19 +123,16 @@ class Desk(NodeSide, Lookups):
         data = await read_here(self._ports, digest, start, stop)
         return None if data is None else Bulk([data])
 
-    async def have(self, digest: Digest, touch: GcEpoch, disks_min: int) -> bool:
-        return await self._ports.blobs.have(digest, touch, disks_min)
-
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> Bulk | None:
         data = await self._ports.peers.fetch(node, digest, start, stop)
         self._ports.pace.requested_bytes += len(data or b"")
         return None if data is None else Bulk([data])
 
-    async def have_at(self, node: NodeId, blobs: list[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
-        return await self._ports.peers.have(node, blobs, touch)
+    async def held_at(self, node: NodeId, blobs: list[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
+        return await held_at(self._ports, node, blobs, touch)
 
-    async def status(self, node: NodeId) -> NodeStatus:
-        return await self._ports.peers.status(node)
+    async def absent_holders(self, blob: BlobRef) -> list[str] | None:
+        return await absent_holders(self._ports, blob)
 
     async def wrapping_key(self, name: str) -> WrappingKey:
         assert self._ports.key_server is not None, "a gateway has a key server only if its node has one"

@@ -65,7 +65,7 @@ class Gateway(GatewaySide):
             lambda state, start, stop, reverse: lookups.call_now(Lookups.page, state, start, stop, reverse),
         )
         clock, registry = MachineClock(), remote.RemoteRegistry(line, self._rows, setup.node)
-        self._blobs: Final = remote.RemoteBlobs(line, lookups)
+        self._blobs: Final = remote.RemoteBlobs(line)
         self._carrier: Final = remote.RemoteCarrier()
         self._peers: Final = remote.RemotePeers(line)
         self._audit: Final = ForwardedAudit(registry, clock, lambda who, texts: line.tell(NodeSide.audit, who, texts))
@@ -81,7 +81,7 @@ class Gateway(GatewaySide):
             carrier=self._carrier,
             audit=self._audit,
             key_server=remote.RemoteKeyServer(line) if setup.has_key_server else None,
-            copier=self._blobs,
+            delegate=self._blobs,
         )
         vault = Vault(ports.entropy.token(32))  # opens nothing until the first update
         services = services_of(setup.settings, ports, BufferBudget(limits.gateway_budget_bytes), vault)

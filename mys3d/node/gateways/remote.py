@@ -17,10 +17,10 @@ from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import BucketName, GcEpoch, Instant, LogIndex, NodeId
-from mys3d.node.gateways.calls import Lookups, NodeSide
+from mys3d.node.gateways.calls import NodeSide
 from mys3d.node.gateways.line import Answer, Bulk, Line
 from mys3d.policy.delivery import Origin
-from mys3d.ports import SPENT, Buffer, Bytes, Clock, DiskUsage, NodeStatus, T, WrappingKey
+from mys3d.ports import SPENT, Buffer, Bytes, Clock, T, WrappingKey
 from mys3d.ports.requesters import requester_of
 from mys3d.registry import keys, queries
 from mys3d.registry.codec import RowDamaged
@@ -96,12 +96,11 @@ class RemoteRegistry:
 
 
 class RemoteBlobs:
-    """Also the ports for copies and repairs."""
+    """Also the delegate, and the port for repairs."""
 
-    def __init__(self, line: Line[NodeSide], lookups: Line[Lookups]) -> None:
+    def __init__(self, line: Line[NodeSide]) -> None:
         self.files: Final = OutsideReader()
         self._line: Final = line
-        self._lookups: Final = lookups
         self._locations: Final[dict[Digest, Location]] = {}  # may be outdated: a record proves which blob it is
 
     def learn(self, locations: dict[Digest, Location]) -> None:
@@ -122,16 +121,13 @@ class RemoteBlobs:
         found = await self._line.call(NodeSide.read, digest, start, stop)
         return None if found is None else found.data
 
-    async def have(self, digest: Digest, touch: GcEpoch, disks_min: int = 1) -> bool:
-        return await self._line.call(NodeSide.have, digest, touch, disks_min)
+    async def held_at(self, node: NodeId, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
+        return await self._line.call(NodeSide.held_at, node, list(blobs), touch)
 
-    def holds(self, digest: Digest) -> bool:
-        return self._lookups.call_now(Lookups.holds, digest)
+    async def absent_holders(self, blob: BlobRef) -> list[str] | None:
+        return await self._line.call(NodeSide.absent_holders, blob)
 
-    def usage(self) -> DiskUsage:
-        return self._lookups.call_now(Lookups.usage)
-
-    async def copy(
+    async def copy_to(
         self, homes: tuple[NodeId, ...], digest: Digest, data: Sequence[Buffer], touch: GcEpoch
     ) -> tuple[NodeId, ...]:
         return await self._line.call(NodeSide.copy, homes, digest, Bulk(data), touch)
@@ -161,12 +157,6 @@ class RemotePeers:
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> Bytes | None:
         found = await self._line.call(NodeSide.fetch, node, digest, start, stop)
         return None if found is None else found.data
-
-    async def have(self, node: NodeId, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
-        return await self._line.call(NodeSide.have_at, node, list(blobs), touch)
-
-    async def status(self, node: NodeId) -> NodeStatus:
-        return await self._line.call(NodeSide.status, node)
 
 
 class RemoteKeyServer:
