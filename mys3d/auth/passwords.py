@@ -14,8 +14,8 @@ from cryptography.exceptions import InvalidKey
 from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
 
 from mys3d import limits
-from mys3d.engine.hashing import in_turn
 from mys3d.errors import Reason, Rejected
+from mys3d.threads import in_turn
 
 SALT_BYTES: Final = 16
 _DIGEST_BYTES: Final = 32

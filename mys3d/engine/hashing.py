@@ -1,10 +1,9 @@
 """Digests and checksums of a body, computed while it arrives.        Floor: engine.
 
-Called by: engine.put, engine.get, duties.service, operations.
+Called by: intake, scheme, objects, duties, operations.
 
 Law: every hash sees every byte once, in order. Work that takes longer than a switch to a thread leaves the loop:
-batches of 1 MiB share one switch, small bodies are hashed on the loop. Hashes release the GIL and run in parallel; work
-that holds it runs one at a time, because each further such thread would only delay the loop.
+batches of 1 MiB share one switch, small bodies are hashed on the loop. Hashes release the GIL and run in parallel.
 """
 
 import hashlib
@@ -18,16 +17,12 @@ from awscrt import checksums
 from blake3 import blake3
 
 from mys3d import limits
-from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest
 from mys3d.ports import Buffer
 
 INLINE_BYTES_MAX: Final = 256 * limits.KIB  # MD5 at 551 MB/s: below 0.5 ms on the loop, a hop costs 0.05 ms
 
 Result = TypeVar("Result")
-
-_holder_of_the_lock: Final = trio.Lock()
-derivations: Final = trio.Lock()  # of keys by Argon2id: each takes 64 MiB
 
 
 class Hash(Protocol):
@@ -180,22 +175,6 @@ def combined(name: str, stretches: Sequence[tuple[bytes, int]]) -> bytes:
     for crc, length in stretches:
         value = _COMBINERS[name](value, int.from_bytes(crc, "big"), length)
     return value.to_bytes(size, "big")
-
-
-async def in_turn(work: Callable[[], Result], line: trio.Lock = _holder_of_the_lock) -> Result:
-    """Do work in a thread, in order of arrival: what holds the GIL, or what another line is for.
-
-    Raises Unavailable when that takes too long, and what `work` raises.
-    """
-    try:
-        with trio.fail_after(limits.work_wait_seconds):
-            await line.acquire()
-    except trio.TooSlowError as error:
-        raise Unavailable(f"other requests were worked on for {limits.work_wait_seconds} s") from error
-    try:
-        return await trio.to_thread.run_sync(work)
-    finally:
-        line.release()
 
 
 async def names(digest: Digest, data: Sequence[Buffer]) -> bool:

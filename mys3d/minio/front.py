@@ -21,7 +21,6 @@ from mys3d.api.authenticate import verify_claim
 from mys3d.api.restrictions import Granted
 from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
-from mys3d.engine.hashing import derivations, in_turn
 from mys3d.errors import Rejected, S3Error, Unavailable
 from mys3d.minio import errors, groups, info, instead, keys, own, policies, quotas, replication, service, usage, users
 from mys3d.minio.calls import PLACE, TABLE, Body, Desk, Fields, Row
@@ -34,6 +33,7 @@ from mys3d.operations.payload import Payload, read_whole
 from mys3d.policy.facts import Context, Principal
 from mys3d.s3 import message, promises, sigv4, uri
 from mys3d.s3.message import BodySource, Request, Response
+from mys3d.threads import derivations, in_turn
 
 # Importing them fills the table.
 FAMILIES: Final = (groups, info, keys, own, policies, quotas, replication, service, usage, users)

@@ -12,7 +12,6 @@ from urllib.parse import quote
 import msgspec
 
 from mys3d import limits
-from mys3d.engine.hashing import in_turn
 from mys3d.errors import S3Error
 from mys3d.model.buckets import Bucket
 from mys3d.model.lifecycle import Lifecycle, Minimum
@@ -25,6 +24,7 @@ from mys3d.s3 import dates, lifecycle
 from mys3d.s3.lifecycle import LifecycleConfiguration
 from mys3d.s3.message import Response
 from mys3d.s3.table import Header, Uri, XmlBody, operation
+from mys3d.threads import in_turn
 
 _PUT: Final = "s3:PutLifecycleConfiguration"
 _MINIMUM: Final = "x-amz-transition-default-minimum-object-size"

@@ -1,16 +1,12 @@
 """Digests of a body while it arrives, against their reference implementations."""
 
 import hashlib
-import threading
 import zlib
 
 import pytest
-import trio
-from trio.testing import MockClock, wait_all_tasks_blocked
 
 from mys3d import limits
-from mys3d.engine.hashing import INLINE_BYTES_MAX, NAMES, BodyHashes, combined, hash_of, in_turn, names
-from mys3d.errors import Unavailable
+from mys3d.engine.hashing import INLINE_BYTES_MAX, NAMES, BodyHashes, combined, hash_of, names
 from mys3d.model.digest import digest_of
 
 CHECK = b"123456789"  # the input of every catalogue of CRC parameters
@@ -93,39 +89,3 @@ async def test_bytes_are_known_by_their_name(size: int) -> None:
     data = [bytes(size), b"end"]
     assert await names(digest_of(b"".join(data)), data)
     assert not await names(digest_of(b"other"), data)
-
-
-async def test_work_that_holds_the_lock_of_the_interpreter_is_done_one_at_a_time(nursery: trio.Nursery) -> None:
-    present: list[int] = []
-    most: list[int] = []
-
-    def work() -> int:
-        present.append(threading.get_ident())
-        most.append(len(present))
-        present.pop()
-        return threading.get_ident()
-
-    async def one() -> None:
-        assert await in_turn(work) != threading.get_ident()
-
-    async with trio.open_nursery() as several:
-        for _ in range(20):
-            several.start_soon(one)
-    assert set(most) == {1} and len(most) == 20
-
-
-async def test_work_that_fails_lets_the_next_begin() -> None:
-    with pytest.raises(ZeroDivisionError):
-        await in_turn(lambda: 1 // 0)
-    assert await in_turn(lambda: 1) == 1
-
-
-async def test_work_that_waited_for_too_long_is_refused(autojump_clock: MockClock, nursery: trio.Nursery) -> None:
-    goes_on = threading.Event()
-    nursery.start_soon(in_turn, goes_on.wait)
-    await wait_all_tasks_blocked()
-    try:
-        with pytest.raises(Unavailable):
-            await in_turn(lambda: None)
-    finally:
-        goes_on.set()
