@@ -28,6 +28,7 @@ from mys3d.model.members import Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import LogIndex, NodeId, Partition
 from mys3d.placement import copies_per_node, mirrors_per_node, replicas_of
 from mys3d.ports import NodeStatus, Ports
+from mys3d.ports.asking import ask_all
 from mys3d.registry import queries, single_machine
 
 # How far the clock of each node is ahead of that of the asking one, in milliseconds: at least, and at most.
@@ -359,15 +360,11 @@ async def _wait_for(
     A lag in entries says nothing by itself: under load every follower has one."""
 
     async def follow(node: NodeId) -> None:
-        with suppress(Unavailable):  # its last answer counts
-            while answers[node].raft.applied_index < index or _awaits_push(answers[node], index):
-                await trio.sleep(limits.status_again_seconds)
-                answers[node] = await ask(node)
+        while answers[node].raft.applied_index < index or _awaits_push(answers[node], index):
+            await trio.sleep(limits.status_again_seconds)
+            answers[node] = await ask(node)
 
-    with trio.move_on_after(limits.status_lag_seconds):
-        async with trio.open_nursery() as nursery:
-            for node in nodes:
-                nursery.start_soon(follow, node)
+    await ask_all(nodes, follow, limits.status_lag_seconds)  # of a node that fails, the last answer counts
 
 
 def _awaits_push(answer: NodeStatus, index: LogIndex) -> bool:

@@ -1,1 +1,1 @@
-"""Identities, permissions, sessions, issuers and keys.        Floor: auth. Called by: objects, duties, api, node."""
+"""Identities, permissions, sessions, issuers and keys.        Floor: auth. Called by: every layer above it."""

@@ -1,4 +1,4 @@
-"""Data keys: made, wrapped for the registry, and unwrapped again.        Floor: auth. Called by: operations.
+"""Data keys: made, wrapped for the registry, and unwrapped again.        Floor: auth. Called by: objects, the APIs.
 
 Law: a data key leaves this module wrapped, or inside a `DataKey`, which never reveals it. It is wrapped by the
 customer's key, which is not stored, by a version of a key in the ring, or by a key from the key server. The encryption

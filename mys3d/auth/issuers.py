@@ -1,4 +1,4 @@
-"""Tokens of OpenID providers, and the keys that sign them.        Floor: auth. Called by: operations.
+"""Tokens of OpenID providers, and the keys that sign them.        Floor: auth. Called by: iam, duties, the console.
 
 Law: a token counts only if a key of its provider signed it, and within its own times. Only a provider that the caller
 names is contacted, and at a limited rate, whatever the tokens say. Keys outlast a failed refresh for a limited time,

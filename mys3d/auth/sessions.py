@@ -1,4 +1,4 @@
-"""Tokens of temporary credentials.        Floor: auth. Called by: operations.
+"""Tokens of temporary credentials.        Floor: auth. Called by: identities, authors, every API.
 
 Law: a token is sealed with AES-256-GCM under a key derived from the cluster key, and bound to its access key. So every
 node accepts it at once, and no row has to be written or removed. Another cluster key ends all sessions: whoever knew

@@ -1,4 +1,4 @@
-"""Secrets of access keys, sealed.        Floor: auth. Called by: operations, node.bootstrap, keychain.
+"""Secrets of access keys, sealed.        Floor: auth. Called by: auth, and every layer above it.
 
 Law: a secret leaves this module in plain text only for a signature check; it is stored with AES-256-GCM under a key
 derived from the cluster key, bound to its access key, so that a sealed secret cannot serve another access key.

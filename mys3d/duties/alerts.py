@@ -32,6 +32,7 @@ from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.targets import Target
 from mys3d.model.webhooks import message_of
 from mys3d.ports import Ports
+from mys3d.ports.asking import ask_all
 from mys3d.registry import queries, targets
 from mys3d.registry.commands import PutTarget, RemoveTarget
 from mys3d.registry.members import ALERTS
@@ -205,10 +206,8 @@ class Alerts:
             senders.append(word.sender)
 
         await self._keep()
-        async with trio.open_nursery() as nursery:
-            for member in queries.members(ports.registry.view()):
-                if member.id != ports.node and member.level >= ALERTS and ports.peers.reachable(member.id):
-                    nursery.start_soon(tell, member.id)
+        upgraded = [member.id for member in queries.members(ports.registry.view()) if member.level >= ALERTS]
+        await ask_all([node for node in upgraded if node != ports.node and ports.peers.reachable(node)], tell)
         return not self._defers() and not any(each is not None and each < rank for each in senders)
 
     def _observe(self, survey: Survey) -> None:

@@ -16,7 +16,7 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.duty import Duty, is_witness
-from mys3d.engine.replicate import quorum_of
+from mys3d.engine.scheme import scheme_of
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.digest import Digest, digest_of
@@ -124,15 +124,15 @@ class CarriedBodies:
     def _decide(self) -> int:
         """With more members than homes, all of them would log and store what only some should hold."""
         view = self._ports.registry.view()
-        layout, found, everyone = queries.layout(view), carried.queue(view), queries.members(view)
-        if layout is None or layout.target or found.stop - found.start >= limits.carried_rows_max:
+        scheme, found, everyone = scheme_of(view), carried.queue(view), queries.members(view)
+        if scheme is None or scheme.layout.target or found.stop - found.start >= limits.carried_rows_max:
             return 0
-        homes, voters = layout.homes(Partition(0)), self._ports.registry.status().voters
+        homes, voters = scheme.homes(Partition(0)), self._ports.registry.status().voters
         if not set(homes) == set(voters) == {member.id for member in everyone}:
             return 0
         if not all(member.is_storage() and member.level >= members.CARRIED for member in everyone):
             return 0
-        if len(voters) // 2 + 1 < quorum_of(self._ports, homes) or not self._ports.blobs.usage().is_writable:
+        if len(voters) // 2 + 1 < scheme.write_quorum or not self._ports.blobs.usage().is_writable:
             return 0
         return queries.settings(view).small_body_bytes
 

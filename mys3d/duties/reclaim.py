@@ -26,6 +26,7 @@ from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.members import Member
 from mys3d.model.names import GcEpoch, Instant
 from mys3d.ports import Ports
+from mys3d.ports.asking import ask_all
 from mys3d.registry import carried, entries, members, queries, snapshots
 from mys3d.registry.commands import BumpGcEpoch, SweepSnapshots
 
@@ -338,10 +339,7 @@ class _Run:
     async def _ask_all(self) -> list[str]:
         """Return the names of the members that are not left out."""
         everyone = queries.members(self._ports.registry.view())
-        async with trio.open_nursery() as nursery:
-            for member in everyone:
-                if member.name not in self._absent:
-                    nursery.start_soon(self._ask, member)
+        await ask_all([member for member in everyone if member.name not in self._absent], self._ask)
         return [member.name for member in everyone if member.name not in self._absent]
 
     async def _ask(self, member: Member) -> None:

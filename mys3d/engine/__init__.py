@@ -1,4 +1,4 @@
-"""Moves blobs: receive, push, fetch.        Floor: engine. Called by: objects, duties, node.
+"""Moves blobs: receive, push, fetch.        Floor: engine. Called by: objects, duties, admin, node.
 
-Law: a flow sees only `Ports`; blobs are durable before the commit that names them.
+Law: a flow sees only ports; blobs are durable before the commit that names them.
 """

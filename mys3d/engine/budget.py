@@ -1,4 +1,4 @@
-"""One budget for the body buffers of a node.        Floor: engine. Called by: engine.put.
+"""One budget for the body buffers of a node.        Floor: engine. Called by: intake, copy, operations, gateways.
 
 Law: the sum of what was taken and not given back never exceeds the capacity; waiting requests are served in order of
 arrival, and a wait ends with the bytes or with Unavailable. Its deadline is put off while pushes that hold buffers make

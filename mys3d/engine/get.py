@@ -1,4 +1,4 @@
-"""Verified bytes of a body, from any node that holds them.        Floor: engine. Called by: objects, replicate, duties.
+"""Verified bytes of a body, from any node that holds them.        Floor: engine. Called by: objects, replicate, admin.
 
 Law: no unverified byte leaves this room: a holder verifies the ranges it reads, and a blob that is fetched whole is
 verified here again before its first byte is passed on. A stream that cannot continue raises; it is never silently
@@ -21,21 +21,13 @@ from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from mys3d.model.uploads import Part, PartTable
-from mys3d.ports import SPENT, Bytes, ObjectPorts
+from mys3d.ports import SPENT, Bytes, ObjectPorts, RegistryView
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.transaction import Reader
 
 P = ParamSpec("P")
 Row = TypeVar("Row")
-
-
-class RegistryView(Protocol):
-    """The methods of `ports.Registry` that reading needs."""
-
-    def view(self) -> Reader: ...
-
-    def report_corruption(self, damage: RowDamaged) -> Unavailable: ...
 
 
 class HasRegistry(Protocol):

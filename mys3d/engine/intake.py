@@ -1,4 +1,4 @@
-"""A body on its way in: cut into blobs, hashed, pushed.        Floor: engine. Called by: put.
+"""A body on its way in: cut into blobs, hashed, pushed.        Floor: engine. Called by: put, objects.
 
 Law: every byte taken from the budget is given back once, however the body ends; the epochs returned with some blobs are
 the lowest of their pushes, or of the touches that renewed those. A slow client keeps a buffer that other requests need.

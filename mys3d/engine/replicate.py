@@ -41,7 +41,7 @@ def refuse_without_quorum(ports: ObjectPorts) -> None:
     homes = layout.homes(Partition(0))
     if len(_within_reach(ports, homes)) == len(homes):
         return
-    needed = quorum_of(ports, homes)
+    needed = write_quorum(len(homes), queries.settings(ports.registry.view()).write_quorum)
     members = queries.members(ports.registry.view())
     up = _within_reach(ports, [member.id for member in members if member.is_storage()])
     if len(up) >= needed or (up and single_machine.pair(ports.registry.view())):
@@ -70,11 +70,6 @@ def single_writer(ports: ObjectPorts, homes: Sequence[NodeId]) -> NodeId | None:
 
 def _within_reach(ports: ObjectPorts, nodes: Iterable[NodeId]) -> list[NodeId]:
     return [node for node in nodes if node == ports.node or ports.peers.reachable(node)]
-
-
-def quorum_of(ports: ObjectPorts, homes: Sequence[NodeId]) -> int:
-    """How many durable copies acknowledge a write to these homes, as the cluster's settings have it."""
-    return write_quorum(len(homes), queries.settings(ports.registry.view()).write_quorum)
 
 
 def disks_min(ports: ObjectPorts) -> int:

@@ -1,6 +1,6 @@
 """How a blob is stored: as a whole copy on each of its homes.        Floor: engine.
 
-Called by: get, replicate, holdings; repair, scrub, collection, status, x-ray, doctor.
+Called by: get, replicate, holdings; repair, scrub, collection, carrier, status, x-ray, doctor.
 Law: callers ask here where a blob belongs, whether enough of it is stored, and how it is read and rebuilt. Writers and
 readers derive the same order from the registry: homes first, then the other members in an order that depends only on
 the partition, so that a reader looks for a substitute copy where the writer put it.
@@ -105,16 +105,12 @@ def others(members: tuple[Member, ...], homes: tuple[NodeId, ...], partition: Pa
 def holders(ports: ObjectPorts, partition: Partition) -> tuple[NodeId, ...]:
     """Every other node that may hold a blob of `partition`, most likely first: slow homes after the others, known
     unreachable nodes last."""
-    layout = present_layout(ports)
-    homes = layout.readable(partition)
-    members = queries.members(ports.registry.view())
-    rest = others(members, homes, partition)
-    known = {*homes, *rest}
-    order = [node for node in (*sorted(homes, key=lambda home: _is_slow(ports, home)), *rest) if node != ports.node]
-    order += [
-        member.id for member in members if member.id not in known and member.id != ports.node and not member.is_witness
-    ]
-    return tuple(sorted(order, key=lambda node: not ports.peers.reachable(node)))
+    homes, members = present_scheme(ports).homes(partition), queries.members(ports.registry.view())
+    former = [each.id for each in members if not (each.id in homes or each.is_storage() or each.is_witness)]
+    order = [*sorted(homes, key=lambda home: _is_slow(ports, home)), *others(members, homes, partition), *former]
+    return tuple(
+        sorted((node for node in order if node != ports.node), key=lambda node: not ports.peers.reachable(node))
+    )
 
 
 def _is_slow(ports: ObjectPorts, node: NodeId) -> bool:

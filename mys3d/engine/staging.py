@@ -1,4 +1,4 @@
-"""The extents of a large body, named before it becomes visible.        Floor: engine. Called by: put.
+"""The extents of a large body, named before it becomes visible.        Floor: engine. Called by: put, copy, objects.
 
 Law: only durable blobs are staged, under epochs that are current at that moment; a failed body is dropped at once if
 possible, and otherwise by the leader a day after its last extent.

@@ -67,9 +67,23 @@ class AppliedEntry(msgspec.Struct, frozen=True):
     effects: Effects = msgspec.field(default_factory=Effects)  # empty if it was refused, or applied before
 
 
-class ObjectRegistry(Protocol):
+class RegistryView(Protocol):
     """The replicated metadata, as this node sees it."""
 
+    def view(self) -> Reader:
+        """Return the rows as applied now, for point reads on the loop. Valid until the next await.
+
+        Code that turns an exception into a response passes a RowDamaged to `report_corruption`.
+        """
+        ...
+
+    def report_corruption(self, damage: RowDamaged) -> Unavailable:
+        """A row read from a view does not decode: this node stands down and rebuilds its rows. Returns what the
+        caller raises instead."""
+        ...
+
+
+class ObjectRegistry(RegistryView, Protocol):
     async def propose(self, command: Command) -> Applied:
         """Commit `command` and return its outcome once applied *here*.
 
@@ -81,23 +95,11 @@ class ObjectRegistry(Protocol):
         """Wait until this node has applied everything acknowledged before this call. Raises Unavailable."""
         ...
 
-    def view(self) -> Reader:
-        """Return the rows as applied now, for point reads on the loop. Valid until the next await.
-
-        Code that turns an exception into a response passes a RowDamaged to `report_corruption`.
-        """
-        ...
-
     async def scan(self, query: Callable[[Reader], T]) -> T:
         """Run `query` in a reader thread over one snapshot of the applied rows: for lists and long scans.
 
         Raises Unavailable, also when a row does not decode.
         """
-        ...
-
-    def report_corruption(self, damage: RowDamaged) -> Unavailable:
-        """A row read from a view does not decode: this node stands down and rebuilds its rows. Returns what the
-        caller raises instead."""
         ...
 
 

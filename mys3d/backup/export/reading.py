@@ -140,7 +140,7 @@ class _StoredBytes:
 
 @dataclass(frozen=True, slots=True)
 class _Registry:
-    """Implements engine.get.RegistryView."""
+    """Implements ports.RegistryView."""
 
     rows: Reader
 

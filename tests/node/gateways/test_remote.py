@@ -53,6 +53,21 @@ def test_a_replica_that_is_sent_twice_is_refused_as_known(plain: Running) -> Non
         s3.put_object(Bucket=bucket, Key="k", Body=b"x")
 
 
+@pytest.mark.slow
+def test_an_upload_that_outlasts_epochs_of_garbage_collection_keeps_its_blobs(tmp_path: Path) -> None:
+    with running(tmp_path) as node:  # a running node would notice the new period only after 30 seconds
+        node.admin("settings", gc_period_ms=500)
+    with running(tmp_path) as node, node.connect() as connection:
+        place, data = {"Bucket": node.bucket(), "Key": "k"}, os.urandom(limits.blob_bytes_max + limits.MIB)
+        connection.sendall(node.head("PUT", "put_object", f"Content-Length: {len(data)}\r\n", **place) + data[:-1])
+        node.s3.put_object(Bucket=place["Bucket"], Key="garbage", Body=os.urandom(limits.MIB))
+        node.s3.delete_object(Bucket=place["Bucket"], Key="garbage")
+        eventually(lambda: node.metric("mys3d_garbage_deleted_bytes_total") > 0, 20, "younger garbage is collected")
+        connection.sendall(data[-1:])
+        assert connection.recv(12) == b"HTTP/1.1 200"
+        assert node.s3.get_object(**place)["Body"].read() == data
+
+
 def test_damaged_bytes_are_not_served_and_the_node_learns_of_them(plain: Running) -> None:
     place, data = {"Bucket": plain.bucket(), "Key": "rotten"}, os.urandom(20_000)
     plain.s3.put_object(**place, Body=data)
