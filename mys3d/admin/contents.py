@@ -60,6 +60,7 @@ class Contents(msgspec.Struct, frozen=True):
     after: str = ""
     confirm: str = ""
     trash_days: int = 0  # for which the bucket keeps what is deleted
+    has_snapshots: bool = False  # they stay when the bucket is emptied, and are deleted with the bucket
 
 
 class Emptied(msgspec.Struct, frozen=True):
@@ -177,6 +178,7 @@ async def count_contents(ports: Ports, request: calls.CountContents, caller: Aut
         after="" if is_done else _sealed(state, bucket, request.prefix),
         confirm=_sealed(Progress(state.until, left), bucket, request.prefix) if is_done else "",
         trash_days=bucket.trash_days,
+        has_snapshots=bucket.newest_snapshot > 0,
     )
 
 

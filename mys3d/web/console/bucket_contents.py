@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from quart import Response
 
-from mys3d.admin.calls import CountContents
+from mys3d.admin.calls import CountContents, DeleteSnapshot
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import BucketName, LogIndex
@@ -59,6 +59,10 @@ async def empty(visit: Visit) -> Response:
     prefix, progress = given.get("prefix", ""), _progress(visit)
     if with_bucket and prefix:
         raise S3Error("InvalidRequest", visit.t("A bucket is deleted as a whole, and not with a folder."))
+    bucket = queries.bucket(visit.visitor.ports.registry.view(), BucketName(name))
+    has_snapshots = with_bucket and bucket is not None and bucket.newest_snapshot > 0
+    if has_snapshots and (missing := visit.visitor.lacks(DeleteSnapshot, name)):  # before anything is deleted
+        raise S3Error("AccessDenied", visit.t("You need the permission {name}.", name=missing))
     values: dict[str, Any] = {"name": name, "prefix": prefix, "typed": typed, "with_bucket": with_bucket}
     if "pause" in given:
         return _show(visit, progress=progress, is_paused=True, **values)

@@ -5,6 +5,7 @@ of code points, folders among them.
 Source: S3 API, ListObjectsV2, ListObjectVersions.
 """
 
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
@@ -15,11 +16,13 @@ from mys3d import limits
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import BucketName
 from mys3d.registry import queries
+from mys3d.s3 import tokens
 from mys3d.s3.xml import S3_NAMESPACE
 from mys3d.web.console.slices import in_slices, room_for_list
 from mys3d.web.console.visitor import Visitor
 
 _SPACE: Final = f"{{{S3_NAMESPACE}}}"
+_TOKEN: Final = re.compile(rb"<NextContinuationToken>([^<]*)<")
 _ROWS: Final = ("Contents", "Version", "DeleteMarker")
 
 
@@ -51,9 +54,9 @@ async def objects(visitor: Visitor, bucket: str, prefix: str, after: str = "", *
     key then. Raises Refusal."""
     if deep:
         async with room_for_list():
-            tree = await _read(await keys(visitor, bucket, prefix, after))
-            rows = await _rows(tree)
-        return Listed(rows, {"after": rows[-1].key} if _text(tree, "IsTruncated") == "true" else {})
+            document = await keys(visitor, bucket, prefix, after)
+            rows, last = await rows_of(document), continues_after(document)
+        return Listed(rows, {"after": last} if last else {})
     query = {"list-type": "2", "prefix": prefix, "encoding-type": "url", "delimiter": "/"}
     query |= {"max-keys": str(limits.console_rows), **({"continuation-token": after} if after else {})}
     tree = await _fetch(visitor, bucket, query)
@@ -66,6 +69,12 @@ async def keys(visitor: Visitor, bucket: str, prefix: str, after: str) -> bytes:
     Refusal."""
     query = {"list-type": "2", "prefix": prefix, "encoding-type": "url", "max-keys": str(limits.list_keys_max)}
     return (await visitor.s3("GET", bucket, query=query | ({"start-after": after} if after else {}))).body
+
+
+def continues_after(document: bytes) -> str:
+    """The key after which a list of `keys` continues; in a snapshot it may not be listed. Empty: the list has ended."""
+    token = _TOKEN.search(document)
+    return "" if token is None else tokens.read(token[1].decode())
 
 
 async def rows_of(document: bytes) -> list[Row]:

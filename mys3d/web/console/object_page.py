@@ -5,6 +5,7 @@ from http import HTTPStatus
 from quart import Response
 
 from mys3d.errors import S3Error
+from mys3d.model.snapshots import address_of
 from mys3d.operations.objects import object_key
 from mys3d.s3 import version_ids
 from mys3d.web.console import described, links, listing
@@ -33,6 +34,7 @@ async def show(visit: Visit) -> Response:
         named=named,
         trail=list(listing.trail(named.folder)),
         found=found,
+        is_snapshot=address_of(named.bucket) is not None,
         needs_key=needs_key,
         tags=await _tags(visit, named, found),
         versions=versions,

@@ -2,6 +2,7 @@
 
 from quart import Response
 
+from mys3d.model.snapshots import address_of
 from mys3d.web.console import listing
 from mys3d.web.console.frame import Visit, page
 
@@ -23,6 +24,7 @@ async def show(visit: Visit) -> Response:
         trail=list(listing.trail(prefix)),
         rows=found.rows,
         here=here,
+        is_snapshot=address_of(bucket) is not None,
         next={**here, **found.next} if found.next else None,
         with_deleted=with_deleted,
         has_versions=listing.has_versions(visit.visitor, bucket),

@@ -54,24 +54,21 @@ async def search(visitor: Visitor, bucket: str, prefix: str, text: str, after: s
     wanted, rows, looked_count = text.casefold(), list[Row](), 0
     for _ in range(limits.console_search_pages):
         async with room_for_list():
-            keys, found = await _look(visitor, bucket, prefix, wanted, after)
+            keys, found, after = await _look(visitor, bucket, prefix, wanted, after)
         rows += found
         if len(rows) > limits.console_rows:  # the next request goes on after the last one that is shown
             last = rows[limits.console_rows - 1].key
             return Found(rows[: limits.console_rows], looked_count + keys.index(last) + 1, last)
         looked_count += len(keys)
-        if len(keys) < limits.list_keys_max:
-            return Found(rows, looked_count, "")
-        after = keys[-1]
-        if len(rows) >= limits.console_rows:
+        if not after or len(rows) >= limits.console_rows:
             break
     return Found(rows, looked_count, after)
 
 
-async def _look(visitor: Visitor, bucket: str, prefix: str, wanted: str, after: str) -> tuple[list[str], list[Row]]:
-    """The keys of one page of S3, and the rows of those that have the text."""
+async def _look(visitor: Visitor, bucket: str, prefix: str, wanted: str, after: str) -> tuple[list[str], list[Row], str]:
+    """The keys of one page of S3, the rows of those that have the text, and where the next page begins."""
     document = await listing.keys(visitor, bucket, prefix, after)
     keys = [unquote(key.decode()) async for key in in_slices(_KEY.findall(document))]
     found = {key for key in keys if wanted in key[len(prefix) :].casefold()}
     rows = await listing.rows_of(document) if found else []  # only then it is worth reading the rest of the rows
-    return keys, [row for row in rows if row.key in found]
+    return keys, [row for row in rows if row.key in found], listing.continues_after(document)

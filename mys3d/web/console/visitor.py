@@ -26,12 +26,13 @@ from mys3d.model.access import bare
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import AccessKey, BucketName, UserId
 from mys3d.model.sessions import Session
-from mys3d.policy.decide import Resource, Verdict, admin_resource
+from mys3d.model.snapshots import Snapshot, address_of
+from mys3d.policy.decide import READ_SNAPSHOT, Resource, Verdict, admin_resource
 from mys3d.policy.facts import Context, Principal
 from mys3d.policy.work import Budget, Exhausted
 from mys3d.ports import ADMIN, Event, Ports
 from mys3d.registry import queries
-from mys3d.registry.snapshot_buckets import real_bucket
+from mys3d.registry.snapshot_buckets import real_bucket, snapshot_at
 from mys3d.s3.message import Request, Response
 from mys3d.s3.signer import Signer, path_of, query_of
 from mys3d.web.console.parts import Parts
@@ -180,6 +181,15 @@ class Visitor:
         """For the question before a delete."""
         found = queries.bucket(self.ports.registry.view(), BucketName(bucket))
         return found is not None and found.trash_days > 0
+
+    def snapshot(self, name: str) -> tuple[Bucket, Snapshot] | None:
+        """The snapshot with this bucket name, and its real bucket. None: the visitor may not read one of this name."""
+        address, view = address_of(name), self.ports.registry.view()
+        bucket = None if address is None else real_bucket(view, name)
+        if address is None or bucket is None or self.lacks(READ_SNAPSHOT, bucket.name):
+            return None
+        snapshot = snapshot_at(view, bucket.id, address)
+        return None if snapshot is None else (bucket, snapshot)
 
     def _resource(self, action: str, name: str, key: str) -> Resource:
         if not action.startswith("s3:"):

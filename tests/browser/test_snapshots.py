@@ -1,0 +1,41 @@
+"""A snapshot from its creation to its deletion."""
+
+import urllib.request
+
+import pytest
+
+from tests.browser.driving import Person
+
+
+@pytest.mark.slow
+def test_a_deleted_object_is_previewed_and_downloaded_from_a_snapshot(person: Person) -> None:
+    s3 = person.cluster.client()
+    s3.create_bucket(Bucket="letters")
+    s3.put_object(Bucket="letters", Key="2026/note.txt", Body=b"as it was", ContentType="text/plain")
+    person.open("bucket?name=letters")
+    person.press("Show the snapshots")
+    person.press("Take a snapshot")
+    person.type("snapshot", "monday")
+    person.find("dialog[open] button.primary").click()
+    person.sees("letters--monday-s3alias")
+    person.check_accessibility()
+    s3.delete_object(Bucket="letters", Key="2026/note.txt")
+
+    person.press("monday")
+    person.sees("This is a read-only snapshot of letters")
+    person.check_accessibility()
+    person.press("2026/")
+    person.press("note.txt")
+    person.sees("as it was")
+    person.press("Share")
+    person.press("Create the link")
+    link = person.find("#link").text
+    assert link.startswith("http://127.0.0.1:"), "these tests reach no other machine"
+    with urllib.request.urlopen(link, timeout=10) as response:
+        assert response.read() == b"as it was"
+
+    person.open("snapshots?name=letters")
+    person.press("Delete")
+    person.press("Delete for good")
+    person.sees("This bucket has no snapshots.")
+    assert person.complaints() == []
