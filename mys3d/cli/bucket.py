@@ -144,6 +144,9 @@ def _empty(
 ) -> None:
     found = _counted(directory, name, prefix)
     echo(_sentence(found), err=not dry_run)
+    if found.get("has_snapshots"):
+        fate = "are deleted with it, for good" if with_bucket else "stay, and keep the space of their objects"
+        echo(f"{name} has snapshots, which {fate}", err=not dry_run)
     if dry_run:
         return
     what = "the bucket with all this" if with_bucket else "all this"

@@ -14,8 +14,8 @@ from mys3d.model.names import BucketId, BucketName, Instant, parse_bucket_name
 
 SnapshotId = NewType("SnapshotId", int)  # log index of the command that took it
 _NAME: Final = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*")
-BUCKET_SUFFIX: Final = "-s3alias"  # S3 reserves it, and no release has ever allowed it in the name of a bucket
-_BY_IDS: Final = re.compile(r"snapshot-([1-9][0-9]{0,17})-([1-9][0-9]{0,17})")
+BUCKET_PREFIX: Final = "sthree-"  # S3 reserves it, and no release has ever allowed it in the name of a bucket
+_BY_IDS: Final = re.compile(r"([1-9][0-9]{0,17})-([1-9][0-9]{0,17})")
 
 
 class Snapshot(msgspec.Struct, frozen=True, array_like=True):
@@ -47,13 +47,13 @@ class Address(msgspec.Struct, frozen=True):
 
 def bucket_name_of(bucket: Bucket, snapshot: Snapshot) -> str:
     """The name under which S3 clients read a snapshot. Where the two names are too long for it, it has their ids."""
-    name = f"{bucket.name}--{snapshot.name}{BUCKET_SUFFIX}"
-    return name if len(name) <= limits.bucket_name_max else f"snapshot-{bucket.id}-{snapshot.id}{BUCKET_SUFFIX}"
+    name = f"{BUCKET_PREFIX}{bucket.name}--{snapshot.name}"
+    return name if len(name) <= limits.bucket_name_max else f"{BUCKET_PREFIX}{bucket.id}-{snapshot.id}"
 
 
 def address_of(name: str) -> Address | None:
     """The inverse of `bucket_name_of`. None: no snapshot can have this bucket name."""
-    stem = name.removesuffix(BUCKET_SUFFIX)
+    stem = name.removeprefix(BUCKET_PREFIX)
     if stem == name:
         return None
     if ids := _BY_IDS.fullmatch(stem):

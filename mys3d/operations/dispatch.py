@@ -21,7 +21,7 @@ from mys3d.api.services import Services
 from mys3d.engine.budget import BufferBudget, Reservation
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.declarations import Declaration, Impact
-from mys3d.model.snapshots import BUCKET_SUFFIX
+from mys3d.model.snapshots import BUCKET_PREFIX
 from mys3d.operations import (
     access_logging,
     acls,
@@ -183,7 +183,7 @@ class _Operation(S3Exchange):
 
     async def read(self) -> None:
         call, row, wire = self._call, self._row, self._wire
-        if wire.target.bucket.endswith(BUCKET_SUFFIX):
+        if wire.target.bucket.startswith(BUCKET_PREFIX):
             call = self._call = await enter_snapshot(call, row, wire.target.bucket)
         if not wire.target.bucket or call.action == "s3:CreateBucket":
             await _authorise_without_bucket(call, wire.target.bucket)

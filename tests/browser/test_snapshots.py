@@ -17,7 +17,7 @@ def test_a_deleted_object_is_previewed_and_downloaded_from_a_snapshot(person: Pe
     person.press("Take a snapshot")
     person.type("snapshot", "monday")
     person.find("dialog[open] button.primary").click()
-    person.sees("letters--monday-s3alias")
+    person.sees("sthree-letters--monday")
     person.check_accessibility()
     s3.delete_object(Bucket="letters", Key="2026/note.txt")
 

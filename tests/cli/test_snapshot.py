@@ -16,7 +16,7 @@ INFO = {
     "objects_count": 2,
     "bytes_count": None,
     "schedule": "",
-    "read_as": "photos--first-s3alias",
+    "read_as": "sthree-photos--first",
 }
 OWN = {"bucket": "photos", "snapshots": [INFO], "snapshot_count": 1, "snapshot_bytes": 3, "schedule": {"hourly": 3}}
 PAGE = {"buckets": [OWN], "after": ""}

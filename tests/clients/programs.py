@@ -25,10 +25,13 @@ def contents(folder: Path) -> dict[str, bytes]:
     return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
+def aws_program(place: Place) -> Typed:
+    return Typed(place, python_with("awscli==1.46.3").with_name("aws"))
+
+
 def aws(place: Place) -> tuple[str, list[Step]]:
-    python = python_with("awscli==1.46.3")
     tree, back, url = some_files(place.folder), place.folder / "back", f"s3://{place.bucket}"
-    typed = Typed(place, python.with_name("aws"))
+    typed = aws_program(place)
     version = typed.run("--version").split()[0].removeprefix("aws-cli/")
 
     def download() -> None:
@@ -51,9 +54,8 @@ def aws(place: Place) -> tuple[str, list[Step]]:
     return version, typed.steps
 
 
-def rclone(place: Place) -> tuple[str, list[Step]]:
-    program = debian("rclone")
-    tree, back = some_files(place.folder), place.folder / "back"
+def rclone_program(place: Place) -> Typed:
+    """With the cluster as the remote `m`."""
     settings = {
         "RCLONE_CONFIG": str(place.folder / "rclone.conf"),
         "RCLONE_CONFIG_M_TYPE": "s3",
@@ -69,7 +71,12 @@ def rclone(place: Place) -> tuple[str, list[Step]]:
     (place.folder / "rclone.conf").touch()
     if place.trusted is not None:
         settings["RCLONE_CA_CERT"] = str(place.trusted)
-    typed = Typed(place, program, **settings)
+    return Typed(place, debian("rclone"), **settings)
+
+
+def rclone(place: Place) -> tuple[str, list[Step]]:
+    typed = rclone_program(place)
+    tree, back = some_files(place.folder), place.folder / "back"
     version = typed.run("version").split()[1].removeprefix("v")
     remote = f"m:{place.bucket}"
 

@@ -15,11 +15,11 @@ def test_a_name_fits_into_a_host_name():
 @pytest.mark.parametrize(
     ("bucket", "snapshot", "name", "address"),
     [
-        ("photos", "monday", "photos--monday-s3alias", Address("photos", "monday")),
-        ("a--b.c", "d-s3alias", "a--b.c--d-s3alias-s3alias", Address("a--b.c", "d-s3alias")),
-        ("snapshot-1", "2", "snapshot-1--2-s3alias", Address("snapshot-1", "2")),
-        ("a" * 47, "monday", "a" * 47 + "--monday-s3alias", Address("a" * 47, "monday")),
-        ("a" * 48, "monday", "snapshot-7-90-s3alias", Address(7, 90)),
+        ("photos", "monday", "sthree-photos--monday", Address("photos", "monday")),
+        ("a--b.c", "d-e", "sthree-a--b.c--d-e", Address("a--b.c", "d-e")),
+        ("100", "2", "sthree-100--2", Address("100", "2")),
+        ("a" * 48, "monday", f"sthree-{'a' * 48}--monday", Address("a" * 48, "monday")),
+        ("a" * 49, "monday", "sthree-7-90", Address(7, 90)),
     ],
 )
 def test_a_snapshot_has_a_bucket_name_that_no_bucket_can_have(bucket, snapshot, name, address):
@@ -31,5 +31,5 @@ def test_a_snapshot_has_a_bucket_name_that_no_bucket_can_have(bucket, snapshot, 
 
 
 def test_other_names_refer_to_no_snapshot():
-    stems = ("photos", "--monday", "photos--", "photos---a", "photos--A", "snapshot-0-1", "snapshot-1-" + "9" * 19)
-    assert not any(map(address_of, ("photos--monday", *(f"{stem}-s3alias" for stem in stems))))
+    stems = ("photos", "--monday", "photos--", "photos---a", "photos--A", "0-1", "1-" + "9" * 19)
+    assert not any(map(address_of, ("photos--monday", *(f"sthree-{stem}" for stem in stems))))

@@ -17,12 +17,13 @@ from mys3d.policy.reasons import explain
 from mys3d.registry import queries, snapshots
 from mys3d.registry.rights import of_user
 from mys3d.s3.table import TABLE
+from tests.iam.conftest import Caller, refused, trust, within
 from tests.operations.conftest import with_session
 from tests.operations.test_audit_events import Heard
 from tests.operations.test_identities import BOB, give, policy
 from tests.operations.test_policies import unsigned
 
-MONDAY = "/photos--monday-s3alias"
+MONDAY = "/sthree-photos--monday"
 ANN = of_user("a" * 64)
 PHOTOS = "arn:mys3d:admin:::bucket/photos"
 READ = policy("Allow", "mys3d:ReadSnapshot", PHOTOS)
@@ -73,11 +74,11 @@ async def test_objects_are_read_as_they_were(client, monday):
 
 async def test_a_snapshot_is_read_by_its_ids_and_by_its_host(client, monday):
     bucket = queries.bucket(client.services.ports.registry.view(), "photos")
-    assert (await client("GET", f"/snapshot-{bucket.id}-{monday.id}-s3alias/changed")).body == b"old changed"
+    assert (await client("GET", f"/sthree-{bucket.id}-{monday.id}/changed")).body == b"old changed"
     hosted = replace(client, services=replace(client.services, domains=("s3.test",)))
     assert (await hosted("GET", "/changed", headers={"Host": f"{MONDAY[1:]}.s3.test"})).body == b"old changed"
     await delete_snapshot(client.services.ports, calls.DeleteSnapshot("photos", "monday"))
-    for name in (MONDAY, f"/snapshot-{bucket.id}-{monday.id}-s3alias", "/other--monday-s3alias", "/photos-s3alias"):
+    for name in (MONDAY, f"/sthree-{bucket.id}-{monday.id}", "/sthree-other--monday", "/sthree-photos"):
         assert (await client("GET", f"{name}/changed")).code == "NoSuchBucket"
 
 
@@ -99,7 +100,7 @@ async def test_parts_with_a_customer_key_are_read_and_copied(client, monday):
     await upload("secret", b"0123456789", secret, secret)
     await take(client, "tuesday")
     await client("DELETE", "/photos/secret")
-    source = "/photos--tuesday-s3alias/secret"
+    source = "/sthree-photos--tuesday/secret"
     assert (await client("GET", source)).status == 400
     assert (await client("GET", f"{source}?partNumber=1", headers=secret)).body == b"0123456789"
     copying = {f"x-amz-copy-source-{prefix}-{name}": text for name, text in values.items()}
@@ -139,7 +140,7 @@ async def test_a_versioned_bucket_shows_the_version_that_was_current(client, mon
     older, current = [(await client("PUT", "/photos/v", body)).headers["x-amz-version-id"] for body in (b"1", b"2")]
     await take(client, "tuesday")
     await client("DELETE", f"/photos/v?versionId={current}")
-    name = "/photos--tuesday-s3alias"
+    name = "/sthree-photos--tuesday"
     assert (await client("GET", f"{name}?versions&prefix=v")).xml["Version"]["VersionId"] == current
     assert (await client("GET", f"{name}/v?versionId={current}")).body == b"2"
     assert (await client("GET", f"{name}/v?versionId={older}")).code == "NoSuchVersion"
@@ -186,7 +187,7 @@ async def test_the_owner_of_a_public_bucket_does_not_even_learn_its_snapshots(an
     await grant(ann, ANN, text)
     await set_policy(ann, {"Effect": "Allow", "Action": "*"}, {"Effect": "Allow", "NotAction": "s3:PutObject"})
     assert await unsigned(ann, "/photos/same") == 200
-    for name in (MONDAY, "/photos--never-s3alias"):
+    for name in (MONDAY, "/sthree-photos--never"):
         assert (await unsigned(ann, f"{name}/same"), await unsigned(ann, name)) == (403, 403)
         assert "mys3d:ReadSnapshot" in (await ann("GET", f"{name}/same")).message
         assert (await ann("PUT", "/photos/x", headers={"x-amz-copy-source": f"{name}/same"})).status == 403
@@ -208,7 +209,7 @@ async def test_reading_takes_both_permissions_and_obeys_denies_and_limits(ann, b
 
 async def test_grants_and_tags_count_only_if_they_allow_it_then_and_now(ann, bob, monday):
     await grant(bob, of_user(BOB), READ)
-    public, name = {"x-amz-acl": "public-read"}, "/photos--tuesday-s3alias"
+    public, name = {"x-amz-acl": "public-read"}, "/sthree-photos--tuesday"
     for key, headers in (("closed", public), ("deleted", public), ("open", public), ("opened", {})):
         await ann("PUT", f"/photos/{key}", b"x", headers)
     await take(ann, "tuesday")
@@ -257,3 +258,21 @@ async def test_a_refusal_is_logged_for_the_real_bucket_with_a_remedy_that_works(
     assert (deleting.is_allowed, deleting.permission) == (False, "mys3d:DeleteSnapshot")
     with pytest.raises(Rejected, match="only be listed and read"):
         await simulate(ann.services.ports, calls.Simulate("root", "s3:PutObject", f"{MONDAY[1:]}/same"))
+
+
+@pytest.mark.slow
+async def test_the_head_of_an_account_cannot_pass_on_what_it_lacks(ann, monday):
+    iam, everything = Caller(ann), policy("Allow", "*")
+    await iam.create_user(UserName="member")
+    await iam.put_user_policy(UserName="member", PolicyName="all", PolicyDocument=everything)
+    key = (await iam.create_access_key(UserName="member"))["AccessKey"]
+    member = replace(ann, access_key=key["AccessKeyId"], secret=key["SecretAccessKey"])
+    assert await refused(iam.put_user_policy(UserName="ann", PolicyName="all", PolicyDocument=everything))
+    account = (await Caller(ann, "sts").get_caller_identity())["Account"]
+    trusting = {"Version": "2012-10-17", "Statement": [trust(f"arn:aws:iam::{account}:root")]}
+    role = (await iam.create_role(RoleName="all", AssumeRolePolicyDocument=json.dumps(trusting)))["Role"]
+    await iam.put_role_policy(RoleName="all", PolicyName="all", PolicyDocument=everything)
+    assumed = await Caller(member, "sts").assume_role(RoleArn=role["Arn"], RoleSessionName="thief")
+    for caller in (ann, member, within(ann, assumed), with_session(ann, texts=(everything,))):
+        assert (await caller("GET", "/photos/same")).status == 200
+        assert (await caller("GET", f"{MONDAY}/same")).status == 403

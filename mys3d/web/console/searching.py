@@ -65,7 +65,9 @@ async def search(visitor: Visitor, bucket: str, prefix: str, text: str, after: s
     return Found(rows, looked_count, after)
 
 
-async def _look(visitor: Visitor, bucket: str, prefix: str, wanted: str, after: str) -> tuple[list[str], list[Row], str]:
+async def _look(
+    visitor: Visitor, bucket: str, prefix: str, wanted: str, after: str
+) -> tuple[list[str], list[Row], str]:
     """The keys of one page of S3, the rows of those that have the text, and where the next page begins."""
     document = await listing.keys(visitor, bucket, prefix, after)
     keys = [unquote(key.decode()) async for key in in_slices(_KEY.findall(document))]

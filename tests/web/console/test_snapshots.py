@@ -13,7 +13,7 @@ from mys3d.errors import S3Error
 from mys3d.policy.facts import Context
 from mys3d.registry import queries
 
-MONDAY = "pictures--monday-s3alias"
+MONDAY = "sthree-pictures--monday"
 
 
 async def test_a_snapshot_is_taken_browsed_and_deleted(root, visitor, monkeypatch):
