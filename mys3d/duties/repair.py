@@ -33,7 +33,6 @@ from mys3d.registry.transaction import Reader
 REPAIRED: Final = Counter("mys3d_repaired_blobs_total", "Blobs that were missing here and were fetched.")
 REPAIRED_BYTES: Final = Counter("mys3d_repaired_bytes_total", "Bytes of such blobs.")
 FAILED: Final = Counter("mys3d_repair_failures_total", "Attempts to fetch a blob that failed, and are repeated.")
-_PARTITIONS: Final = tuple(map(Partition, range(limits.partitions_count)))
 
 
 class _Superseded(Exception):
@@ -345,7 +344,8 @@ class MissingCopies:
         doubts_count, scheme = self._doubts_count, scheme_of(self._ports.registry.view())
         self._has_dropped = False
         if scheme is not None:
-            own = [partition for partition in _PARTITIONS if self._ports.node in scheme.homes(partition)]
+            partitions = map(Partition, range(limits.partitions_count))
+            own = [partition for partition in partitions if self._ports.node in scheme.homes(partition)]
             await self._scan(sorted(own, key=self._rank))
         self.reconciling = scheme is None or self._doubts_count != doubts_count or self._overflows()
         self.is_in_doubt = (self.is_in_doubt and self.reconciling) or self._overflows()
