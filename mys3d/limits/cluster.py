@@ -17,6 +17,9 @@ snapshot_schedule_tick_seconds: Final = 60.0  # a new leader, a new time or a re
 snapshot_name_chars_max: Final = 40
 snapshots_listed_max: Final = 1000  # an answer ends with the bucket that reaches this many
 sweep_rows_max: Final = 1024  # that one step of a sweep touches; more than the saved rows that one key can have
+saving_rows_max: Final = (
+    3584  # that a command which saves rows may write; the others of `command_rows_max` are for reads
+)
 sweep_tick_seconds: Final = 30.0  # between two looks for sweeps that an earlier leader left; a deletion needs none
 count_rows_max: Final = 500  # rows that one step of the first count of a bucket reads: 2 ms
 count_tick_seconds: Final = 60.0  # between two looks for buckets that are not counted

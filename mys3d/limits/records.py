@@ -49,7 +49,7 @@ lifecycle_tick_seconds: Final = 60.0  # between two looks for rounds that are du
 lifecycle_page_rows: Final = 1_000  # versions, uploads or buckets that are read at once
 lifecycle_turn_pages: Final = 20  # of one bucket; then its cursor is stored, and the others have their turn
 lifecycle_steps_max: Final = 100  # of one command: fewer than `delete_versions_max`, and 100 KiB of the longest keys
-lifecycle_snapshot_steps_max: Final = 64  # in a bucket with snapshots, where a step counts up to 32 blobs once more
+lifecycle_snapshot_steps_max: Final = 48  # in a bucket with snapshots, where a step counts up to 32 blobs once more
 
 # --- What a node shows of itself ---------------------------------------------------------------------------------
 history_step_seconds: Final = 2

@@ -18,7 +18,7 @@ from mys3d.model.names import LogIndex, ObjectKey, VersionId
 from mys3d.model.objects import Replica
 from mys3d.objects.proposals import propose_all
 from mys3d.ports import ObjectPorts
-from mys3d.registry import queries
+from mys3d.registry import queries, snapshots
 from mys3d.registry.commands import AbortUpload, DeleteObject, DeleteObjects, MarkReplica, Wanted
 from mys3d.registry.contents import UNCONDITIONAL, Page, Place, Removal, removable
 from mys3d.registry.outcomes import VersionRemoved, VersionsRemoved
@@ -80,13 +80,17 @@ async def resume(
 
 async def delete_page(ports: ObjectPorts, bucket: Bucket, page: Page) -> Result:
     """Raises Rejected, Unavailable, OutcomeUnknown: some of the page may be deleted then."""
-    deletes = [_command(bucket, batch) for batch in await split(ports, bucket, page.removals)]
+    cut = list(await split(ports, bucket, page.removals))
+    deletes = [_command(bucket, batch) for batch in cut]
     aborts = [AbortUpload(bucket.id, upload.key, upload.id) for upload in page.uploads]
     versions: list[VersionRemoved] = []
+    retried: list[Result] = []
     aborted_count = 0
-    for outcome in await propose_all(ports, [*deletes, *aborts], limits.removals_together_max):
+    for position, outcome in enumerate(await propose_all(ports, [*deletes, *aborts], limits.removals_together_max)):
         if isinstance(outcome, Rejected):
-            if outcome.reason is not Reason.NO_SUCH_UPLOAD:  # that upload was just completed or aborted
+            if outcome.reason is Reason.TOO_LARGE:
+                retried += [await delete_page(ports, bucket, Page(half, [], b"")) for half in halves(cut[position])]
+            elif outcome.reason is not Reason.NO_SUCH_UPLOAD:  # that upload was just completed or aborted
                 raise outcome
         elif isinstance(outcome.detail, VersionsRemoved):
             versions += outcome.detail.removed
@@ -94,7 +98,10 @@ async def delete_page(ports: ObjectPorts, bucket: Bucket, page: Page) -> Result:
             aborted_count += 1
     harmless = (None, Reason.PRECONDITION_FAILED)  # a null version was replaced a moment ago
     refused = [(str(each.key), str(each.reason)) for each in versions if each.reason not in harmless]
-    return Result(aborted_count + sum(each.existed and each.reason is None for each in versions), refused)
+    removed_count = aborted_count + sum(each.existed and each.reason is None for each in versions)
+    for result in retried:
+        removed_count, refused = removed_count + result.removed_count, refused + result.refused
+    return Result(removed_count, refused)
 
 
 async def delete_one(ports: ObjectPorts, bucket: Bucket, key: ObjectKey, wanted: Wanted) -> VersionRemoved:
@@ -120,6 +127,12 @@ async def delete_batch(ports: ObjectPorts, bucket: Bucket, batch: Sequence[Remov
     return outcome.removed
 
 
+def halves(batch: Sequence[Removal]) -> tuple[list[Removal], list[Removal]]:
+    """To send in place of a batch that was refused as TOO_LARGE: its objects or bucket changed after the cut."""
+    assert len(batch) > 1, "one key always fits"
+    return list(batch[: len(batch) // 2]), list(batch[len(batch) // 2 :])
+
+
 async def split(ports: ObjectPorts, bucket: Bucket, removals: Sequence[Removal]) -> Iterator[Sequence[Removal]]:
     """Cut removals into batches that each fit into one command."""
     rows_counts = await ports.registry.scan(partial(_rows_of, bucket=bucket, removals=removals))
@@ -135,7 +148,12 @@ def _command(bucket: Bucket, batch: Sequence[Removal]) -> DeleteObjects:
 def _rows_of(reader: Reader, bucket: Bucket, removals: Sequence[Removal]) -> list[int]:
     """How many rows each removal will touch: those that hold its versions, and one for each blob."""
     own = 1 if bucket.versioning is Versioning.NEVER else limits.version_rows_max
-    return [own + _blobs_count(reader, bucket, removal) for removal in removals]
+    saved_count = snapshots.reads_of_removal(reader, bucket)
+    is_marking = bucket.versioning is Versioning.ENABLED  # a request without a version then removes none
+    return [
+        own + _blobs_count(reader, bucket, each) + (0 if is_marking and each.wanted.version is None else saved_count)
+        for each in removals
+    ]
 
 
 def _blobs_count(reader: Reader, bucket: Bucket, removal: Removal) -> int:

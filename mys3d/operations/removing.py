@@ -17,7 +17,7 @@ from mys3d import limits
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import Instant
-from mys3d.objects.bulk_delete import delete_batch, delete_one, split
+from mys3d.objects.bulk_delete import delete_batch, delete_one, halves, split
 from mys3d.operations.answers import XML_TYPE, header
 from mys3d.operations.call import TAGS_KEPT, Call, asks, bucket_for_write, is_decided_by_key, tags_kept, writing_to
 from mys3d.operations.locking import check_bypass
@@ -220,9 +220,9 @@ async def _remove(call: Call, bucket: Bucket, batch: Sequence[Removal]) -> Seque
     except OutcomeUnknown:
         return [S3Error(_UNKNOWN, "It is not known whether the key was removed.")] * len(batch)
     except Rejected as refusal:
-        if refusal.reason is not Reason.TOO_LARGE:  # versions are kept since a moment ago: fewer keys fit a command
+        if refusal.reason is not Reason.TOO_LARGE:
             raise
-        return [S3Error("SlowDown")] * len(batch)
+    return [result for half in halves(batch) for result in await _remove(call, bucket, half)]
 
 
 def _removed_row(removed: VersionRemoved) -> str:

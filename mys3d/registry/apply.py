@@ -12,7 +12,7 @@ from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import InlineBlobs
 from mys3d.model.names import Instant, LogIndex, NodeId, Term
-from mys3d.registry import entries, faults, keys, levels, members, quotas
+from mys3d.registry import entries, faults, keys, levels, members, quotas, snapshot_rows
 from mys3d.registry.commands import (
     Command,
     DeleteObject,
@@ -103,7 +103,7 @@ def _answer(tx: Transaction, index: LogIndex, proposal: Proposal, effects: Effec
     attempt = Overlay(tx)
     outcome = proposal.command.apply(attempt, at)
     if isinstance(outcome, Applied):
-        outcome = quotas.refusal_of_writes(tx, attempt) or outcome
+        outcome = snapshot_rows.refusal_of_writes(attempt) or quotas.refusal_of_writes(tx, attempt) or outcome
     if isinstance(outcome, Applied):
         attempt.merge_into(tx)
     else:

@@ -80,7 +80,13 @@ from mys3d.registry.schedules import (
 from mys3d.registry.sign_outs import SignOut
 from mys3d.registry.single_machine import ReportCopied, SetSingleWriter
 from mys3d.registry.snapshot_schedules import SetSnapshotSchedule, TakeScheduledSnapshot
-from mys3d.registry.snapshots import CreateSnapshot, DeleteBucketWithSnapshots, DeleteSnapshot, SweepSnapshots
+from mys3d.registry.snapshots import (
+    CreateSnapshot,
+    DeleteBucketWithSnapshots,
+    DeleteSnapshot,
+    GiveUpSaved,
+    SweepSnapshots,
+)
 from mys3d.registry.targets import PutTarget, RemoveTarget, ResealTarget
 from mys3d.registry.trash import PurgeObjects, SetTrash
 from mys3d.registry.undo import UndoBucket, UndoObject
@@ -194,6 +200,7 @@ Command = (
     | DeleteSnapshot
     | DeleteBucketWithSnapshots
     | SweepSnapshots
+    | GiveUpSaved
     | CountBucket
     | ReportStored
     | SetSingleWriter
@@ -277,6 +284,7 @@ __all__ = [
     "DropRefused",
     "EditReplica",
     "FinishRun",
+    "GiveUpSaved",
     "GiveUpVersion",
     "GrantBucket",
     "GrantVersion",

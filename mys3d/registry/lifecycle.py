@@ -19,7 +19,7 @@ from mys3d.model.changes import What
 from mys3d.model.lifecycle import Action, Lifecycle, Rule, Standing, precedence
 from mys3d.model.names import NULL_VERSION, BucketId, Instant, ObjectKey, UploadId, VersionId
 from mys3d.model.objects import Version
-from mys3d.registry import bodies, buckets, cluster, faults, keys, replication, uploads, versions
+from mys3d.registry import bodies, buckets, cluster, faults, keys, replication, snapshots, uploads, versions
 from mys3d.registry.documents import Document
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
@@ -118,7 +118,8 @@ class Judge:
         kept = (action.kept_count or 0 for rule in self.rules for action in rule.noncurrent)
         self._newer_max: Final = 1 + max(kept, default=0)  # no rule counts further
         steps_max = limits.lifecycle_snapshot_steps_max if bucket.newest_snapshot else limits.lifecycle_steps_max
-        self.steps_max: Final = min(steps_max, limits.removal_rows_max // self._newer_max)
+        reads_max = self._newer_max + snapshots.reads_of_removal(reader, bucket)
+        self.steps_max: Final = min(steps_max, limits.removal_rows_max // reads_max)
 
     def standing(self, key: ObjectKey, version: Version) -> Standing:
         reader, bucket = self._reader, self.bucket.id

@@ -8,18 +8,21 @@ saves nothing. Source: docs/decisions/0070-snapshots-save-rows-on-change.md.
 
 from collections.abc import Iterator
 from heapq import merge
-from itertools import groupby
+from itertools import groupby, islice
 from typing import Final
 
 import msgspec
 
+from mys3d import limits
+from mys3d.errors import Reason, Rejected
+from mys3d.model.buckets import Versioning
 from mys3d.model.names import BucketId, Instant, ObjectKey, VersionId
 from mys3d.model.objects import Version, marker
 from mys3d.model.snapshots import SnapshotId
 from mys3d.model.usage import Held
 from mys3d.registry import bodies, buckets, counters, keys, references
 from mys3d.registry.codec import FORMAT, decoder, encode
-from mys3d.registry.transaction import Reader, Transaction
+from mys3d.registry.transaction import Overlay, Reader, Transaction
 
 
 class _Head(msgspec.Struct, frozen=True, array_like=True):
@@ -62,6 +65,13 @@ def save(tx: Transaction, bucket: BucketId, key: ObjectKey, after: Version | Non
     tx.put(keys.saved(name, newest), encode(before))
 
 
+def refusal_of_writes(attempt: Overlay) -> Rejected | None:
+    """TOO_LARGE for a command that saved so much that it is beyond its bound. Its proposer sends fewer keys."""
+    if attempt.writes_count() > limits.saving_rows_max and attempt.writes_to(keys.SAVED):
+        return Rejected(Reason.TOO_LARGE, f"it would write {attempt.writes_count()} rows in a bucket with snapshots")
+    return None
+
+
 def count_if_saved(tx: Transaction, bucket: BucketId, key: ObjectKey, gone: Version) -> None:
     """A version has left its key and the trash: from now on it counts as held by snapshots, if they have it."""
     newest, highest = buckets.snapshot_ids(tx, bucket)
@@ -69,10 +79,18 @@ def count_if_saved(tx: Transaction, bucket: BucketId, key: ObjectKey, gone: Vers
         return
     name = keys.name(bucket, key)
     row = tx.get(keys.saved(name, newest))  # as a rule it was saved by this command
-    if (row is not None and _is_same(_version(row), gone)) or any(
-        _is_same(version, gone) for _, version in saved_rows(tx, name, gone.id)
-    ):
+    if (row is not None and _is_same(_version(row), gone)) or _was_saved(tx, bucket, name, gone):
         counters.add(tx, bucket, held_of(gone))
+
+
+def _was_saved(reader: Reader, bucket: BucketId, name: bytes, version: Version) -> bool:
+    """Without versioning an object is current only once, so the first saved row after it decides.
+
+    LIMIT: with versioning this may read a row for each snapshot. Bulk deletes and lifecycle rules allow for that; a
+    purge of the trash does not, and reads up to 120 times as many.
+    """
+    count = 1 if buckets.versioning(reader, bucket) is Versioning.NEVER else None
+    return any(_is_same(saved, version) for _, saved in islice(saved_rows(reader, name, version.id), count))
 
 
 def held_of(version: Version, sign: int = 1) -> Held:

@@ -4,7 +4,7 @@ Called by: admin, operations, duties. Law: taking or deleting a snapshot touches
 a sweep goes through the bucket's saved rows in bounded steps, and each step leaves all other snapshots as they were.
 """
 
-from bisect import bisect
+from bisect import bisect, bisect_left
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import groupby
@@ -15,7 +15,8 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
-from mys3d.model.names import BucketId, BucketName, ObjectKey
+from mys3d.model.buckets import Bucket, Versioning
+from mys3d.model.names import BucketId, BucketName, ObjectKey, VersionId
 from mys3d.model.objects import Version
 from mys3d.model.snapshot_schedules import Period, Retention, Schedule, fault_of_manual_name
 from mys3d.model.snapshots import Snapshot, SnapshotId, fault_of_name
@@ -38,6 +39,8 @@ class Sweep(msgspec.Struct, frozen=True, array_like=True):
 
 
 SCHEDULE: Final = Document("snapshot-schedule", Schedule)
+_Saved = list[tuple[int, Version]]  # the rows of one key, oldest first, each with the snapshot for which it was saved
+
 _snapshot: Final = decoder(Snapshot).decode
 _sweep: Final = decoder(Sweep).decode
 _ROWS_OF_RELEASE: Final = 8  # that are touched to release a saved version, beside those of its blobs
@@ -77,6 +80,24 @@ def sweep_of(reader: Reader, bucket: BucketId) -> Sweep | None:
 def sweeping(reader: Reader) -> Iterator[BucketId]:
     """The buckets with an unfinished sweep, also deleted ones."""
     return (BucketId(keys.body_id(key)) for key, _ in reader.scan(*keys.stretch(keys.SWEEPS)))
+
+
+def reads_of_removal(reader: Reader, bucket: Bucket) -> int:
+    """About how many saved rows the removal of an older version may read."""
+    has_to_search = bucket.newest_snapshot and bucket.versioning is not Versioning.NEVER
+    return len(of_bucket(reader, bucket.id)) if has_to_search else 0
+
+
+def holders(
+    reader: Reader, among: Sequence[Snapshot], bucket: BucketId, key: ObjectKey, version: VersionId
+) -> list[str]:
+    """The names of those snapshots in which a key has this version."""
+    later = [snapshot for snapshot in among if snapshot.id > version]
+    if not later:
+        return []
+    saved = list(snapshot_rows.saved_rows(reader, keys.name(bucket, key), version))
+    ids, shown = [saved_for for saved_for, _ in saved], [*(row for _, row in saved), versions.live(reader, bucket, key)]
+    return [each.name for each in later if (row := shown[bisect_left(ids, each.id)]) is not None and row.id == version]
 
 
 def held_by_all(reader: Reader) -> tuple[int, int]:
@@ -185,8 +206,8 @@ class SweepSnapshots(msgspec.Struct, frozen=True, array_like=True, tag="sweepsna
             return Applied(at.index)
         ids = [snapshot.id for snapshot in of_bucket(tx, self.bucket)]
         cursor, left = sweep.cursor, limits.sweep_rows_max
-        while (name := _next_name(tx, self.bucket, cursor)) is not None:
-            left = _sweep_key(tx, at, self.bucket, name, ids, left)
+        for name, rows in _saved_keys(tx, self.bucket, cursor):
+            left = _sweep_key(tx, at, self.bucket, name, rows, ids, left)
             if left <= 0:  # the next step reads this key again: it may not be done
                 tx.put(keys.sweep(self.bucket), encode(replace(sweep, cursor=cursor)))
                 return Applied(at.index)
@@ -200,14 +221,55 @@ class SweepSnapshots(msgspec.Struct, frozen=True, array_like=True, tag="sweepsna
         return Applied(at.index)
 
 
-def _next_name(reader: Reader, bucket: BucketId, after: bytes) -> bytes | None:
+class GiveUpSaved(msgspec.Struct, frozen=True, array_like=True, tag="give-up-saved"):
+    """Take a version whose bytes are lost out of all snapshots: in them its key then holds nothing.
+
+    Refused: STILL_NEEDED (its key or the trash has it), NO_SUCH_VERSION.
+    """
+
+    bucket: BucketId
+    key: ObjectKey
+    version: VersionId  # the entry that made it
+
+    def fault(self) -> str:
+        return faults.keys(self.bucket, self.key) or faults.number(self.version)
+
+    def apply(self, tx: Transaction, at: Moment) -> Outcome:
+        if is_in_bucket(tx, self.bucket, self.key, self.version):
+            return Rejected(Reason.STILL_NEEDED, self.key)
+        name = keys.name(self.bucket, self.key)
+        saved = snapshot_rows.saved_rows(tx, name, self.version)
+        lost = [(saved_for, row) for saved_for, row in saved if row.id == self.version and not row.is_marker]
+        if not lost:
+            return Rejected(Reason.NO_SUCH_VERSION, self.key)
+        for saved_for, version in lost:
+            tx.put(keys.saved(name, saved_for), encode(snapshot_rows.nothing(saved_for)))
+            _release(tx, at, version)
+        counters.add(tx, self.bucket, snapshot_rows.held_of(lost[0][1], -1))
+        return Applied(at.index)
+
+
+def _saved_keys(reader: Reader, bucket: BucketId, after: bytes = b"") -> Iterator[tuple[bytes, _Saved]]:
+    """The names of the keys after `after` that have saved rows, each with these rows."""
     start, stop = keys.stretch(keys.SAVED + keys.number(bucket))
-    return next((key[1:-8] for key, _ in reader.scan(keys.after(keys.SAVED + after) if after else start, stop)), None)
+    rows = reader.scan(keys.after(keys.SAVED + after) if after else start, stop)
+    for name, own in groupby(rows, lambda row: row[0][1:-8]):
+        yield name, [(int.from_bytes(key[-8:], "big"), versions.decode_version(row)) for key, row in own]
 
 
-def _sweep_key(tx: Transaction, at: Moment, bucket: BucketId, name: bytes, ids: Sequence[int], left: int) -> int:
+def _release(tx: Transaction, at: Moment, version: Version) -> int:
+    """Take back what a saved row counts. Returns about how many rows that touches."""
+    blobs = references.blobs_of(version.body)
+    bodies.disown(tx, at, version.body)
+    references.change(tx, removed=blobs)
+    return len(blobs) + _ROWS_OF_RELEASE
+
+
+def _sweep_key(
+    tx: Transaction, at: Moment, bucket: BucketId, name: bytes, rows: _Saved, ids: Sequence[int], left: int
+) -> int:
     """Remove the saved rows of a key that no snapshot in `ids` needs. Returns how many rows may still be touched."""
-    key, rows = ObjectKey(keys.key_of(name)), list(snapshot_rows.saved_rows(tx, name))
+    key = ObjectKey(keys.key_of(name))
     following = versions.live(tx, bucket, key)  # what snapshots would read without the row that is looked at
     left -= len(rows) + 1
     for index in reversed(range(len(rows))):
@@ -226,29 +288,26 @@ def _sweep_key(tx: Transaction, at: Moment, bucket: BucketId, name: bytes, ids: 
             following = rows[index][1]
             tx.put(keys.saved(name, saved_for), encode(following))
         if not version.is_marker:
-            blobs = references.blobs_of(version.body)
-            bodies.disown(tx, at, version.body)
-            references.change(tx, removed=blobs)
-            left -= len(blobs) + _ROWS_OF_RELEASE
+            left -= _release(tx, at, version)
             is_saved = any(other.id == version.id and not other.is_marker for _, other in rows)
-            if not is_saved and not _is_in_bucket(tx, bucket, key, version):
+            if not is_saved and not is_in_bucket(tx, bucket, key, version.id):
                 counters.add(tx, bucket, snapshot_rows.held_of(version, -1))
     return left
 
 
-def _is_in_bucket(reader: Reader, bucket: BucketId, key: ObjectKey, version: Version) -> bool:
+def is_in_bucket(reader: Reader, bucket: BucketId, key: ObjectKey, version: VersionId) -> bool:
     """True while its key or the trash has a version."""
-    is_trashed = reader.get(keys.trashed(bucket, key, version.id)) is not None
-    return is_trashed or versions.made_at(reader, bucket, key, version.id) is not None
+    is_trashed = reader.get(keys.trashed(bucket, key, version)) is not None
+    return is_trashed or versions.made_at(reader, bucket, key, version) is not None
 
 
 def recount(reader: Reader, bucket: BucketId) -> Held:
     """The versions that only snapshots hold, from their rows. For checks: it reads them all."""
     held = Held()
-    for name, own in groupby(reader.scan(*keys.stretch(keys.SAVED + keys.number(bucket))), lambda row: row[0][1:-8]):
-        saved = {version.id: version for _, row in own if not (version := versions.decode_version(row)).is_marker}
+    for name, rows in _saved_keys(reader, bucket):
+        saved = {version.id: version for _, version in rows if not version.is_marker}
         for version in saved.values():
-            if not _is_in_bucket(reader, bucket, ObjectKey(keys.key_of(name)), version):
+            if not is_in_bucket(reader, bucket, ObjectKey(keys.key_of(name)), version.id):
                 held.add(snapshot_rows.held_of(version))
     return held
 

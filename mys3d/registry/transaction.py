@@ -96,6 +96,9 @@ class Overlay:
         """Every row written, None for a removed one, in the order of the first write to each."""
         return list(self._writes.items())
 
+    def writes_count(self) -> int:
+        return len(self._writes)
+
     def writes_to(self, table: bytes) -> list[tuple[bytes, bytes | None]]:
         """Those of `writes` whose keys begin with this letter."""
         letter = table[0]

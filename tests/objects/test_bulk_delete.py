@@ -7,6 +7,7 @@ import msgspec
 import pytest
 
 from mys3d import limits
+from mys3d.errors import Rejected
 from mys3d.model.buckets import Versioning
 from mys3d.model.changes import What
 from mys3d.model.events import Rule, Rules, Selection
@@ -17,7 +18,7 @@ from mys3d.registry.commands import DeleteObjects, Precondition, Proposal, SetVe
 from mys3d.registry.contents import Page, Removal
 from mys3d.registry.events import NOTIFICATION
 from tests.admin.test_contents import put
-from tests.registry.conftest import delete_many
+from tests.registry.conftest import Machine, delete_many
 from tests.registry.conftest import put as put_blobs
 from tests.registry.test_dropped_events import Feed
 
@@ -114,3 +115,33 @@ def test_batches_stay_within_their_rows_in_a_bucket_with_snapshots(blobs_count: 
         machine.done(delete_many(bucket.id, [each.key for each in batch]))
     assert not any(queries.live(machine.rows, bucket.id, key) for key in keys)
     assert machine.most_rows <= limits.command_rows_max
+
+
+async def test_a_batch_that_would_save_too_much_for_a_snapshot_is_sent_in_halves(
+    make_grid: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    grid = await make_grid(1)
+    ports, removals = grid[0].ports, [Removal(ObjectKey(key)) for key in "abcdefgh"]
+    await put(grid, *"abcdefgh")
+    bucket = queries.bucket_by_id(ports.registry.view(), grid.bucket)
+    await ports.registry.propose(commands.CreateSnapshot(bucket.id, "meanwhile"))
+    monkeypatch.setattr(limits, "saving_rows_max", 8)
+    with pytest.raises(Rejected, match="in a bucket with snapshots"):
+        await ports.registry.propose(delete_many(bucket.id, "abcdefgh"))
+    assert await delete_page(ports, bucket, Page(removals, [], b"")) == Result(8, [])
+
+
+@pytest.mark.slow
+def test_removing_versions_stays_within_its_rows_if_their_keys_have_many_saved_rows() -> None:
+    machine = Machine()
+    bucket, keys = machine.bucket(), [str(number) for number in range(limits.delete_versions_max)]
+    machine.done(SetVersioning(bucket, Versioning.ENABLED))
+    removals = [Removal(key, Wanted(machine.done(put_blobs(bucket, key, key)).index)) for key in keys]
+    for number in range(50):
+        for key in keys:
+            machine.done(put_blobs(bucket, key, key))
+        machine.done(commands.CreateSnapshot(bucket, f"s{number}"))
+    record = queries.bucket_by_id(machine.rows, bucket)
+    for batch in batches(removals, _rows_of(machine.rows, record, removals), record.versioning):
+        machine.done(DeleteObjects(bucket, tuple(each.key for each in batch), tuple(each.wanted for each in batch)))
+    assert machine.most_rows <= limits.removal_rows_max

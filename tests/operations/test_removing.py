@@ -185,7 +185,7 @@ async def test_conditions_that_hold_let_single_keys_go(bucket: Any) -> None:
     assert "Error" not in found.xml
 
 
-async def test_keys_of_a_bucket_that_keeps_versions_since_a_moment_ago_are_not_called_deleted(
+async def test_keys_of_a_bucket_that_keeps_versions_since_a_moment_ago_are_deleted_by_smaller_commands(
     bucket: Any, with_ports: Any
 ) -> None:
     """The node cut the list for a bucket without versions; by the time it is applied, fewer keys fit a command."""
@@ -202,7 +202,7 @@ async def test_keys_of_a_bucket_that_keeps_versions_since_a_moment_ago_are_not_c
             return await registry.propose(command)
 
     found = await with_ports(bucket, registry=Late())("POST", "/photos?delete", listed(*map(str, range(200))))
-    assert {row["Code"] for row in found.xml["Error"]} == {"SlowDown"}
+    assert [(row["Key"], row["DeleteMarker"]) for row in found.xml["Deleted"]] == [(str(n), "true") for n in range(200)]
 
 
 def test_a_removal_knows_its_version_as_the_client_named_it() -> None:

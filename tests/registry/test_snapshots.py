@@ -73,6 +73,13 @@ def test_each_snapshot_reads_as_a_copy_that_was_taken_at_its_moment(machine, mak
             change(machine, make, bucket, dice)
         for snapshot in snapshots.of_bucket(machine.rows, bucket):
             assert contents(SnapshotView(machine.rows, bucket, snapshot.id), bucket) == copies[snapshot.name], step
+        for key in KEYS if step % 10 == 0 else ():
+            for version in {copy[key].id for copy in copies.values() if key in copy}:
+                names = [name for name, copy in copies.items() if key in copy and copy[key].id == version]
+                assert (
+                    snapshots.holders(machine.rows, snapshots.of_bucket(machine.rows, bucket), bucket, key, version)
+                    == names
+                )
         assert step % 30 or invariants.violations(machine.rows) == []
     for name in copies:
         delete(machine, bucket, name)
@@ -95,3 +102,14 @@ def test_a_bucket_is_deleted_with_its_snapshots_or_not_at_all(machine, make):
     machine.done(commands.DeleteBucketWithSnapshots(bucket, "photos"))
     machine.done(SweepSnapshots(bucket))
     assert list(machine.rows.scan(*keys.stretch(keys.REFERENCES))) == invariants.violations(machine.rows) == []
+
+
+def test_only_a_version_that_has_left_its_bucket_is_given_up(machine, make):
+    bucket = machine.bucket()
+    version = machine.done(make.put(bucket, "a", "bytes")).index
+    machine.done(CreateSnapshot(bucket, "s"))
+    assert machine.do(commands.GiveUpSaved(bucket, "a", version)).reason is Reason.STILL_NEEDED
+    machine.done(make.put(bucket, "a", "other"))
+    machine.done(commands.GiveUpSaved(bucket, "a", version))
+    assert machine.do(commands.GiveUpSaved(bucket, "a", version)).reason is Reason.NO_SUCH_VERSION
+    assert invariants.violations(machine.rows) == []
