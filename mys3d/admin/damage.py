@@ -30,7 +30,7 @@ from mys3d.ports import Ports
 from mys3d.ports.asking import ask_all
 from mys3d.registry import invariants, queries, trash
 from mys3d.registry.cluster import not_returned
-from mys3d.registry.commands import GiveUpVersion, Precondition, PurgeObjects, Wanted
+from mys3d.registry.commands import GiveUpSaved, GiveUpVersion, Precondition, PurgeObjects, Wanted
 from mys3d.registry.naming import Naming, namings
 from mys3d.registry.replication import REPLICATION
 from mys3d.registry.transaction import Reader
@@ -48,6 +48,8 @@ class LostObject(msgspec.Struct, frozen=True):
     etag: str
     missing_since: int  # wall clock in milliseconds: noticed since the nodes that lack it were started
     trash_of: int | None = None  # the id of the bucket in whose trash it is; None: it is in none
+    snapshots: tuple[str, ...] = ()  # the names of those that hold it
+    is_only_in_snapshots: bool = False
 
 
 class LostReport(msgspec.Struct, frozen=True):
@@ -176,11 +178,29 @@ def _object(found: Naming, since: dict[Digest, Instant]) -> LostObject:
         etag=found.etag,
         missing_since=min(since[digest] for digest in found.blobs),
         trash_of=found.trash_of,
+        snapshots=found.snapshots,
+        is_only_in_snapshots=found.is_only_in_snapshots,
     )
 
 
 async def _remove(ports: Ports, lost: LostObject) -> bool:
-    """Remove exactly this version. False: it was replaced or removed meanwhile."""
+    """Remove exactly this version, also from snapshots. False: it is locked, or was replaced or removed meanwhile."""
+    is_removed = not lost.is_only_in_snapshots and await _remove_from_bucket(ports, lost)
+    return await _remove_from_snapshots(ports, lost) or is_removed
+
+
+async def _remove_from_snapshots(ports: Ports, lost: LostObject) -> bool:
+    bucket = queries.bucket(ports.registry.view(), BucketName(lost.bucket))
+    if bucket is None or not bucket.newest_snapshot:
+        return False
+    try:
+        await ports.registry.propose(GiveUpSaved(bucket.id, ObjectKey(lost.key), VersionId(lost.version)))
+    except Rejected:  # no snapshot has it, or it is locked
+        return False
+    return True
+
+
+async def _remove_from_bucket(ports: Ports, lost: LostObject) -> bool:
     if lost.trash_of is not None:
         return await _purge(ports, BucketId(lost.trash_of), lost)
     bucket = queries.bucket(ports.registry.view(), BucketName(lost.bucket))

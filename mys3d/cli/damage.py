@@ -22,6 +22,7 @@ from mys3d.cli.output import ask_yes, echo
 from mys3d.cli.suggestions import with_data
 from mys3d.errors import Unavailable
 from mys3d.model.names import VersionId
+from mys3d.model.snapshots import where_held
 from mys3d.model.units import counted, size
 from mys3d.s3.version_ids import text_of
 
@@ -89,7 +90,8 @@ def lost(context: click.Context, give_up: bool, yes: bool, dry_run: bool, data: 
     """List the objects without a good copy, or give them up. Exit code 8: there are some.
 
     Reading one is refused: for good (InvalidObjectState) when every node has answered, with "try again" while a node is
-    away that may hold it. --give-up removes those that are gone for good, and no version that was written since.
+    away that may hold it. --give-up removes those that are gone for good, also from snapshots, and no version that was
+    written since.
     """
     directory = data_directory(data)
     report = call_node(directory, calls.Lost())
@@ -142,7 +144,9 @@ def lines_of(objects: list[dict[str, Any]], named_max: int) -> list[str]:
     for each in objects[:named_max]:
         since = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(each["missing_since"] / 1000))
         words = f"version {_version(each)}  {size(each['size'])}  missed since {since}"
-        lines.append(f"{each['bucket']}/{each['key']}  {words}{'  in the trash' if each.get('trash_of') else ''}")
+        words += "  in the trash" if each.get("trash_of") else ""
+        words += where_held(each.get("snapshots", ()), each.get("is_only_in_snapshots", False))
+        lines.append(f"{each['bucket']}/{each['key']}  {words}")
     left_count = len(objects) - named_max
     return [*lines, f"and {left_count} more: --json names all"] if left_count > 0 else lines
 

@@ -4,6 +4,7 @@ Law: a snapshot has the current objects of its bucket at one log index, and neve
 """
 
 import re
+from collections.abc import Sequence
 from typing import Final, NewType
 
 import msgspec
@@ -13,6 +14,7 @@ from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketId, BucketName, Instant, parse_bucket_name
 
 SnapshotId = NewType("SnapshotId", int)  # log index of the command that took it
+_NAMED_MAX: Final = 3  # snapshots in one line of a report
 _NAME: Final = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*")
 BUCKET_PREFIX: Final = "sthree-"  # S3 reserves it, and no release has ever allowed it in the name of a bucket
 _BY_IDS: Final = re.compile(r"([1-9][0-9]{0,17})-([1-9][0-9]{0,17})")
@@ -63,3 +65,11 @@ def address_of(name: str) -> Address | None:
         return None if fault_of_name(snapshot) else Address(parse_bucket_name(bucket), snapshot)
     except ValueError:
         return None
+
+
+def where_held(names: Sequence[str], is_only: bool) -> str:
+    """The end of a line that reports a damaged version: which snapshots hold it. Empty: none does."""
+    if not names:
+        return ""
+    listed = ", ".join(names) if len(names) <= _NAMED_MAX else f"{names[0]} to {names[-1]} ({len(names)} in all)"
+    return f"  {'only' if is_only else 'also'} in {'snapshots' if len(names) > 1 else 'snapshot'} {listed}"

@@ -31,6 +31,7 @@ from mys3d.engine.scheme import scheme_of
 from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import LogIndex, NodeId, Term
+from mys3d.model.snapshots import where_held
 from mys3d.node import belongings
 from mys3d.node.founding import JOURNAL_NAME
 from mys3d.peers import identity as identities
@@ -117,7 +118,9 @@ def _objects(
     yield f"{len(found)} objects have no good copy on this node: {remedy}"
     for each in found[:named_max]:
         version = text_of(each.version, each.is_null)
-        yield f"{each.bucket}/{each.key}  version {version}  {each.size} bytes, {len(each.blobs)} blobs missing"
+        in_snapshots = where_held(each.snapshots, each.is_only_in_snapshots)
+        described = f"version {version}  {each.size} bytes, {len(each.blobs)} blobs missing"
+        yield f"{each.bucket}/{each.key}  {described}{in_snapshots}"
 
 
 def _not_held(reader: Reader, node: NodeId, held: Iterator[Digest]) -> Iterator[Digest]:

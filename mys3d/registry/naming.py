@@ -6,6 +6,7 @@ an operator and for tests, never for a request.
 """
 
 from collections.abc import Collection, Iterator
+from functools import lru_cache, partial
 from itertools import groupby
 
 import msgspec
@@ -14,7 +15,8 @@ from mys3d import limits
 from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody, StagedBody
 from mys3d.model.digest import Digest
 from mys3d.model.names import BodyId, BucketId, Instant, ObjectKey, VersionId
-from mys3d.registry import bodies, buckets, deleted_buckets, keys, references, versions
+from mys3d.model.objects import Version
+from mys3d.registry import bodies, buckets, deleted_buckets, keys, references, snapshots, versions
 from mys3d.registry.parts import all_parts
 from mys3d.registry.transaction import Reader
 
@@ -31,22 +33,30 @@ class Naming(msgspec.Struct, frozen=True):
     etag: str
     blobs: tuple[Digest, ...]
     trash_of: BucketId | None = None  # the bucket in whose trash it is; None: it is in none
+    snapshots: tuple[str, ...] = ()  # the names of those that hold it, oldest first
+    is_only_in_snapshots: bool = False
 
 
 def namings(reader: Reader, wanted: Collection[Digest]) -> Iterator[Naming]:
-    """Yield every version that names one of `wanted`, visible ones first."""
+    """Yield every version that names one of `wanted` once, visible ones first."""
     if not wanted:
         return
     bodies = _bodies(reader, wanted)
-    for key, version in versions.all_versions(reader):
+    snapshots_of = lru_cache(maxsize=1)(partial(snapshots.of_bucket, reader))
+    for key, version in _distinct_versions(reader):
         found = () if version.body is None else _found(version.body, wanted, bodies)
         if not found:
             continue
         bucket = BucketId(keys.body_id(key))
+        object_key = ObjectKey(keys.key_of(key[1:] if key[:1] == keys.LIVE else key[1:-8]))
+        holders = snapshots.holders(reader, snapshots_of(bucket), bucket, object_key, version.id)
+        is_saved = key[:1] == keys.SAVED
+        if is_saved and (not holders or snapshots.is_in_bucket(reader, bucket, object_key, version.id)):
+            continue  # it waits for the sweep, or another row names it
         deleted = deleted_buckets.find(reader, bucket)
         yield Naming(
             bucket=(buckets.bucket_name(reader, bucket) or "") if deleted is None else deleted.bucket.name,
-            key=ObjectKey(keys.key_of(key[1:] if key[:1] == keys.LIVE else key[1:-8])),
+            key=object_key,
             version=version.id,
             is_null=version.is_null,
             size=version.length,
@@ -54,7 +64,22 @@ def namings(reader: Reader, wanted: Collection[Digest]) -> Iterator[Naming]:
             etag=version.etag,
             blobs=tuple(found),
             trash_of=bucket if key[:1] == keys.TRASH else None,
+            snapshots=tuple(holders),
+            is_only_in_snapshots=is_saved,
         )
+
+
+def _distinct_versions(reader: Reader) -> Iterator[tuple[bytes, Version]]:
+    """As `all_versions`, with one row for a version that was saved several times."""
+    name, seen = b"", set[VersionId]()
+    for key, version in versions.all_versions(reader):
+        if key[:1] == keys.SAVED and not version.is_marker:
+            if key[:-8] != name:
+                name, seen = key[:-8], set()
+            if version.id in seen:
+                continue
+            seen.add(version.id)
+        yield key, version
 
 
 def _bodies(reader: Reader, wanted: Collection[Digest]) -> dict[BodyId, list[Digest]]:

@@ -18,8 +18,9 @@ from mys3d.model.locks import LockRules, Mode
 from mys3d.model.names import Epoch, GcEpoch, ObjectKey
 from mys3d.model.objects import Content
 from mys3d.model.scrub import ScrubAction, ScrubState
-from mys3d.registry import codec, keys, queries
+from mys3d.registry import codec, commands, invariants, keys, queries
 from mys3d.registry.commands import LockBucket, PutObject, SetVersioning
+from mys3d.registry.snapshot_rows import SnapshotView
 from tests.grid import read_small
 
 sites = tests.sites.sites
@@ -143,6 +144,28 @@ async def test_a_locked_version_is_not_given_up(make_grid: MakeGrid) -> None:
     shown = await lost_objects(ports, grid[0].missing, calls.Lost())
     report = await lost_objects(ports, grid[0].missing, calls.Lost(shown.fingerprint))
     assert (len(report.objects), report.removed_count) == (1, 0)
+
+
+@pytest.mark.parametrize("trash_days", [0, 1])
+async def test_lost_objects_are_named_with_their_snapshots_and_given_up_there_too(
+    make_grid: MakeGrid, trash_days: int
+) -> None:
+    grid = await make_grid(1)
+    registry, a, b = grid[0].ports.registry, ObjectKey("deleted"), ObjectKey("current")
+    await registry.propose(commands.SetTrash(grid.bucket, trash_days))
+    await lose(grid, a)
+    await registry.propose(commands.CreateSnapshot(grid.bucket, "monday"))
+    await registry.propose(commands.TagVersion(grid.bucket, a, None, (("saved", "twice"),)))
+    await lose(grid, b)
+    tuesday = await registry.propose(commands.CreateSnapshot(grid.bucket, "tuesday"))
+    await registry.propose(commands.DeleteObject(grid.bucket, a))
+    shown = await lost_objects(grid[0].ports, grid[0].missing, calls.Lost())
+    named = [(each.key, each.snapshots, each.is_only_in_snapshots) for each in shown.objects]
+    assert named == [(b, ("tuesday",), False), (a, ("monday", "tuesday"), not trash_days)]
+    assert (await lost_objects(grid[0].ports, grid[0].missing, calls.Lost(shown.fingerprint))).removed_count == 2
+    view = SnapshotView(registry.view(), grid.bucket, tuesday.index)
+    assert [queries.live(view, grid.bucket, key) for key in (a, b)] == [None, None]
+    assert list(view.scan(*keys.stretch(keys.REFERENCES))) == invariants.violations(registry.view()) == []
 
 
 async def test_a_copy_that_was_found_again_is_not_lost(make_grid: MakeGrid) -> None:

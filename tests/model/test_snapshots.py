@@ -4,7 +4,7 @@ import pytest
 
 from mys3d.model.buckets import Bucket, BucketConfiguration
 from mys3d.model.names import parse_bucket_name
-from mys3d.model.snapshots import Address, Snapshot, address_of, bucket_name_of, fault_of_name
+from mys3d.model.snapshots import Address, Snapshot, address_of, bucket_name_of, fault_of_name, where_held
 
 
 def test_a_name_fits_into_a_host_name():
@@ -33,3 +33,9 @@ def test_a_snapshot_has_a_bucket_name_that_no_bucket_can_have(bucket, snapshot, 
 def test_other_names_refer_to_no_snapshot():
     stems = ("photos", "--monday", "photos--", "photos---a", "photos--A", "0-1", "1-" + "9" * 19)
     assert not any(map(address_of, ("photos--monday", *(f"sthree-{stem}" for stem in stems))))
+
+
+def test_a_report_names_a_few_snapshots_and_counts_many():
+    assert where_held((), False) == ""
+    assert where_held(["monday"], True) == "  only in snapshot monday"
+    assert where_held(list("abcde"), False) == "  also in snapshots a to e (5 in all)"
