@@ -20,16 +20,21 @@ from mys3d.backup.format import Manifest, Row
 from mys3d.backup.manifests import readable_rows, rows_in
 from mys3d.backup.places import Place
 from mys3d.model.body import BlobRef
-from mys3d.model.names import BucketId
+from mys3d.model.names import BucketId, ObjectKey, VersionId
 from mys3d.model.objects import Version
 from mys3d.model.units import counted
 from mys3d.node import stopped
-from mys3d.registry import buckets, carried, deleted_buckets, keys, naming, references
+from mys3d.registry import buckets, carried, deleted_buckets, keys, naming, references, snapshots
 from mys3d.registry.transaction import Reader, Transaction
 from mys3d.s3 import version_ids
 
 _END: Final = b"\xff"
-_KINDS: Final = {keys.LIVE: "objects", keys.VERSIONS: "older versions", keys.TRASH: "objects in the trash"}
+_KINDS: Final = {
+    keys.LIVE: "objects",
+    keys.VERSIONS: "older versions",
+    keys.TRASH: "objects in the trash",
+    keys.SAVED: "objects in snapshots",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +47,8 @@ class LostObject:
     size: int  # bytes
     is_in_trash: bool
     is_listed: bool  # True: the cluster lists it, without its bytes. False: it is left out
+    snapshots: tuple[str, ...] = ()  # the names of those that had it
+    is_only_in_snapshots: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +80,7 @@ class Contents(ExitStack[bool | None]):
         self._place: Final = place
         self._renew: Final = renew
         self._gaps: Final[list[_Gap]] = []
-        self._dropped: Final[list[LostObject]] = []
+        self._dropped: Final[dict[tuple[BucketId, str, VersionId], LostObject]] = {}  # a version may have many rows
         self._has_deleted = False
         self._registry: Transaction | None = None
 
@@ -151,10 +158,12 @@ class Contents(ExitStack[bool | None]):
             rows.put(key, row)
 
         def note_dropped(key: bytes, version: Version) -> None:
-            is_in_trash = key[:1] == keys.TRASH
-            self._dropped.append(
-                LostObject(*_name(rows, key), version_ids.of(version), version.length, is_in_trash, False)
-            )
+            bucket, (name, object_key) = BucketId(keys.body_id(key)), _name(rows, key)
+            place = bucket, ObjectKey(object_key), version.id
+            holders = tuple(snapshots.holders(rows, snapshots.of_bucket(rows, bucket), *place))
+            is_in_trash, is_only_saved = key[:1] == keys.TRASH, not snapshots.is_in_bucket(rows, *place)
+            described = name, object_key, version_ids.of(version), version.length
+            self._dropped[place] = LostObject(*described, is_in_trash, False, holders, is_only_saved)
 
         if self._gaps:
             mending.mend(rows, self.manifest.index, self.manifest.taken_at, note_dropped)
@@ -171,12 +180,13 @@ class Contents(ExitStack[bool | None]):
 
     def lost_objects(self) -> Iterator[LostObject]:
         """The versions that were left out, and those with a blob that is left in `blobs`. Raises Unavailable."""
-        yield from self._dropped
+        yield from self._dropped.values()
         missing = Left(self.blobs)
         for each in naming.namings(self.registry(), missing) if missing else ():
             self._renew()
             version_id = version_ids.text_of(each.version, each.is_null)
-            yield LostObject(each.bucket, each.key, version_id, each.size, each.trash_of is not None, True)
+            held = each.snapshots, each.is_only_in_snapshots
+            yield LostObject(each.bucket, each.key, version_id, each.size, each.trash_of is not None, True, *held)
 
     def lost_ranges(self) -> Iterator[LostRange]:
         """What the lost row files may have held."""

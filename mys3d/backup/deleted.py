@@ -1,7 +1,8 @@
 """Takes what was deleted out of a copy of the registry.        Floor: backup (pure). Called by: taking, contents.
 
-Law: afterwards only versions, the trash and open uploads name blobs. A cluster frees the blobs of a large object some
-minutes after its deletion, and keeps small bodies in rows for a while: neither belongs into a backup.
+Law: afterwards only versions, the trash, snapshots and open uploads name blobs. A cluster frees the blobs of a large
+object or a snapshot some time after its deletion, and keeps small bodies in rows for a while: none of these belongs
+into a backup.
 """
 
 from typing import Final
@@ -9,7 +10,7 @@ from typing import Final
 from mys3d.backup.files import Renew
 from mys3d.model.names import BodyId, LogIndex
 from mys3d.node import refounding
-from mys3d.registry import bodies, entries, keys
+from mys3d.registry import bodies, entries, keys, snapshots
 from mys3d.registry.outcomes import Applied, Moment
 from mys3d.registry.transaction import Transaction
 
@@ -25,6 +26,10 @@ def is_backed_up(key: bytes) -> bool:
 def drop_deleted(rows: Transaction, renew: Renew) -> None:
     """Do at once, and by the same rules, what the leader would do later."""
     at = Moment(LogIndex(0), entries.now(rows))
+    for bucket in snapshots.sweeping(rows):
+        while snapshots.sweep_of(rows, bucket) is not None:
+            renew()
+            snapshots.SweepSnapshots(bucket).apply(rows, at)
     for key, _ in rows.scan(*keys.stretch(keys.UNFINISHED)):
         bodies.AbandonBody(keys.body_id(key), is_expired=False).apply(rows, at)
     for table in (keys.LEFTOVERS, keys.DEAD_BODIES, keys.DEAD_BODIES):  # large parts die with the body they are part of

@@ -16,7 +16,20 @@ from mys3d.model.body import Body, InlineBlobs, PartsBody, StagedBody
 from mys3d.model.names import BodyId, BucketId, Instant, ObjectKey, UserId, VersionId
 from mys3d.model.objects import History, Version, marker
 from mys3d.model.usage import Held
-from mys3d.registry import bodies, counters, entries, keys, naming, parts, references, trash, uploads, usage, versions
+from mys3d.registry import (
+    bodies,
+    counters,
+    entries,
+    keys,
+    naming,
+    parts,
+    references,
+    snapshot_rows,
+    trash,
+    uploads,
+    usage,
+    versions,
+)
 from mys3d.registry.codec import FORMAT, encode
 from mys3d.registry.transaction import Reader, Transaction
 
@@ -24,7 +37,7 @@ from mys3d.registry.transaction import Reader, Transaction
 _DISPENSABLE: Final = (
     keys.BODIES, keys.COMPLETED, keys.COMPLETED_AT, keys.DEAD_BODIES, keys.EXTENTS, keys.LEFTOVERS, keys.LIVE, keys.NOW,
     keys.NULLS, keys.PART_TABLES, keys.PARTS, keys.REFERENCES, keys.SETTINGS, keys.TRASH, keys.TRASH_QUEUE,
-    keys.UNFINISHED, keys.UPLOADS, keys.VERSIONS,
+    keys.SAVED, keys.UNFINISHED, keys.UPLOADS, keys.VERSIONS,
 )  # fmt: skip
 _ESSENTIAL: Final = [
     table
@@ -47,10 +60,7 @@ def mend(rows: Transaction, index: int, taken_at: int, tell: Callable[[bytes, Ve
     _clear(rows, keys.BODIES, keys.COMPLETED, keys.COMPLETED_AT, keys.NULLS, keys.REFERENCES, keys.TRASH_QUEUE)
     _clear(rows, *deleted.TABLES)
     owners = Counter[BodyId]()
-    for key, version in versions.all_versions(rows):
-        if version.body is not None and not _own(rows, version.body, version.size, owners):
-            tell(key, version)
-            rows.delete(key)
+    _mend_versions(rows, owners, tell)
     _mend_parts(rows, owners)
     for table in (keys.EXTENTS, keys.PART_TABLES):
         for key, _ in rows.scan(*keys.stretch(table)):
@@ -62,6 +72,20 @@ def mend(rows: Transaction, index: int, taken_at: int, tell: Callable[[bytes, Ve
     for blob in naming.all_named(rows):
         references.change(rows, added=[blob])
     _count_again(rows)
+
+
+def _mend_versions(rows: Transaction, owners: Counter[BodyId], tell: Callable[[bytes, Version], None]) -> None:
+    """Remove the versions whose bodies are incomplete. All are told first, while the snapshots still have them."""
+    incomplete = []
+    for key, version in versions.all_versions(rows):
+        if version.body is not None and not _own(rows, version.body, version.size, owners):
+            tell(key, version)
+            incomplete.append(key)
+    for key in incomplete:
+        if key[:1] == keys.SAVED:  # without a row, its snapshots would read the next one
+            rows.put(key, encode(snapshot_rows.nothing(int.from_bytes(key[-8:], "big"))))
+        else:
+            rows.delete(key)
 
 
 def _clear(rows: Transaction, *tables: bytes) -> None:

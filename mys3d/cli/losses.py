@@ -14,6 +14,7 @@ import click
 
 from mys3d import limits
 from mys3d.backup.contents import Contents, LostObject, LostRange
+from mys3d.model.snapshots import where_held
 from mys3d.model.units import size
 
 list_option: Final = click.option(
@@ -37,7 +38,8 @@ class Losses:
         """`where`: how to see those that are left out."""
         for each in self.lost_objects[: limits.lost_named_max]:
             trash = "  in the trash" if each.is_in_trash else ""
-            yield f"  {each.bucket}/{each.key}  version {each.version_id}  {size(each.size)}{trash}"
+            held = where_held(each.snapshots, each.is_only_in_snapshots)
+            yield f"  {each.bucket}/{each.key}  version {each.version_id}  {size(each.size)}{trash}{held}"
         if self.lost_count > limits.lost_named_max:
             yield f"  and {self.lost_count - limits.lost_named_max:,} more: {where}"
         for gap in self.lost_ranges[: limits.lost_named_max]:

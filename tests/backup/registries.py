@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import BucketId, UserId
-from mys3d.registry.commands import CreateUser, SetTrash, SetVersioning
+from mys3d.registry.commands import CreateSnapshot, CreateUser, DeleteSnapshot, SetTrash, SetVersioning
 from tests.registry import conftest as make
 from tests.registry.conftest import Machine
 
@@ -42,6 +42,15 @@ def filled() -> Machine:
         machine.in_parts(bucket, "parts")
         in_large_parts(machine, bucket, "large parts")
         machine.done(make.part(bucket, "open", machine.upload(bucket, "open"), 1, "open part"))
+    large(machine, plain, "saved large")
+    for name in ("monday", "tuesday"):
+        machine.done(make.put(plain, "saved", name))
+        machine.done(CreateSnapshot(plain, name))
+    machine.done(make.put(plain, "saved", "gone saved"))
+    machine.done(make.delete(plain, "saved large"))
+    deleted = machine.done(CreateSnapshot(plain, "deleted")).index
+    machine.done(make.delete(plain, "saved"))
+    machine.done(DeleteSnapshot(plain, "deleted", deleted))
     machine.done(make.delete(with_trash, "parts"))
     large(machine, plain, "gone large")
     in_large_parts(machine, plain, "gone parts")

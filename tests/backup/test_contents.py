@@ -3,7 +3,7 @@
 import pytest
 
 from mys3d import limits
-from mys3d.backup import files
+from mys3d.backup import deleted, files
 from mys3d.backup import format as form
 from mys3d.backup.catalog import Catalog
 from mys3d.backup.contents import Contents, LostObject, LostRange
@@ -16,8 +16,9 @@ from mys3d.node import refounding
 from mys3d.registry import carried, keys
 from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay
-from tests.backup.conftest import Memory, Origin, as_release_0_2, damage, take
+from tests.backup.conftest import Memory, Origin, as_release_0_2, damage, quiet, take
 from tests.backup.registries import filled
+from tests.registry.conftest import blob
 
 
 async def test_the_objects_of_missing_blobs_are_named(origin: Origin, one: Memory) -> None:
@@ -64,3 +65,19 @@ def test_what_release_0_2_kept_of_deleted_objects_is_not_restored() -> None:
         assert list(contents.small_bodies.values()) == [b"version 1"]
         assert not any(b"gone small" in row or key[:1] == keys.CARRIED_QUEUE for key, row in contents.rows())
         assert digest_of(b"large a") in contents.blobs and digest_of(b"gone large a") not in contents.blobs
+
+
+def test_a_version_that_loses_its_body_is_named_with_its_snapshots() -> None:
+    rows, place = Overlay(filled().rows), Memory()
+    deleted.drop_deleted(rows, quiet)
+    chunks = []
+    for key, row in rows.scan(b"", b"\xff"):
+        if refounding.belongs(key):
+            (data,) = form.chunks([(key, row)])
+            chunks.append(form.named(data))
+            if not (key[:1] == keys.EXTENTS and blob("saved large a").digest in row):
+                files.write_pair(place, form.place(form.ROWS, chunks[-1]), data)
+    made = Manifest(1, "n", 0, b"c", "r", 500, 1, 2, Secrets("A", b"", b""), tuple(chunks), 1, 1, 3, has_blobs=True)
+    with Contents(place, made) as contents:
+        lost = next(contents.lost_objects())
+        assert (lost.key, lost.snapshots, lost.is_only_in_snapshots) == ("saved large", ("monday", "tuesday"), True)

@@ -25,7 +25,8 @@ def test_any_run_of_lost_rows_is_mended(count: int, request: pytest.FixtureReque
         mended = MemoryRows([*left.scan(b"", b"\xff"), *own])
         assert invariants.violations(mended) == [], list(lost)
         after = dict(versions.all_versions(mended))
-        assert before.keys() - after.keys() == (lost.keys() & before.keys()) | dropped.keys()
+        hidden = {key for key in dropped if key[:1] == keys.SAVED and after[key].is_marker}
+        assert (before.keys() - after.keys()) | hidden == (lost.keys() & before.keys()) | dropped.keys()
         assert all(version == before.get(key) or version.is_marker for key, version in after.items())
         has_bodies = any(key[:1] in (keys.EXTENTS, keys.PARTS, keys.PART_TABLES) for key in lost)
         assert has_bodies or not dropped
@@ -40,3 +41,4 @@ def test_rows_that_decide_about_access_are_never_done_without(table: bytes) -> N
     assert not mending.can_mend(table + b"a", table + b"b")
     assert not mending.can_mend(b"", keys.LIVE)
     assert mending.can_mend(keys.LIVE, b"\xff")
+    assert mending.can_mend(keys.SAVED + b"a", keys.SAVED + b"b")

@@ -54,6 +54,8 @@ def features_of_0_2_work(cluster: Rolling) -> None:
     ask_any(new.data, "POST", "/policy-put", {"policy": "put-only", "text": PUT_ONLY})
     ask_any(new.data, "POST", "/rights", {"user": "ann", "attach": ["read-write", "put-only"]})
     key = ask_any(new.data, "POST", "/key-create", {"user": "ann", "only": "read-only"})
+    refused = cluster.run(TODAY, cluster.new[0], "snapshot", "create", BUCKET, "early")
+    assert refused.returncode and all(name in refused.stderr for name in cluster.old), refused
     assert set(states_of_copies(cluster).values()) == {"good"}
     for place in (new, old):
         limited = s3_client(f"http://127.0.0.1:{place.port}", key["access_key"], key["secret_key"])

@@ -12,7 +12,10 @@ from typing import Any
 
 import pytest
 
+from mys3d.model.snapshots import BUCKET_PREFIX
 from tests.system.conftest import DevCluster, free_port_run, start_dev
+
+SAVED = {"saved/small": b"only in the snapshot", "saved/in-parts": b"0123456789" * 900_000}
 
 
 def picture(client: Any) -> dict[str, Any]:
@@ -30,6 +33,23 @@ def picture(client: Any) -> dict[str, Any]:
                 each["Body"] = hashlib.md5(got["Body"].read()).hexdigest()
                 each["Said"] = got["Metadata"], got["ContentType"], client.get_object_tagging(**which)["TagSet"]
     return found
+
+
+def take_snapshot(cluster: DevCluster, name: str) -> None:
+    """Afterwards only this snapshot holds the objects of `SAVED`."""
+    client, bucket = cluster.client(), "demo"
+    for key, body in SAVED.items():
+        client.upload_fileobj(io.BytesIO(body), bucket, key)
+    done = cluster.command("snapshot", "create", bucket, name)
+    assert done.returncode == 0, done.stderr
+    client.put_object(Bucket=bucket, Key="saved/small", Body=b"overwritten")
+    client.delete_object(Bucket=bucket, Key="saved/in-parts")
+
+
+def in_snapshot(client: Any, name: str) -> dict[str, bytes]:
+    bucket = f"{BUCKET_PREFIX}demo--{name}"
+    listed = client.list_objects_v2(Bucket=bucket, Prefix="saved/")["Contents"]
+    return {each["Key"]: client.get_object(Bucket=bucket, Key=each["Key"])["Body"].read() for each in listed}
 
 
 @pytest.fixture(scope="module")
@@ -67,6 +87,7 @@ def test_a_restored_cluster_is_the_one_that_was_backed_up(doomed: Any, tools: An
     hers = tools.s3_client(target, key["access_key"], key["secret_key"])
     hers.create_bucket(Bucket="hers")
     hers.put_object(Bucket="hers", Key="x", Body=b"hers", ACL="private")
+    take_snapshot(doomed, "monday")
     before = picture(client)
     done = doomed.command("backup", str(tmp_path / "backup"), "--keep", "1")
     assert done.returncode == 0, done.stderr
@@ -81,6 +102,7 @@ def test_a_restored_cluster_is_the_one_that_was_backed_up(doomed: Any, tools: An
         tools.eventually(lambda: "serves S3" in (tmp_path / "log").read_text(), 60, "it serves")
         url = f"http://127.0.0.1:{port}"
         assert picture(tools.s3_client(url, facts["access_key"], facts["secret_key"])) == before
+        assert in_snapshot(tools.s3_client(url, facts["access_key"], facts["secret_key"]), "monday") == SAVED
         again = tools.s3_client(url, key["access_key"], key["secret_key"])
         assert again.get_object(Bucket="hers", Key="x")["Body"].read() == b"hers"
         assert tools.run_mys3d("doctor", "--data", str(data)).stdout == "nothing is wrong\n"
@@ -89,6 +111,7 @@ def test_a_restored_cluster_is_the_one_that_was_backed_up(doomed: Any, tools: An
 @pytest.mark.slow
 def test_a_survivor_continues_with_all_it_holds_and_refuses_the_others(doomed: Any, tools: Any, tmp_path: Path) -> None:
     doomed.client().put_object(Bucket="demo", Key="last", Body=b"before the flood")
+    take_snapshot(doomed, "tuesday")
     before = picture(doomed.client())
     doomed.stop()
     done = tools.run_mys3d("recover", "--data", str(doomed.data / "n3"), "--yes")
@@ -96,6 +119,7 @@ def test_a_survivor_continues_with_all_it_holds_and_refuses_the_others(doomed: A
     with running(tools, doomed.data / "n3", tmp_path / "n3"), running(tools, doomed.data / "n1", tmp_path / "n1"):
         tools.eventually(lambda: "serves S3" in (tmp_path / "n3").read_text(), 60, "it serves")
         assert picture(doomed.client("n3")) == before
+        assert in_snapshot(doomed.client("n3"), "tuesday") == SAVED
         tools.eventually(lambda: "peer connection ended" in (tmp_path / "n3").read_text(), 60, "n1 is refused")
         status = json.loads(tools.run_mys3d("status", "--json", "--data", str(doomed.data / "n3")).stdout)
         assert [node["name"] for node in status["nodes"]] == ["n3"]

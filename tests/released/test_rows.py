@@ -1,0 +1,72 @@
+"""While a member runs release 0.2, today's rules write the same bytes as its rules, and no snapshot can be taken."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+from msgspec.structs import replace
+
+from mys3d.model.buckets import BucketConfiguration, Versioning
+from mys3d.model.usage import Quota
+from mys3d.registry import commands, keys, levels
+from mys3d.registry.outcomes import Outcome
+from tests.backup.registries import ANN
+from tests.registry import conftest as make
+from tests.released.software import SECOND, Software
+
+REPLAY = """
+import json, sys
+from mys3d.registry.apply import apply_command
+from mys3d.registry.memory import MemoryRows
+from mys3d.registry.transaction import Overlay
+rows = Overlay(MemoryRows())
+for index, payload in enumerate(json.load(sys.stdin), 1):
+    apply_command(rows, index, 1, bytes.fromhex(payload))
+print(json.dumps({key.hex(): row.hex() for key, row in rows.scan(b"", b"\\xff")}))
+"""
+
+
+class Recording(make.Machine):
+    def __init__(self) -> None:
+        super().__init__()
+        self.payloads: list[str] = []
+
+    def do_bytes(self, payload: bytes) -> Outcome:
+        self.payloads.append(payload.hex())
+        return super().do_bytes(payload)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", [SECOND], indirect=True, ids=str)
+def test_buckets_and_counters_keep_the_bytes_of_the_release(release: Software) -> None:
+    machine = Recording()
+    machine.done(replace(make.initialise("n1"), level=2))
+    machine.done(commands.CreateUser(ANN, "ann", ""))
+    machine.done(commands.LimitUser(ANN, Quota(10**9, None)))
+    for name in ("plain", "versioned", "deleted"):
+        bucket = machine.done(commands.CreateBucket(name, ANN, BucketConfiguration(), is_users=True)).index
+        machine.done(
+            commands.SetVersioning(bucket, Versioning.ENABLED) if name == "versioned" else commands.SetTrash(bucket, 3)
+        )
+        for text in ("first", "second"):
+            machine.done(make.put(bucket, "key", text))
+        if name != "plain":
+            machine.done(make.delete(bucket, "key"))
+    machine.done(commands.DeleteBucket(bucket, "deleted"))
+    assert "upgrade" in levels.obstacle(machine.rows, commands.CreateSnapshot(bucket, "monday"))
+
+    program = [sys.executable, "-c", REPLAY]
+    done = subprocess.run(
+        program,
+        input=json.dumps(machine.payloads),
+        cwd=release.root,
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=True,
+    )
+    rows = {bytes.fromhex(key): bytes.fromhex(row) for key, row in json.loads(done.stdout).items()}
+    grown = {keys.BUCKETS, keys.BUCKET_NAMES, keys.COUNTERS, keys.USER_COUNTERS, keys.DELETED_BUCKETS, keys.TRASH}
+    assert grown <= {key[:1] for key in rows}
+    assert rows == dict(machine.rows.rows())
