@@ -120,10 +120,15 @@ def _for_this_node(command: str) -> str:
     )
 
 
+_SNAPSHOTS: Final = {"in_snapshot": "in", "from_snapshot": "copied from"}
+
+
 def _summary(line: dict[str, Any]) -> str:
     """Who did what, when, from where, and what came of it."""
     what = f"{line['operation']} {line.get('bucket', '')}" + (f"/{line['key']}" if line.get("key") else "")
     version = f" version {line['version']}" if line.get("version") else ""
+    fields = line.get("fields") or {}
+    what += "".join(f" {word} {fields[name]}" for name, word in _SNAPSHOTS.items() if name in fields)
     keys = "".join(f" {_key(each)}" for each in line.get("keys", ()))
     more = f" and others, {line['keys_count']} in all" if line.get("keys_count", 0) > len(line.get("keys", ())) else ""
     code = f" {line['code']}" if line.get("code") else ""

@@ -25,7 +25,7 @@ async def enter_snapshot(call: Call, row: Row, name: str) -> Call:
     await call.services.ports.registry.barrier()
     event, bucket = call.event, real_bucket(call.services.ports.registry.view(), name)
     if bucket is not None:
-        event.bucket, event.bucket_row, event.fields = bucket.name, bucket, {"snapshot": name}
+        event.bucket, event.bucket_row, event.fields = bucket.name, bucket, {"in_snapshot": name}
     if not row.reads_snapshots:
         why = f"{name} is the name of a snapshot. You can only list and read its objects: {row.name} is not available."
         raise S3Error("AccessDenied", why)
@@ -36,7 +36,7 @@ async def open_source(call: Call, name: str) -> Call:
     """The call for the source of a copy, which may be in a snapshot. Raises S3Error: AccessDenied, NoSuchBucket."""
     if address_of(name) is None:
         return call
-    call.event.fields = {"source_snapshot": name}
+    call.event.fields = {"from_snapshot": name}
     await call.services.ports.registry.barrier()
     return await _open(call, name)
 

@@ -88,6 +88,13 @@ Compared with what Amazon S3 answered in 2026.
 |---|---|---|---|
 """
 
+_SNAPSHOTS = """
+## Snapshots
+
+A [snapshot](snapshots.md#read-a-snapshot) is a read-only bucket, and can be the source of CopyObject and UploadPartCopy.
+It answers these operations and refuses all others: {}.
+"""
+
 _CLIENTS = """
 ## Clients
 
@@ -220,6 +227,7 @@ def _otherwise() -> Iterator[str]:
 
 
 def _clients() -> Iterator[str]:
+    yield _SNAPSHOTS.format(", ".join(sorted(row.name for row in TABLE.values() if row.reads_snapshots)))
     if not CLIENTS.exists():
         return
     yield _CLIENTS

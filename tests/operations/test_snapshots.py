@@ -19,9 +19,11 @@ from mys3d.registry.rights import of_user
 from mys3d.s3.table import TABLE
 from tests.iam.conftest import Caller, refused, trust, within
 from tests.operations.conftest import with_session
+from tests.operations.test_access_logging import permission, status, written
 from tests.operations.test_audit_events import Heard
 from tests.operations.test_identities import BOB, give, policy
 from tests.operations.test_policies import unsigned
+from tests.operations.test_sites import SITE, visit
 
 MONDAY = "/sthree-photos--monday"
 ANN = of_user("a" * 64)
@@ -243,10 +245,27 @@ async def test_a_bucket_with_snapshots_is_deleted_only_with_their_permission(cli
     assert (await client("GET", MONDAY)).code == "NoSuchBucket"
 
 
+async def test_the_access_log_of_the_real_bucket_names_the_snapshot(client, ann, monday):
+    await ann("PUT", "/logs")
+    await ann("PUT", "/logs?policy", permission())
+    await ann("PUT", "/photos?logging", status())
+    await client("GET", f"{MONDAY}/same")
+    line = [*(await written(client)).values()][-1][-1]
+    assert (line["bucket"], line["uri"].split()[1], line["status"]) == ("photos", f"{MONDAY}/same", "200")
+
+
+async def test_a_public_website_does_not_serve_its_snapshots(ann, monday):
+    await set_policy(ann, {"Effect": "Allow", "Action": "*"})
+    await ann("PUT", "/photos?website", SITE.format("").encode())
+    site = replace(ann, services=replace(ann.services, websites=("web.example",)))
+    assert (await visit(site, "/same")).status == 200
+    assert (await visit(site, "/same", host=f"{MONDAY[1:]}.web.example")).status == 404
+
+
 async def test_a_refusal_is_logged_for_the_real_bucket_with_a_remedy_that_works(ann, monday, with_ports):
     heard = Heard()
     await with_ports(ann, audit=heard)("GET", f"{MONDAY}/same")
-    assert (heard[-1].bucket, heard[-1].key, heard[-1].fields) == ("photos", "same", {"snapshot": MONDAY[1:]})
+    assert (heard[-1].bucket, heard[-1].key, heard[-1].fields) == ("photos", "same", {"in_snapshot": MONDAY[1:]})
     reasons = explain(heard[-1].refusal, {})
     assert (reasons.permission, reasons.resource) == ("mys3d:ReadSnapshot", PHOTOS)
     question = calls.Simulate("ann", "s3:GetObject", f"{MONDAY[1:]}/same")
