@@ -125,6 +125,11 @@ def test_a_key_that_stayed_is_not_shown_as_deleted(ask: Any) -> None:
     assert " a b (refused) c (failed: SlowDown) " in ask(found(LINE | {"keys": keys}), "audit").stdout
 
 
+def test_a_request_to_a_snapshot_names_it(ask: Any) -> None:
+    line = LINE | {"key": "k", "fields": {"in_snapshot": "sthree-photos--monday"}}
+    assert "GetObject photos/k in sthree-photos--monday " in ask(found(line), "audit").stdout
+
+
 def test_a_stranger_cannot_pose_as_a_user(ask: Any) -> None:
     line = LINE | {"user": "", "access_key": "root (KEY)", "is_claimed": True}
     assert '  unverified, claims "root (KEY)" from' in ask(found(line), "audit").stdout

@@ -91,7 +91,7 @@ Compared with what Amazon S3 answered in 2026.
 _SNAPSHOTS = """
 ## Snapshots
 
-A [snapshot](snapshots.md#read-a-snapshot) is a read-only bucket, and can be the source of CopyObject and UploadPartCopy.
+A [snapshot](snapshots.md#read-a-snapshot) is a read-only bucket, and a source for CopyObject and UploadPartCopy.
 It answers these operations and refuses all others: {}.
 """
 
@@ -169,6 +169,7 @@ def page() -> str:
         *_absent(),
         _OTHERWISE,
         *_otherwise(),
+        *_snapshots(),
         *_clients(),
         *_areas(),
     ]
@@ -226,8 +227,11 @@ def _otherwise() -> Iterator[str]:
     yield from (f"| `{field}` | not sent | sent | {why} |\n" for field, why in BEYOND.items())
 
 
-def _clients() -> Iterator[str]:
+def _snapshots() -> Iterator[str]:
     yield _SNAPSHOTS.format(", ".join(sorted(row.name for row in TABLE.values() if row.reads_snapshots)))
+
+
+def _clients() -> Iterator[str]:
     if not CLIENTS.exists():
         return
     yield _CLIENTS

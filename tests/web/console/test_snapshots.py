@@ -2,6 +2,8 @@
 
 import json
 import re
+from io import BytesIO
+from zipfile import ZipFile
 
 import pytest
 
@@ -12,6 +14,7 @@ from mys3d.auth.identities import acting_as
 from mys3d.errors import S3Error
 from mys3d.policy.facts import Context
 from mys3d.registry import queries
+from tests.web.console.conftest import ORIGIN
 
 MONDAY = "sthree-pictures--monday"
 
@@ -33,6 +36,8 @@ async def test_a_snapshot_is_taken_browsed_and_deleted(root, visitor, monkeypatc
         assert not re.search("Upload|Delete|Rename|Edit|New folder|X-ray", shown.text)
     assert "as it was" in (await root.get(f"preview?bucket={MONDAY}&key=z/old.txt")).text
     assert "z/old.txt" in (await root.get(f"search?bucket={MONDAY}&text=old")).text
+    archive = await root.client.get(f"/zip?bucket={MONDAY}", headers={"host": ORIGIN[7:]})
+    assert ZipFile(BytesIO(await archive.get_data())).namelist()[0].endswith("z/old.txt")
     own = re.search(r'name="id" value="(\d+)"', listed)[1]
     assert (await root.post("delete-snapshot", name="pictures", snapshot="monday", id=int(own) + 1)).status == 409
     assert (await root.post("delete-snapshot", name="pictures", snapshot="monday", id=own)).status == 303
