@@ -74,6 +74,7 @@ class Reason(enum.StrEnum):
     DISKS_UNFIT = "disks-unfit"
     NO_SUCH_SNAPSHOT = "no-such-snapshot"
     HAS_SNAPSHOTS = "has-snapshots"
+    NO_SUCH_RESTORE = "no-such-restore"
 
 
 class Rejected(Exception):

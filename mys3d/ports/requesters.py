@@ -28,6 +28,7 @@ CAUSE: Final[ContextVar[Event | Requester | None]] = ContextVar("cause", default
 _BUCKET_OF: Final[Mapping[type, Callable[[Any], BucketId]]] = {
     **dict.fromkeys(
         (
+            commands.BeginRestore,  # its row keeps the caller for the keys that it writes
             commands.CompleteUpload, commands.CopyObject, commands.DeleteObject, commands.DeleteObjects,
             commands.EditReplica, commands.GiveUpVersion, commands.GrantVersion, commands.LockVersion,
             commands.MarkReplica, commands.PutObject, commands.RenameObject, commands.TagVersion,

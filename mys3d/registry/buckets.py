@@ -294,6 +294,7 @@ class DeleteBucket(msgspec.Struct, frozen=True, array_like=True, tag="rb"):
             counters.drop(tx, self.bucket)
         drop_bucket(tx, self.bucket, self.name)
         drop_cors(tx, self.bucket)
+        tx.delete(keys.ended_restore(self.bucket))
         for key, _ in tx.scan(*keys.stretch(keys.document(self.bucket, ""))):
             tx.delete(key)
         users.drop_bucket_name(tx, found.owner, self.name)

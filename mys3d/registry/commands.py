@@ -65,6 +65,7 @@ from mys3d.registry.passwords import SetPassword
 from mys3d.registry.quotas import LimitBucket, LimitUser
 from mys3d.registry.replicas import EditReplica, MarkReplica
 from mys3d.registry.replication import GiveUpVersion, PlanCopies, RecordCopies, ResendCopies, SetReplication
+from mys3d.registry.restores import AdvanceRestore, BeginRestore, CancelRestore, RestoreKey, ResumeRestore
 from mys3d.registry.rights import PutPolicy, RenameGroup, SetRights
 from mys3d.registry.schedules import (
     FinishRun,
@@ -201,6 +202,11 @@ Command = (
     | DeleteBucketWithSnapshots
     | SweepSnapshots
     | GiveUpSaved
+    | BeginRestore
+    | RestoreKey
+    | AdvanceRestore
+    | ResumeRestore
+    | CancelRestore
     | CountBucket
     | ReportStored
     | SetSingleWriter
@@ -255,10 +261,13 @@ __all__ = [
     "AbortUpload",
     "AcknowledgeDropped",
     "AddEncryptionKey",
+    "AdvanceRestore",
     "BeginLayout",
+    "BeginRestore",
     "BlockPublicAccess",
     "BumpGcEpoch",
     "CancelOperation",
+    "CancelRestore",
     "ChangeKey",
     "ChangeSettings",
     "Command",
@@ -332,6 +341,8 @@ __all__ = [
     "ResealTarget",
     "ResealedKey",
     "ResendCopies",
+    "RestoreKey",
+    "ResumeRestore",
     "RewrapVersion",
     "RotateKeys",
     "RunLifecycle",

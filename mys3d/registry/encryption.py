@@ -10,9 +10,9 @@ import msgspec
 
 from mys3d.errors import Reason, Rejected
 from mys3d.model.buckets import Bucket
-from mys3d.model.encryption import DefaultEncryption
+from mys3d.model.encryption import DefaultEncryption, Method
 from mys3d.model.names import BucketId, ObjectKey, VersionId
-from mys3d.model.objects import Sealing
+from mys3d.model.objects import Sealing, Version
 from mys3d.registry import buckets, faults, versions
 from mys3d.registry.documents import Document
 from mys3d.registry.outcomes import Moment, Outcome
@@ -35,6 +35,15 @@ def refusal_of_new(reader: Reader, bucket: BucketId, sealing: Sealing | None) ->
     if ENCRYPTION.kind in heeded and sealing is None and (ENCRYPTION.of(reader, bucket) or _NONE).method is not None:
         return Rejected(Reason.NOT_ENCRYPTED, "the bucket has just begun to encrypt its objects")
     return None
+
+
+def mismatch(reader: Reader, bucket: Bucket, version: Version) -> str:
+    """Why the rule of a bucket no longer accepts a former version as it is stored. Empty: it does."""
+    rule = default_of(reader, bucket)
+    if version.sealing is None:
+        return "" if rule.method is None else "it is not encrypted, and the bucket now encrypts all objects"
+    is_blocked = version.sealing.method == Method.CUSTOMER and Method.CUSTOMER in (rule.blocked or ())
+    return "it is encrypted with SSE-C, which the bucket now blocks" if is_blocked else ""
 
 
 class RewrapVersion(msgspec.Struct, frozen=True, array_like=True, tag="rewrap"):

@@ -25,6 +25,7 @@ from mys3d.registry import (
     outbox,
     passwords,
     replication,
+    restores,
     rights,
     schedules,
     sign_outs,
@@ -76,7 +77,7 @@ _NAMED: Final = (
     keys.TOKENS, keys.UPLOADS, keys.VERSIONS, keys.ACCOUNT_DOCUMENTS, keys.PASSWORDS,
     keys.POLICIES, keys.POLICY_USES, keys.RIGHTS, keys.USER_BUCKETS, keys.USER_KEYS, keys.USER_NAMES, keys.USERS,
     keys.SET_ASIDE, keys.TRASH, keys.TRASH_QUEUE, keys.USER_COUNTERS,
-    keys.REPLICATION_LINKS, keys.SINGLE_COPIES, keys.SNAPSHOTS, keys.SAVED,
+    keys.REPLICATION_LINKS, keys.SINGLE_COPIES, keys.SNAPSHOTS, keys.SAVED, keys.RESTORES,
 )  # fmt: skip
 
 
@@ -111,6 +112,7 @@ def _all(reader: Reader) -> Iterator[str]:
         usage.check_counters,
         trash.check_trash,
         snapshots.check_snapshots,
+        restores.check_restores,
         deleted_buckets.check_deleted_buckets,
         cluster.check_members,
         layout.check_layout,

@@ -91,6 +91,9 @@ SINGLE_COPIES: Final = b"0"
 SNAPSHOTS: Final = b"#"
 SAVED: Final = b"$"
 SWEEPS: Final = b"%"
+RESTORES: Final = b"&"
+UNFINISHED_RESTORES: Final = RESTORES + b"u"
+RESTORE_RECEIPTS: Final = RESTORES + b"k"
 
 # Laid out in docs/formats/registry.md for operations that come later; no row of them exists yet.
 STAGED: Final = b"j"
@@ -370,6 +373,22 @@ def saved(name_of_key: bytes, snapshot_id: int) -> bytes:
 
 def sweep(bucket: BucketId) -> bytes:
     return SWEEPS + number(bucket)
+
+
+def restore(bucket: BucketId) -> bytes:
+    return UNFINISHED_RESTORES + number(bucket)
+
+
+def ended_restore(bucket: BucketId) -> bytes:
+    return RESTORES + b"e" + number(bucket)
+
+
+def restore_receipt(bucket: BucketId, key: str) -> bytes:
+    return RESTORE_RECEIPTS + name(bucket, key)
+
+
+def restore_receipts(bucket: BucketId) -> tuple[bytes, bytes]:
+    return stretch(RESTORE_RECEIPTS + number(bucket))
 
 
 def deleted_bucket(bucket: BucketId) -> bytes:

@@ -4,6 +4,9 @@ Law: a command is refused if it makes a figure grow and leaves it above its limi
 before and after it, so it holds for every command, and one that frees space or only moves something is never refused.
 """
 
+from collections.abc import Iterator
+from typing import NamedTuple
+
 import msgspec
 
 from mys3d.errors import Reason, Rejected
@@ -77,29 +80,47 @@ def refusal_of_writes(before: Reader, attempt: Overlay) -> Rejected | None:
     return None
 
 
+class Excess(NamedTuple):
+    """A limit that some growth would exceed."""
+
+    user: UserId | None  # None: it is a limit of the bucket
+    unit: str  # bytes or objects
+    most: int
+    needed: int
+
+    @property
+    def sentence(self) -> str:
+        """For the client."""
+        whose = "this bucket" if self.user is None else "the bucket's owner"
+        return (
+            f"The quota of {whose} is {self.most} {self.unit}, and this request would exceed it. "
+            "Old versions, unfinished uploads, the trash and snapshots count too."
+        )
+
+
 def refusal_of_growth(reader: Reader, bucket: BucketId, count: int, size: int) -> Rejected | None:
-    """Whether a bucket may grow by so many objects and bytes. During its first count it always may."""
+    """Whether a bucket may grow by so many objects and bytes."""
+    excess = next(excesses(reader, bucket, count, size), None)
+    return None if excess is None else Rejected(Reason.QUOTA_EXCEEDED, excess.sentence)
+
+
+def excesses(reader: Reader, bucket: BucketId, count: int, size: int) -> Iterator[Excess]:
+    """The limits that this growth of a bucket would exceed. During its first count there are none."""
     found = counters.counters(reader, bucket)
     if found is None or found.reached is not None:
-        return None
-    why = _exceeded("this bucket", found.quota, found.held, count, size)
-    if not why and found.owner is not None:
+        return
+    yield from _exceeded(None, found.quota, found.held, count, size)
+    if found.owner is not None:
         total = counters.of_user(reader, found.owner)
-        why = _exceeded("the bucket's owner", total.quota, total.held, count, size)
-    return Rejected(Reason.QUOTA_EXCEEDED, why) if why else None
+        yield from _exceeded(found.owner, total.quota, total.held, count, size)
 
 
-def _exceeded(whose: str, quota: Quota | None, held: Held, count: int, size: int) -> str:
-    """The sentence for the client; empty: it fits."""
+def _exceeded(user: UserId | None, quota: Quota | None, held: Held, count: int, size: int) -> Iterator[Excess]:
     if quota is None:
-        return ""
+        return
     for unit, most, used, more in (
         ("bytes", quota.bytes_max, held.total_bytes, size),
         ("objects", quota.objects_max, held.total_count, count),
     ):
         if most is not None and more > 0 and used + more > most:
-            return (
-                f"The quota of {whose} is {most} {unit}, and this request would exceed it. "
-                "Old versions, unfinished uploads, the trash and snapshots count too."
-            )
-    return ""
+            yield Excess(user, unit, most, used + more)

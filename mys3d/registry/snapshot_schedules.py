@@ -88,5 +88,6 @@ class TakeScheduledSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="s
 
 def _delete_oldest(tx: Transaction, bucket: BucketId, period: Period, kept_count: int) -> None:
     own = [snapshot for snapshot in snapshots.of_bucket(tx, bucket) if snapshot.schedule == period]
-    if expired := own[:-kept_count]:
+    needed = snapshots.in_use(tx, bucket)
+    if expired := [snapshot for snapshot in own[:-kept_count] if snapshot.id not in needed]:
         snapshots.delete(tx, bucket, expired)

@@ -8,6 +8,7 @@ from bisect import bisect, bisect_left
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import groupby
+from operator import attrgetter
 from typing import Final
 
 import msgspec
@@ -18,6 +19,7 @@ from mys3d.errors import Reason, Rejected
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.names import BucketId, BucketName, ObjectKey, VersionId
 from mys3d.model.objects import Version
+from mys3d.model.restores import Restore
 from mys3d.model.snapshot_schedules import Period, Retention, Schedule, fault_of_manual_name
 from mys3d.model.snapshots import Snapshot, SnapshotId, fault_of_name
 from mys3d.model.usage import Held
@@ -42,6 +44,7 @@ SCHEDULE: Final = Document("snapshot-schedule", Schedule)
 _Saved = list[tuple[int, Version]]  # the rows of one key, oldest first, each with the snapshot for which it was saved
 
 _snapshot: Final = decoder(Snapshot).decode
+_restore: Final = decoder(Restore).decode
 _sweep: Final = decoder(Sweep).decode
 _ROWS_OF_RELEASE: Final = 8  # that are touched to release a saved version, beside those of its blobs
 
@@ -70,6 +73,12 @@ def unschedule(tx: Transaction, bucket: BucketId, period: Period) -> None:
     for snapshot in of_bucket(tx, bucket):
         if snapshot.schedule == period:
             tx.put(keys.snapshot(bucket, snapshot.name), encode(replace(snapshot, schedule="")))
+
+
+def in_use(reader: Reader, bucket: BucketId) -> tuple[SnapshotId, ...]:
+    """The snapshots that cannot be deleted now: the source of an unfinished restore, and the one for its undo."""
+    row = reader.get(keys.restore(bucket))
+    return () if row is None else attrgetter("snapshot", "id")(_restore(row))
 
 
 def sweep_of(reader: Reader, bucket: BucketId) -> Sweep | None:
@@ -146,7 +155,7 @@ class CreateSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
 
 
 class DeleteSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="rmsnap"):
-    """Refused: NO_SUCH_SNAPSHOT, also if another snapshot has this name by now."""
+    """Refused: NO_SUCH_SNAPSHOT, also if another snapshot has this name by now; STILL_NEEDED by a restore."""
 
     bucket: BucketId
     name: str
@@ -159,6 +168,8 @@ class DeleteSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="rmsnap")
         snapshot = find(tx, self.bucket, self.name)
         if snapshot is None or snapshot.id != self.snapshot:
             return Rejected(Reason.NO_SUCH_SNAPSHOT, self.name)
+        if snapshot.id in in_use(tx, self.bucket):
+            return refusal_during_restore(tx, self.bucket)
         delete(tx, self.bucket, [snapshot])
         return Applied(at.index)
 
@@ -173,9 +184,17 @@ class DeleteBucketWithSnapshots(msgspec.Struct, frozen=True, array_like=True, ta
         return faults.number(self.bucket) or faults.names(self.name)
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
+        if in_use(tx, self.bucket):
+            return refusal_during_restore(tx, self.bucket)
         if snapshots := of_bucket(tx, self.bucket):
             delete(tx, self.bucket, snapshots)
         return DeleteBucket(self.bucket, self.name).apply(tx, at)
+
+
+def refusal_during_restore(reader: Reader, bucket: BucketId) -> Rejected:
+    name = buckets.bucket_name(reader, bucket)
+    advice = f"wait for it, or cancel it with `mys3d snapshot restore-cancel {name}`"
+    return Rejected(Reason.STILL_NEEDED, f"{name} has an unfinished restore: {advice}")
 
 
 def delete(tx: Transaction, bucket_id: BucketId, snapshots: Sequence[Snapshot]) -> None:
