@@ -27,7 +27,7 @@ from mys3d.model.names import NULL_VERSION, BucketName, LogIndex, UserId, parse_
 from mys3d.objects.bulk_delete import Progress, Result, delete_page, resume
 from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
-from mys3d.registry import contents, counters, queries
+from mys3d.registry import contents, counters, queries, snapshots
 from mys3d.registry.commands import CreateBucket, DeleteBucket, DeleteBucketWithSnapshots
 from mys3d.registry.contents import Place, Tally
 from mys3d.registry.transaction import Reader
@@ -143,7 +143,7 @@ class _Counting(msgspec.Struct, array_like=True):
     tally: Tally
 
 
-State = TypeVar("State", _Counting, Progress)
+State = TypeVar("State", bound=msgspec.Struct)
 
 
 async def count_contents(ports: Ports, request: calls.CountContents, caller: Author | None = None) -> Contents:
@@ -155,7 +155,7 @@ async def count_contents(ports: Ports, request: calls.CountContents, caller: Aut
     until, _ = queries.applied(ports.registry.view())
     state = _Counting(until, b"", Tally())
     if request.after:
-        state = _opened(request.after, _Counting, bucket, request.prefix)
+        state = open_state(request.after, _Counting, bucket, request.prefix)
     place = Place(bucket.id, request.prefix, state.until)
     while True:
         step = partial(
@@ -175,8 +175,8 @@ async def count_contents(ports: Ports, request: calls.CountContents, caller: Aut
         found.markers_count,
         found.uploads_count,
         found.bytes_count,
-        after="" if is_done else _sealed(state, bucket, request.prefix),
-        confirm=_sealed(Progress(state.until, left), bucket, request.prefix) if is_done else "",
+        after="" if is_done else seal_state(state, bucket, request.prefix),
+        confirm=seal_state(Progress(state.until, left), bucket, request.prefix) if is_done else "",
         trash_days=bucket.trash_days,
         has_snapshots=bucket.newest_snapshot > 0,
     )
@@ -189,9 +189,11 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
         raise Rejected(Reason.INVALID_COMMAND, "a bucket is deleted with all that it holds: leave the prefix out")
     await ports.registry.barrier()
     bucket = bucket_of(ports.registry.view(), request.bucket)
-    state = _opened(request.confirm, Progress, bucket, request.prefix)
+    state = open_state(request.confirm, Progress, bucket, request.prefix)
     whole = needs.to_delete_bucket(bucket) if request.with_bucket else ()
     await authors.check(ports, caller, [needs.to_list(bucket, request.prefix), *whole])
+    if request.with_bucket and snapshots.in_use(ports.registry.view(), bucket.id):
+        raise snapshots.refusal_during_restore(ports.registry.view(), bucket.id)
 
     async def delete(page: contents.Page) -> Result:
         await authors.check(ports, caller, _needs_to_remove(ports, bucket, page))
@@ -200,7 +202,7 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
     removed_count = await resume(ports, bucket, request.prefix, state, delete, repeats=True)
     why, state.why = state.why, ""  # each answer names the refusals of its own call
     if not state.is_done:
-        return Emptied(removed_count, state.left_count, _sealed(state, bucket, request.prefix), why)
+        return Emptied(removed_count, state.left_count, seal_state(state, bucket, request.prefix), why)
     is_deleted = False
     if request.with_bucket:
         command = DeleteBucketWithSnapshots if bucket.newest_snapshot else DeleteBucket  # as it was checked above
@@ -221,13 +223,13 @@ def _needs_to_remove(ports: Ports, bucket: Bucket, page: contents.Page) -> Itera
     yield from (Need("s3:AbortMultipartUpload", Resource(bucket, upload.key)) for upload in page.uploads)
 
 
-def _sealed(state: _Counting | Progress, bucket: Bucket, prefix: str) -> str:
+def seal_state(state: msgspec.Struct, bucket: Bucket, prefix: str) -> str:
     """As text that is good for this bucket and prefix alone."""
     data = msgspec.msgpack.encode(state)
     return base64.urlsafe_b64encode(_check(data, bucket, prefix) + data).decode()
 
 
-def _opened(text: str, kind: type[State], bucket: Bucket, prefix: str) -> State:
+def open_state(text: str, kind: type[State], bucket: Bucket, prefix: str) -> State:
     """Raises Rejected INVALID_COMMAND."""
     try:
         data = base64.urlsafe_b64decode(text)

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin.backup_status import backup_warnings
+from mys3d.duties.restores import restore_warnings
 from mys3d.duties.watchlist import FINDERS, of_backlogs, of_dropped_events, of_events
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import Ports
@@ -30,6 +31,7 @@ def cluster_warnings(ports: Ports) -> list[Problem]:
     view, now = ports.registry.view(), ports.clock.now()
     found = _first(Kind.EVENTS_FAIL, of_events(view))
     found += _first(Kind.EVENTS_BACKLOG, of_backlogs(view)) + _first(Kind.EVENTS_DROPPED, of_dropped_events(view))
+    found += _first(Kind.RESTORE_BLOCKED, restore_warnings(view))
     for kind, finder in FINDERS.items():
         found += _first(kind, (problem for each in ports.watched.get(kind, ()) for problem in finder(view, each, now)))
     return [*found, *backup_warnings(view, now)]

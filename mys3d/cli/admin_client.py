@@ -34,6 +34,7 @@ _REFUSALS: Final[dict[str, tuple[str, str]]] = {  # by their `Reason`: a sentenc
     Reason.NO_SUCH_BUCKET: ("there is no bucket {}", "mys3d bucket list"),
     Reason.BUCKET_EXISTS: ("there is a bucket {} already", "mys3d bucket list"),
     Reason.BUCKET_OWNED_BY_YOU: ("there is a bucket {} already", "mys3d bucket list"),
+    Reason.NO_SUCH_RESTORE: ("the bucket {} has no such restore", ""),
     Reason.NO_SUCH_KEY: ("there is no object {}", ""),
     Reason.NO_SUCH_SNAPSHOT: ("there is no snapshot {}", "mys3d snapshot list"),
 }

@@ -17,6 +17,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
+from mys3d.cli.snapshot_restore import COMMANDS as RESTORE_COMMANDS
 from mys3d.cli.trash import local_time, pages
 from mys3d.cli.usage import print_table
 from mys3d.model.snapshot_schedules import Period, Retention, fault_of_manual_name
@@ -26,7 +27,7 @@ from mys3d.model.units import counted, size
 _KEPT: Final = click.IntRange(0, limits.scheduled_snapshots_max)
 
 
-@click.group()
+@click.group(commands=RESTORE_COMMANDS)
 def snapshot() -> None:
     """Take, schedule, restore and delete snapshots of buckets."""
 

@@ -19,10 +19,15 @@ _OF_A_NEW_NODE: Final = ("join", "restore", "server", "start")  # their advice i
 def named_directory() -> str | None:
     """The --data of the command that runs now, if its suggestions are about the same node."""
     context = click.get_current_context(silent=True)
-    if context is None or context.command.name in _OF_A_NEW_NODE:
+    if context is None or (context.command.name in _OF_A_NEW_NODE and not _is_of_snapshots(context)):
         return None
     data = context.params.get("data")
     return str(data) if data else None
+
+
+def _is_of_snapshots(context: click.Context) -> bool:
+    """`mys3d snapshot restore` has the name of `mys3d restore`."""
+    return context.parent is not None and context.parent.command.name == "snapshot"
 
 
 def with_data(text: str, data: str | None = None) -> str:

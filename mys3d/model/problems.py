@@ -61,6 +61,7 @@ class Kind(enum.StrEnum):
     EVENTS_DROPPED = "events-dropped"
     ACCESS_LOGS_FAIL = "access-logs-fail"
     INVENTORY_FAILS = "inventory-fails"
+    RESTORE_BLOCKED = "restore-blocked"
     BACKUP_FAILS = "backup-fails"
     BACKUP_OVERDUE = "backup-overdue"
     BACKUP_UNVERIFIED = "backup-unverified"

@@ -58,6 +58,7 @@ from mys3d.duties.recent import Recent
 from mys3d.duties.reclaim import Reclaimer
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.replication import Replicator
+from mys3d.duties.restores import restoring
 from mys3d.duties.rotation import rotation
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import Service, own_status
@@ -243,6 +244,7 @@ class Node:
             Replicator(self.ports, self.keys.vault).duty,
             lifecycle(self.ports),
             emptying_trash(self.ports),
+            restoring(self.ports, self.keys.vault),
             sweeping(self.ports),
             self.key_uses.duty(self.ports),
             self.usage.duty,

@@ -34,7 +34,7 @@ from mys3d.peers import identity as identities
 from mys3d.peers import pki
 from mys3d.peers.identity import Identity, Membership
 from mys3d.ports import Clock, Entropy
-from mys3d.registry import cluster, encryption_keys, entries, keyring, keys, schedules, targets
+from mys3d.registry import cluster, encryption_keys, entries, keyring, keys, restores, schedules, targets
 from mys3d.registry.codec import encode
 from mys3d.registry.commands import InitialiseCluster, RotateKeys
 from mys3d.registry.levels import LEVEL
@@ -121,13 +121,15 @@ def begin(config: NodeConfig, clock: Clock, entropy: Entropy, cluster_id: bytes 
 
 def with_targets(rows: Iterable[Row], vault: Vault, openers: Sequence[bytes], entropy: Entropy) -> Iterator[Row]:
     """The same rows, with the secrets of targets and backup schedules sealed under the new cluster key, and those
-    schedules paused."""
+    schedules and the restores of snapshots paused."""
     for key, row in rows:
         if key[:1] == keys.TARGETS:
             found = targets.decode_target(row)
             row = encode(msgspec.structs.replace(found, sealed_secret=take_over(vault, openers, entropy, found)))
         elif key[:1] == keys.SCHEDULES:
             row = encode(schedule_secrets.take_over(vault, openers, entropy, schedules.decode_schedule(row)))
+        elif key.startswith(keys.UNFINISHED_RESTORES):
+            row = restores.paused(row)
         yield key, row
 
 

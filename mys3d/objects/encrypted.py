@@ -19,7 +19,7 @@ from mys3d.auth import data_keys
 from mys3d.auth.data_keys import SALT_BYTES, DataKey, HasKeys, wrapped_by
 from mys3d.auth.vault import Vault
 from mys3d.engine.hashing import BodyHashes, off_loop
-from mys3d.errors import Damaged, S3Error
+from mys3d.errors import Damaged, S3Error, Unavailable
 from mys3d.model.body import Body
 from mys3d.model.encryption import Method
 from mys3d.model.objects import Checksum, Sealing, Version
@@ -113,6 +113,28 @@ async def open_key(ports: HasKeys, vault: Vault, version: Version) -> Codec:
     if version.sealing is None or version.sealing.method == Method.CUSTOMER:
         return PLAIN if version.sealing is None else AS_STORED
     return Encrypted(version.sealing, await data_keys.open_key(ports, vault, version.sealing))
+
+
+class KeyCheck:
+    """Finds out whether the keys of versions are available. It tries each version of a wrapping key once."""
+
+    def __init__(self, ports: HasKeys, vault: Vault) -> None:
+        self._ports: Final = ports
+        self._vault: Final = vault
+        self._failures: Final[dict[str, str]] = {}
+
+    async def failure(self, version: Version) -> str:
+        """Why no client could read a version now. Empty: it needs no key of ours, or that key works."""
+        if version.sealing is None or version.sealing.method == Method.CUSTOMER:
+            return ""
+        name = wrapped_by(version.sealing)
+        if name not in self._failures:
+            try:
+                await data_keys.open_key(self._ports, self._vault, version.sealing)
+                self._failures[name] = ""
+            except Unavailable as error:
+                self._failures[name] = str(error)
+        return self._failures[name]
 
 
 class _Encrypting(BodyHashes):

@@ -28,6 +28,7 @@ CLUSTER: Final = "arn:mys3d:admin:::cluster"  # what the rights to calls of the 
 _IN_CLUSTER: Final = "arn:mys3d:admin:::bucket/"
 READ_SNAPSHOT: Final = "mys3d:ReadSnapshot"
 DELETE_SNAPSHOT: Final = "mys3d:DeleteSnapshot"
+RESTORE_SNAPSHOT: Final = "mys3d:RestoreSnapshot"
 # The permissions of the cluster that can be granted for single buckets.
 PER_BUCKET: Final = frozenset(
     (
@@ -35,7 +36,10 @@ PER_BUCKET: Final = frozenset(
         DELETE_SNAPSHOT,
         "mys3d:CreateSnapshot",
         "mys3d:ListSnapshots",
-        "mys3d:RestoreSnapshot",
+        RESTORE_SNAPSHOT,
+        "mys3d:ShowRestore",
+        "mys3d:ResumeRestore",
+        "mys3d:CancelRestore",
         "mys3d:ScheduleSnapshots",
     )
 )

@@ -127,7 +127,7 @@ def _shape(kind: Any) -> str:
     if get_origin(kind) in (list, tuple):
         return f"a list of {_shape(get_args(kind)[0])}"
     if isinstance(kind, UnionType):
-        (kind,) = (each for each in get_args(kind) if each is not NoneType)
+        return "; or ".join(_shape(each) for each in get_args(kind) if each is not NoneType)
     if get_origin(kind) is dict:
         return "every setting"
     if is_typeddict(kind) or (isinstance(kind, type) and issubclass(kind, msgspec.Struct)):

@@ -1,0 +1,53 @@
+"""Calls that restore the snapshot of a bucket.        Floor: admin (pure)."""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from mys3d.admin.calls.snapshots import SnapshotName
+from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
+
+_Id = Annotated[int, Meta(ge=0, le=2**62, description="The id of the restore. 0: the newest.")]
+_Skip = Annotated[bool, Meta(description="Leave out objects that are blocked by anything but a quota.")]
+
+
+@call("snapshot-restore", "restores.restore_snapshot", Right.CHANGE, reads=lambda request: request.dry_run)
+class RestoreSnapshot(Request, frozen=True):
+    """Plan the restore of a snapshot, a part with each call, or begin it."""
+
+    bucket: Bucket
+    name: SnapshotName
+    prefix: Prefix = ""
+    is_key: Annotated[bool, Meta(description="The prefix is a whole key.")] = False
+    keep_new: Annotated[bool, Meta(description="Do not delete objects that the snapshot does not have.")] = False
+    acls: Annotated[bool, Meta(description="Restore ACLs too, also grants that were revoked since.")] = False
+    skip_blocked: _Skip = False
+    dry_run: Annotated[bool, Meta(description="Only plan it.")] = True
+    after: Annotated[str, Meta(description="Continue a plan: `after` of the last answer.")] = ""
+    snapshot_id: Annotated[int, Meta(ge=0, le=2**62, description="As in the plan. 0: any.")] = 0
+    undo_snapshot: Annotated[str, Meta(description="As in the plan. With it, the call can be repeated safely.")] = ""
+    planned_count: Annotated[int, Meta(ge=0, le=2**62, description="As in the plan, for showing progress.")] = 0
+
+
+@call("snapshot-restore-status", "restores.show_restore", Right.READ)
+class ShowRestore(Request, frozen=True):
+    """Show the progress of a bucket's restore, or the result of its last one."""
+
+    bucket: Bucket
+    id: _Id = 0
+
+
+@call("snapshot-restore-resume", "restores.resume_restore", Right.CHANGE)
+class ResumeRestore(Request, frozen=True):
+    """Continue a restore that is paused or blocked."""
+
+    bucket: Bucket
+    skip_blocked: _Skip = False
+
+
+@call("snapshot-restore-cancel", "restores.cancel_restore", Right.CHANGE)
+class CancelRestore(Request, frozen=True):
+    """Cancel the restore of a bucket. What it has written stays."""
+
+    bucket: Bucket
+    id: _Id = 0

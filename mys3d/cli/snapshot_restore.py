@@ -1,0 +1,233 @@
+"""`snapshot restore`, and the commands that follow, resume and cancel it.        Floor: top. Called by: snapshot.
+
+Law: nothing begins before its plan was shown, nor while the plan says that it would be blocked. The restore runs in the
+cluster: this command only watches it, and exit code 0 of a command that watched means that every key was restored.
+"""
+
+import json
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, Final
+
+import click
+from msgspec.structs import replace
+
+from mys3d import limits
+from mys3d.admin import calls
+from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options, warning_lines
+from mys3d.cli.configuration import data_directory
+from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo
+from mys3d.cli.rights import json_option
+from mys3d.cli.suggestions import data_words, named_directory, with_data
+from mys3d.cli.trash import local_time, pages
+from mys3d.model.units import counted, size
+
+Answer = dict[str, Any]  # of admin.restores.RestorePlan or RestoreStatus
+_PLANNED: Final = {
+    "recreate": "bring back",
+    "replace": "replace",
+    "delete": "delete as newer than the snapshot (--keep-new keeps them)",
+    "keep": "keep though newer than the snapshot",
+    "skip": "skip as blocked",
+    "unchanged": "unchanged",
+}
+_DONE: Final = {
+    "recreate": "brought back",
+    "replace": "replaced",
+    "delete": "deleted",
+    "conflict": "left as they were changed meanwhile",
+    "skip": "skipped as blocked",
+}
+_skip_option = click.option("--skip-blocked", is_flag=True, help="Leave out objects that cannot be restored.")
+_no_wait_option = click.option("--no-wait", is_flag=True, help="Do not wait for the restore to end.")
+
+
+@click.command("restore")
+@click.option("--prefix", help="Only the keys that begin with it.")
+@click.option("--key", help="Only this key.")
+@click.option("--keep-new", is_flag=True, help="Do not delete objects that the snapshot does not have.")
+@click.option("--acls", is_flag=True, help="Restore ACLs too, also grants that were revoked since.")
+@_skip_option
+@_no_wait_option
+@plan_options
+@click.argument("bucket")
+@click.argument("name")
+def restore(
+    *,
+    prefix: str | None,
+    key: str | None,
+    keep_new: bool,
+    acls: bool,
+    skip_blocked: bool,
+    no_wait: bool,
+    as_json: bool,
+    dry_run: bool,
+    yes: bool,
+    data: str | None,
+    bucket: str,
+    name: str,
+) -> None:
+    """Make a bucket, a prefix or one key what it was in a snapshot, after a plan and a question.
+
+    It first takes a snapshot of the present state, with which it can be undone. It continues in the cluster if you
+    interrupt this command. Exit code 8: it is blocked, was cancelled, or left some objects out.
+    """
+    if "" in (prefix, key) or (prefix and key):  # an empty variable of a script must not mean the whole bucket
+        raise Failure("expected either --prefix or --key, and not an empty one", code=Exit.USAGE)
+    directory = data_directory(data)
+    request = calls.RestoreSnapshot(bucket, name, key or prefix or "", bool(key), keep_new, acls, skip_blocked)
+    plan = _plan(directory, request)
+    is_needed = plan["planned_count"] > 0
+    if as_json and (dry_run or not is_needed):
+        echo(json.dumps(plan))
+    else:
+        echo(*plan_lines(plan), err=as_json)
+    if dry_run:
+        return
+    if not is_needed:
+        if request.prefix and not _total(plan):  # probably a typing error
+            place = f"the key {key}" if key else f"keys that begin with {prefix}"
+            raise Failure(f"neither the snapshot nor the bucket has {place}", code=Exit.NOT_FOUND)
+        echo("nothing to restore", err=as_json)
+        click.get_current_context().exit(Exit.DEGRADED if plan["actions"]["skip"]["objects_count"] else Exit.OK)
+    if plan["blocks"]:
+        raise Failure("nothing was begun, because the restore would be blocked", code=Exit.REFUSED)
+    confirm_plan(yes)
+    planned = {field: plan[field] for field in ("snapshot_id", "undo_snapshot", "planned_count")}
+    _finish(directory, call_node(directory, replace(request, dry_run=False, **planned)), as_json, waits=not no_wait)
+
+
+@click.command("restore-status")
+@click.option("--wait", is_flag=True, help="Wait for the restore to end.")
+@data_option
+@json_option
+@click.argument("bucket")
+def restore_status(wait: bool, data: str | None, as_json: bool, bucket: str) -> None:
+    """Show the progress of a bucket's restore, or the result of its last one."""
+    directory = data_directory(data)
+    _finish(directory, call_node(directory, calls.ShowRestore(bucket)), as_json, waits=wait)
+
+
+@click.command("restore-resume")
+@_skip_option
+@_no_wait_option
+@data_option
+@json_option
+@click.argument("bucket")
+def restore_resume(skip_blocked: bool, no_wait: bool, data: str | None, as_json: bool, bucket: str) -> None:
+    """Continue a restore that is paused, or blocked by some objects."""
+    directory = data_directory(data)
+    _finish(directory, call_node(directory, calls.ResumeRestore(bucket, skip_blocked)), as_json, waits=not no_wait)
+
+
+@click.command("restore-cancel")
+@data_option
+@json_option
+@click.argument("bucket")
+def restore_cancel(data: str | None, as_json: bool, bucket: str) -> None:
+    """Cancel the restore of a bucket. What it has written stays, and can be undone."""
+    directory = data_directory(data)
+    _finish(directory, call_node(directory, calls.CancelRestore(bucket)), as_json, waits=False)
+
+
+COMMANDS: Final = (restore, restore_status, restore_resume, restore_cancel)
+
+
+def _plan(directory: Path, request: calls.RestoreSnapshot) -> Answer:
+    for plan in pages(directory, request):
+        if plan["after"]:
+            echo(f"compared {counted(_total(plan), 'object')}", err=True)
+    return plan
+
+
+def plan_lines(plan: Answer) -> Iterator[str]:
+    yield f"restore {plan['bucket']} from the snapshot {plan['snapshot']}, taken {local_time(plan['taken_at'])}"
+    for action, words in _PLANNED.items():
+        amount = plan["actions"][action]
+        if amount["objects_count"] or action == "unchanged":
+            yield _amount_line(words, amount)
+            yield from (f"      {key}" for key in amount["examples"] if action != "unchanged")
+    yield from warning_lines(plan)
+    if plan["planned_count"]:
+        yield f"  the present state is kept as the snapshot {plan['undo_snapshot']}"
+        for block in plan["blocks"]:
+            yield f"  blocked: {block['text']}"
+            yield f"    -> {with_data(block['remedy'])}"
+
+
+def _amount_line(words: str, amount: Answer) -> str:
+    return f"  {words}: {counted(amount['objects_count'], 'object')}, {size(amount['bytes_count'])}"
+
+
+def _finish(directory: Path, status: Answer, as_json: bool, *, waits: bool) -> None:
+    """Print the status, after waiting for its end if that is wanted."""
+    if waits:
+        status = _follow(directory, status)
+    echo(*([json.dumps(status)] if as_json else status_lines(status)))
+    if waits and (status["state"] != "done" or status["left_out"]):
+        click.get_current_context().exit(Exit.DEGRADED)
+
+
+def _follow(directory: Path, status: Answer) -> Answer:
+    """Return once the restore has ended, or stays blocked. Progress goes to standard error."""
+    request = calls.ShowRestore(status["bucket"], status["id"])
+    hint = f"mys3d snapshot restore-status {status['bucket']} --wait"
+    answered_at = shown_at = time.monotonic()
+    blocked_count = 0
+    try:
+        while status["state"] == "running" and blocked_count < limits.restore_blocked_polls:
+            time.sleep(limits.restore_poll_seconds)
+            try:
+                status, answered_at = call_node(directory, request), time.monotonic()
+            except Failure as failure:  # a node restarts, or a leader is being elected
+                if failure.code not in (Exit.UNREACHABLE, Exit.TIMEOUT):
+                    raise
+                if time.monotonic() - answered_at > limits.restore_silence_seconds:
+                    message = f"{failure.message}; the restore continues when the cluster does"
+                    raise Failure(message, hint, failure.code) from failure
+            blocked_count = blocked_count + 1 if status["problem"] else 0
+            if time.monotonic() - shown_at >= limits.restore_shown_seconds:
+                echo(_progress(status), err=True)
+                shown_at = time.monotonic()
+    except KeyboardInterrupt:
+        cancel = f"`mys3d snapshot restore-cancel {status['bucket']}` cancels it"
+        raise Failure(
+            "the restore continues in the cluster", f"`{hint}` follows it; {cancel}", Exit.INTERRUPTED
+        ) from None
+    return status
+
+
+def _progress(status: Answer) -> str:
+    done_count, planned_count = _total(status), status["planned_count"]
+    done = counted(done_count, "object")
+    if planned_count and done_count <= planned_count:
+        done = f"{done_count:,} of {counted(planned_count, 'object')}"
+    return f"{done} done, now at {status['next_key']}" if status["next_key"] else f"{done} done"
+
+
+def _total(answer: Answer) -> int:
+    return sum(amount["objects_count"] for amount in answer["actions"].values())
+
+
+def status_lines(status: Answer) -> Iterator[str]:
+    place, problem = "/".join(filter(None, (status["bucket"], status["prefix"]))), status["problem"]
+    state = "blocked" if problem and status["state"] == "running" else status["state"]
+    began = local_time(status["began_at"])
+    yield f"the restore of {place} from the snapshot {status['snapshot']}, begun {began}: {state}"
+    if status["state"] in ("running", "paused"):
+        yield f"  {_progress(status)}"
+    for action, words in _DONE.items():
+        if status["actions"][action]["objects_count"]:
+            yield _amount_line(words, status["actions"][action])
+    yield from (f"      {key}: {reason}" for key, reason in status["left_out"])
+    if problem:
+        yield f"  {problem['text']}"
+        yield f"    -> {with_data(problem['remedy'])}"
+    elif state == "running":
+        yield with_data(f"to follow it: mys3d snapshot restore-status {status['bucket']} --wait")
+    if status["undo_command"]:
+        directory = named_directory()  # `with_data` would take the end of a key for the end of a sentence
+        when = "" if status["state"] in ("done", "cancelled") else " once it has ended"
+        yield f"to undo it{when}: {status['undo_command']}{'' if directory is None else f' {data_words(directory)}'}"

@@ -1,0 +1,174 @@
+"""Plans the restore of a snapshot, and carries it out, a page of keys at a time.        Floor: objects.
+
+Called by: admin, duties. Law: a restore copies no bytes, and writes a key only if its author could have done the same
+with a client. A step keeps no state outside the registry, so it can fail anywhere and be repeated by another leader.
+"""
+
+from collections.abc import Iterator
+from functools import partial
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from mys3d import limits
+from mys3d.auth import authors, needs
+from mys3d.auth.needs import Need
+from mys3d.auth.vault import Vault
+from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.model.authors import Author
+from mys3d.model.buckets import Bucket
+from mys3d.model.names import BucketId
+from mys3d.model.restores import Action, Blocker, Obstacle, Restore
+from mys3d.objects.encrypted import KeyCheck
+from mys3d.objects.proposals import propose_all
+from mys3d.policy.decide import RESTORE_SNAPSHOT, admin_resource
+from mys3d.ports import Ports
+from mys3d.registry import queries, quotas, restore_plans, restores, snapshots
+from mys3d.registry.commands import AdvanceRestore, RestoreKey
+from mys3d.registry.restore_plans import Comparison, Difference
+from mys3d.registry.transaction import Reader
+
+
+class Amount(msgspec.Struct):
+    """Some objects."""
+
+    objects_count: int = 0
+    bytes_count: int = 0
+    examples: list[str] = []  # keys
+
+    def add(self, difference: Difference) -> None:
+        self.objects_count += 1
+        self.bytes_count += difference.length
+        if len(self.examples) < limits.restore_examples_max:
+            self.examples.append(difference.key)
+
+
+class Tally(msgspec.Struct):
+    """The plan of the keys below `cursor`."""
+
+    cursor: str | None = ""  # None: of all keys
+    actions: dict[Action, Amount] = {}
+    blocked: dict[Blocker, tuple[int, Obstacle]] = {}  # how many keys, and the first one
+    locked_count: int = 0  # current versions with a lock, which become older versions
+    losing_grants_count: int = 0
+
+    @property
+    def growth(self) -> tuple[int, int]:
+        """The objects and bytes that count against quotas. Nothing is freed: the undo snapshot holds it."""
+        written = [self.actions.get(action, Amount()) for action in (Action.RECREATE, Action.REPLACE)]
+        return sum(each.objects_count for each in written), sum(each.bytes_count for each in written)
+
+
+class _Inspector:
+    """Finds what blocks a write, quotas apart. It remembers encryption keys, so it serves for one page."""
+
+    def __init__(self, ports: Ports, vault: Vault, bucket: Bucket, author: Author | None) -> None:
+        self._ports: Final = ports
+        self._bucket: Final = bucket
+        self._author: Final = author
+        self._keys: Final = KeyCheck(ports, vault)
+
+    async def obstacle(self, difference: Difference) -> Obstacle | None:
+        """Raises Unavailable."""
+        if self._author is not None:
+            needed = list(_needs(self._ports.registry.view(), self._bucket, difference, self._author))
+            try:
+                await authors.check(self._ports, self._author, needed)
+            except S3Error as refusal:
+                return Obstacle(Blocker.PERMISSION, difference.key, refusal.message[: limits.restore_reason_chars_max])
+        if difference.obstacle is not None or difference.wanted is None:
+            return difference.obstacle
+        if reason := await self._keys.failure(difference.wanted):
+            return Obstacle(Blocker.ENCRYPTION_KEY, difference.key, reason[: limits.restore_reason_chars_max])
+        return None
+
+
+def _needs(reader: Reader, bucket: Bucket, difference: Difference, author: Author) -> Iterator[Need]:
+    key, wanted, live = difference.key, difference.wanted, difference.live
+    yield Need(RESTORE_SNAPSHOT, admin_resource(RESTORE_SNAPSHOT, bucket.name))
+    if wanted is not None:
+        for place in needs.places_in_snapshot(reader, bucket, key, wanted):
+            yield from (replace(need, resource=place) for need in needs.to_read(bucket, key, wanted))
+        yield from needs.to_write(bucket, key, wanted, author.user)
+    elif live is not None:
+        yield Need("s3:DeleteObject", needs.place_of(bucket, key, live))
+
+
+async def plan_page(
+    ports: Ports, vault: Vault, what: Comparison, author: Author | None, tally: Tally, *, skips_blocked: bool
+) -> None:
+    """Add the next keys to `tally`. Raises Rejected NO_SUCH_SNAPSHOT, Unavailable."""
+
+    def read(reader: Reader) -> tuple[list[Difference], str | None]:
+        if all(each.id != what.snapshot for each in snapshots.of_bucket(reader, what.bucket.id)):
+            raise Rejected(Reason.NO_SUCH_SNAPSHOT, "it was deleted while the plan was made")
+        return restore_plans.page(reader, what, tally.cursor or "")
+
+    differences, tally.cursor = await ports.registry.scan(read)
+    inspector, now = _Inspector(ports, vault, what.bucket, author), queries.now(ports.registry.view())
+    for difference in differences:
+        action, live = difference.action, difference.live
+        if action.is_write and (obstacle := await inspector.obstacle(difference)) is not None:
+            count, first = tally.blocked.get(obstacle.kind, (0, obstacle))
+            tally.blocked[obstacle.kind] = count + 1, first
+            action = Action.SKIP if skips_blocked else action
+        if action not in tally.actions:
+            tally.actions[action] = Amount()
+        tally.actions[action].add(difference)
+        if action.is_write:
+            tally.locked_count += live is not None and live.lock is not None and live.lock.forbids(now)
+            tally.losing_grants_count += difference.loses_grants
+
+
+async def restore_page(ports: Ports, vault: Vault, bucket: BucketId) -> bool:
+    """Do the next step of a bucket's restore. False: it is blocked or has ended.
+
+    Raises Rejected NO_SUCH_RESTORE (it was cancelled meanwhile), Unavailable, OutcomeUnknown.
+    """
+    step = await ports.registry.scan(partial(_next_page, bucket=bucket))
+    if step is None:
+        return False
+    job, what, differences, cursor = step
+    commands, obstacle = await _commands(ports, job, _Inspector(ports, vault, what.bucket, job.author), differences)
+    cursor = cursor if obstacle is None else obstacle.key
+    outcomes = await propose_all(ports, commands, limits.restore_writes_max)
+    refused = [each.key for each, outcome in zip(commands, outcomes, strict=True) if isinstance(outcome, Rejected)]
+    if refused:  # something changed after it was checked: the next step sees what
+        cursor, obstacle = refused[0], None
+    if (cursor, obstacle) != (job.cursor, job.obstacle):
+        await ports.registry.propose(AdvanceRestore(bucket, job.id, job.cursor, cursor, obstacle))
+    return cursor not in (None, job.cursor) and obstacle is None
+
+
+def _next_page(reader: Reader, bucket: BucketId) -> tuple[Restore, Comparison, list[Difference], str | None] | None:
+    job = restores.unfinished(reader, bucket)
+    if job is None:
+        return None
+    what = restores.comparison_of(reader, job)
+    differences, cursor = restore_plans.page(reader, what, job.cursor)
+    changed = (each for each in differences if each.action not in (Action.UNCHANGED, Action.KEEP))
+    return job, what, [each for each in changed if not restores.has_receipt(reader, bucket, each.key)], cursor
+
+
+async def _commands(
+    ports: Ports, job: Restore, inspector: _Inspector, differences: list[Difference]
+) -> tuple[list[RestoreKey], Obstacle | None]:
+    """The commands for the keys before the first obstacle, and that obstacle."""
+    commands: list[RestoreKey] = []
+    count = size = 0
+    for difference in differences:
+        command, wanted = RestoreKey(job.bucket, job.id, difference.key), difference.wanted
+        if difference.action is Action.CONFLICT:
+            command = replace(command, skip_reason=restores.CONFLICT)
+        elif (obstacle := await inspector.obstacle(difference)) is not None:
+            if not job.skips_blocked:
+                return commands, obstacle
+            command = replace(command, skip_reason=obstacle.reason)
+        elif wanted is not None:
+            count, size = count + 1, size + wanted.length
+            for excess in quotas.excesses(ports.registry.view(), job.bucket, count, size):
+                return commands, Obstacle(Blocker.QUOTA, difference.key, excess.sentence, excess.user or "")
+            command = replace(command, acl=wanted.acl)
+        commands.append(command)
+    return commands, None
