@@ -158,17 +158,16 @@ async def _commands(
     commands: list[RestoreKey] = []
     count = size = 0
     for difference in differences:
-        command, wanted = RestoreKey(job.bucket, job.id, difference.key), difference.wanted
-        if difference.action is Action.CONFLICT:
-            command = replace(command, skip_reason=restores.CONFLICT)
-        elif (obstacle := await inspector.obstacle(difference)) is not None:
+        key, action, wanted = difference.key, difference.action, difference.wanted
+        obstacle = await inspector.obstacle(difference) if action.is_write else None
+        if obstacle is not None:
             if not job.skips_blocked:
                 return commands, obstacle
-            command = replace(command, skip_reason=obstacle.reason)
-        elif wanted is not None:
+            commands.append(RestoreKey(job.bucket, job.id, key, Action.SKIP, reason=obstacle.reason))
+            continue
+        if action.is_write and wanted is not None:
             count, size = count + 1, size + wanted.length
-            for excess in quotas.excesses(ports.registry.view(), job.bucket, count, size):
-                return commands, Obstacle(Blocker.QUOTA, difference.key, excess.sentence, excess.user or "")
-            command = replace(command, acl=wanted.acl)
-        commands.append(command)
+            if excess := next(quotas.excesses(ports.registry.view(), job.bucket, count, size), None):
+                return commands, Obstacle(Blocker.QUOTA, key, excess.sentence, excess.user or "")
+        commands.append(RestoreKey(job.bucket, job.id, key, action, None if wanted is None else wanted.acl))
     return commands, None

@@ -125,18 +125,19 @@ class BeginRestore(msgspec.Struct, frozen=True, array_like=True, tag="restore"):
 class RestoreKey(msgspec.Struct, frozen=True, array_like=True, tag="restorekey"):
     """Make one key what it is in the snapshot, by an ordinary write or delete. The log index is the id of the version.
 
-    Refused: NO_SUCH_RESTORE, KEY_CHANGED (it is blocked, or gets another ACL than the proposer checked).
+    Refused: NO_SUCH_RESTORE, KEY_CHANGED (it is blocked, or needs another action or ACL than the proposer checked).
     """
 
     bucket: BucketId
     restore: SnapshotId
     key: ObjectKey
+    action: Action  # for which the proposer checked permissions; CONFLICT or SKIP: only record that it is left out
     acl: Acl | None = None
-    skip_reason: str = ""  # not empty: only record that the key is left out
+    reason: str = ""  # of SKIP
 
     def fault(self) -> str:
         fault = faults.keys(self.bucket, self.key) or faults.number(self.restore)
-        return fault or faults.acl(self.acl) or _fault_of_reason(self.skip_reason)
+        return fault or faults.acl(self.acl) or _fault_of_reason(self.reason)
 
     def apply(self, tx: Transaction, at: Moment) -> Outcome:
         job = unfinished(tx, self.bucket)
@@ -150,12 +151,12 @@ class RestoreKey(msgspec.Struct, frozen=True, array_like=True, tag="restorekey")
         if action in (Action.UNCHANGED, Action.KEEP):
             return Applied(at.index)
         reason, caused = "", replace(at, requester=job.requester)
-        if action is Action.CONFLICT or self.skip_reason == CONFLICT:
+        if action is Action.CONFLICT or self.action is Action.CONFLICT:
             action, reason = Action.CONFLICT, CONFLICT
-        elif self.skip_reason:
-            action, reason = Action.SKIP, self.skip_reason
-        elif difference.obstacle is not None or (wanted is not None and wanted.acl != self.acl):
-            return Rejected(Reason.KEY_CHANGED, "the settings of the bucket were changed at the same time")
+        elif self.action is Action.SKIP:
+            action, reason = Action.SKIP, self.reason
+        elif difference.obstacle is not None or (action, wanted and wanted.acl) != (self.action, self.acl):
+            return Rejected(Reason.KEY_CHANGED, "it has to be checked again")
         elif wanted is None:
             room = bodies.Room(1, limits.version_rows_max)
             versions.remove_visible(tx, caused, self.bucket, self.key, what.bucket.versioning, room)

@@ -24,7 +24,7 @@ def job(machine, make):
 
 
 def test_a_repeated_command_does_not_bring_back_what_a_client_deleted(machine, make, job):
-    command = RestoreKey(job.bucket, job.id, "a")
+    command = RestoreKey(job.bucket, job.id, "a", Action.RECREATE)
     assert machine.done(command).index == queries.live(machine.rows, job.bucket, "a").id
     machine.done(make.delete(job.bucket, "a"))
     for step in (command, AdvanceRestore(job.bucket, job.id, "", "b"), command):
@@ -36,16 +36,19 @@ def test_a_repeated_command_does_not_bring_back_what_a_client_deleted(machine, m
 
 def test_a_write_after_the_check_stays_and_is_reported(machine, make, job):
     written = machine.done(make.put(job.bucket, "a", "new")).index
-    machine.done(RestoreKey(job.bucket, job.id, "a"))
+    machine.done(RestoreKey(job.bucket, job.id, "a", Action.RECREATE))
     machine.done(CancelRestore(job.bucket, job.id))
     ended = restores.last_ended(machine.rows, job.bucket)
     assert (ended.state, ended.left_out) == (State.CANCELLED, (("a", restores.CONFLICT),))
     assert queries.live(machine.rows, job.bucket, "a").id == written
-    assert make.reason(machine.do(RestoreKey(job.bucket, job.id, "b"))) == "no-such-restore"
+    assert make.reason(machine.do(RestoreKey(job.bucket, job.id, "b", Action.RECREATE))) == "no-such-restore"
 
 
-def test_a_key_gets_no_other_acl_than_was_checked(machine, make, job):
-    assert make.reason(machine.do(RestoreKey(job.bucket, job.id, "b", Acl("ann", ())))) == "key-changed"
+def test_a_key_gets_no_other_action_or_acl_than_was_checked(machine, make, job):
+    assert (
+        make.reason(machine.do(RestoreKey(job.bucket, job.id, "b", Action.RECREATE, Acl("ann", ())))) == "key-changed"
+    )
+    assert make.reason(machine.do(RestoreKey(job.bucket, job.id, "b", Action.DELETE))) == "key-changed"
 
 
 def test_both_snapshots_and_the_bucket_stay_until_it_ends(machine, make, job):
@@ -87,7 +90,7 @@ def test_malformed_commands_are_refused(machine, make, job):
     for command in (
         BeginRestore(job.bucket, "monday", job.snapshot, "Not a name"),
         BeginRestore(job.bucket, "monday", job.snapshot, "x", RestoreScope(is_key=True)),
-        RestoreKey(-1, job.id, "a"),
+        RestoreKey(-1, job.id, "a", Action.RECREATE),
         AdvanceRestore(job.bucket, job.id, "b", "a"),
         AdvanceRestore(job.bucket, job.id, "", "a", Obstacle(Blocker.QUOTA, "a", "x" * 999)),
     ):
