@@ -105,7 +105,7 @@ def others(members: tuple[Member, ...], homes: tuple[NodeId, ...], partition: Pa
 def holders(ports: ObjectPorts, partition: Partition) -> tuple[NodeId, ...]:
     """Every other node that may hold a blob of `partition`, most likely first: slow homes after the others, known
     unreachable nodes last."""
-    homes, members = present_scheme(ports).homes(partition), queries.members(ports.registry.view())
+    homes, members = present_layout(ports).readable(partition), queries.members(ports.registry.view())
     former = [each.id for each in members if not (each.id in homes or each.is_storage() or each.is_witness)]
     order = [*sorted(homes, key=lambda home: _is_slow(ports, home)), *others(members, homes, partition), *former]
     return tuple(
