@@ -158,6 +158,8 @@ def _value_of(kind: inspect.Type) -> object:
             return least or 0
         case inspect.EnumType(cls=choices):
             return next(iter(choices))
+        case inspect.BoolType():
+            return True
         case inspect.VarTupleType():
             return ()
     return "shared"
