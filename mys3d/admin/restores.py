@@ -29,7 +29,7 @@ from mys3d.model.snapshots import Snapshot
 from mys3d.model.units import counted, size
 from mys3d.objects.restore import Amount, Tally, plan_page
 from mys3d.ports import Ports
-from mys3d.registry import levels, queries, quotas, restores, snapshots, users
+from mys3d.registry import members, queries, quotas, restores, snapshots, users
 from mys3d.registry.commands import BeginRestore, CancelRestore, ResumeRestore
 from mys3d.registry.outcomes import Moment
 from mys3d.registry.restore_plans import Comparison
@@ -84,7 +84,7 @@ async def restore_snapshot(
 ) -> RestorePlan | RestoreStatus:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND, and as BeginRestore), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
-    if old := levels.behind(ports.registry.view()):
+    if old := members.below(ports.registry.view(), members.RESTORES):
         raise Unavailable(f"snapshots are restored when all nodes run this software: upgrade {', '.join(old)} first")
     bucket = bucket_of(ports.registry.view(), request.bucket)
     await authors.check(ports, caller, [needs.to_list(bucket, request.prefix)])

@@ -80,7 +80,7 @@ def restore(
     request = calls.RestoreSnapshot(bucket, name, key or prefix or "", bool(key), keep_new, acls, skip_blocked)
     plan = _plan(directory, request)
     is_needed = plan["planned_count"] > 0
-    if as_json and (dry_run or not is_needed):
+    if as_json and (dry_run or not is_needed or plan["blocks"]):
         echo(json.dumps(plan))
     else:
         echo(*plan_lines(plan), err=as_json)

@@ -257,7 +257,16 @@ async def _delete(call: Call, bucket: Bucket) -> None:
         if not await call.may_also(need):
             why = f"The bucket has snapshots, so deleting it takes the permission {need.action} as well."
             raise S3Error("AccessDenied", why) from refusal
+        await _delete_with_snapshots(call, bucket)
+
+
+async def _delete_with_snapshots(call: Call, bucket: Bucket) -> None:
+    try:
         await propose_for(call, bucket, commands.DeleteBucketWithSnapshots(bucket.id, bucket.name))
+    except Rejected as refusal:
+        if refusal.reason is Reason.STILL_NEEDED:
+            raise S3Error("OperationAborted", "A snapshot of the bucket is being restored.") from refusal
+        raise
 
 
 _HOLDS_VERSIONS: Final = (

@@ -40,6 +40,7 @@ DISK_COPIES: Final = 3  # from this level on, a node keeps copies on several of 
 REZONING: Final = 3  # from this level on, copies move when members change their zones or machines
 REBUILDS: Final = 3  # from this level on, absences are recorded, and the copies of a dead member are rebuilt
 REPLICA_REPAIRS: Final = 3  # from this level on, failed copies back off, and a deletion restores what lay beneath
+RESTORES: Final = 3  # from this level on, snapshots of buckets can be restored
 WITNESSES: Final = 3  # from this level on, a member may be a witness
 
 

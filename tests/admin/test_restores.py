@@ -105,3 +105,11 @@ async def test_events_name_the_caller(photos: Photos) -> None:
     assert {(each.key, each.what.name, each.requester) for each in seen} == {
         ("a", "COPY", ann), ("b", "COPY", ann), ("d", "DELETE", ann),
     }  # fmt: skip
+
+
+async def test_an_s3_client_cannot_delete_a_bucket_that_is_being_restored(photos: Photos) -> None:
+    await photos.snapshot()
+    await photos.begin()
+    assert (await photos.client("DELETE", "/photos")).code == "OperationAborted"
+    await photos.run()
+    await photos.s3("DELETE", "")

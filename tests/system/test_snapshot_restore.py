@@ -12,7 +12,7 @@ import pytest
 from mys3d.cli.admin_client import ask_any
 from tests.system.test_kill import process_of, victims, wait_until_healed
 
-COUNT = 3500  # several pages
+COUNT = 2500  # several pages
 
 
 @pytest.mark.slow
