@@ -9,8 +9,8 @@ import trio
 
 from mys3d.errors import Reason, Rejected
 from mys3d.model.audit import Answer, Question
+from mys3d.objects.bulk_delete import delete_batch
 from mys3d.operations import removing
-from mys3d.operations.call import propose_for
 from mys3d.ports import Event
 from tests.operations.test_policies import policy, unsigned
 
@@ -96,17 +96,20 @@ async def test_a_removal_that_ends_early_names_every_key_that_may_be_gone(
         await photos("PUT", f"/photos/{key}", b"x")
     scope = trio.CancelScope()
 
-    async def propose(call: Any, bucket: Any, command: Any) -> Any:
-        if is_rejected and command.keys == ("b",):
+    async def delete(ports: Any, bucket: Any, batch: Any) -> Any:
+        if is_rejected and batch[0].key == "b":
             raise Rejected(Reason.NO_SUCH_BUCKET)
-        applied = await propose_for(call, bucket, command)
-        if command.keys == ("b",):
+        applied = await delete_batch(ports, bucket, batch)
+        if batch[0].key == "b":
             scope.cancel()
             await trio.lowlevel.checkpoint()
         return applied
 
-    monkeypatch.setattr(removing, "propose_for", propose)
-    monkeypatch.setattr(removing, "batches", lambda wanted, *_: ([each] for each in wanted))
+    async def split(_: Any, __: Any, wanted: Any) -> Any:
+        return ([each] for each in wanted)
+
+    monkeypatch.setattr(removing, "delete_batch", delete)
+    monkeypatch.setattr(removing, "split", split)
     keys = "".join(f"<Object><Key>{key}</Key></Object>" for key in "abc")
     with scope:
         await photos("POST", "/photos?delete", f"<Delete>{keys}</Delete>".encode())
