@@ -27,6 +27,13 @@ from mys3d.model.units import counted, size
 _KEPT: Final = click.IntRange(0, limits.scheduled_snapshots_max)
 
 
+def _not_empty(_context: click.Context, _parameter: click.Parameter, bucket: str) -> str:
+    """An unset variable in a script must not select all buckets."""
+    if not bucket:
+        raise Failure("expected the name of a bucket", "mys3d bucket list", Exit.USAGE)
+    return bucket
+
+
 @click.group(commands=RESTORE_COMMANDS)
 def snapshot() -> None:
     """Take, schedule, restore and delete snapshots of buckets."""
@@ -35,7 +42,7 @@ def snapshot() -> None:
 @snapshot.command("create")
 @data_option
 @json_option
-@click.argument("bucket")
+@click.argument("bucket", callback=_not_empty)
 @click.argument("name", required=False)
 def snapshot_create(data: str | None, as_json: bool, bucket: str, name: str | None) -> None:
     """Take a snapshot of the current objects of a bucket. It copies nothing.
@@ -91,7 +98,7 @@ def _schedule_line(own: Mapping[str, Any]) -> str:
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @data_option
 @json_option
-@click.argument("bucket")
+@click.argument("bucket", callback=_not_empty)
 @click.argument("name")
 def snapshot_delete(yes: bool, data: str | None, as_json: bool, bucket: str, name: str) -> None:
     """Delete a snapshot permanently, after a question. Objects that only it holds are lost."""
@@ -113,7 +120,7 @@ def snapshot_delete(yes: bool, data: str | None, as_json: bool, bucket: str, nam
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @data_option
 @json_option
-@click.argument("bucket")
+@click.argument("bucket", callback=_not_empty)
 def snapshot_schedule(off: bool, yes: bool, data: str | None, as_json: bool, bucket: str, **counts: int | None) -> None:
     """Show or change how many hourly, daily and weekly snapshots a bucket keeps.
 

@@ -32,6 +32,7 @@ def test_a_snapshot_without_a_name_is_named_after_the_time(mys3d: Any, answering
 def test_only_the_snapshot_that_was_confirmed_is_deleted(mys3d: Any, answering: Any) -> None:
     sent = answering(PAGE, PAGE, PAGE, PAGE, INFO)
     assert "photos: only snapshots still hold 1 object (3 B)" in mys3d("snapshot", "list").stdout
+    assert mys3d("snapshot", "delete", "", "first", "--yes").exit_code == Exit.USAGE
     assert mys3d("snapshot", "delete", "photos", "other", "--yes").exit_code == Exit.NOT_FOUND
     assert mys3d("snapshot", "delete", "photos", "first").exit_code == Exit.REFUSED
     assert mys3d("snapshot", "delete", "photos", "first", "--yes").exit_code == Exit.OK

@@ -1,0 +1,42 @@
+"""The commands of docs/snapshots.md work as they are printed, one after the other, while a node dies."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.system.test_access_pages import commands_of
+
+BEFORE = """
+mys3d bucket create photos
+mys3d user create ann
+echo cat | aws s3 cp - s3://photos/2026/cat.jpg
+echo dog | aws s3 cp - s3://photos/2026/dog.jpg
+"""
+CLEANUP = """
+aws s3 rm --recursive s3://photos
+mys3d usage photos
+mys3d dev kill n3
+"""
+
+
+@pytest.mark.slow
+def test_the_page_about_snapshots_does_what_it_says(own_cluster: Any, tmp_path: Path) -> None:
+    first, *others = commands_of("snapshots.md")
+    script = f"set -ex{BEFORE}{first}{CLEANUP}{''.join(others)}aws s3 cp s3://photos/2026/dog.jpg -\n"
+    script = re.sub(r"snapshot restore (?!.*--dry-run)", "snapshot restore --yes ", script)
+    programs = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+    done = subprocess.run(
+        ["bash", "-c", script],
+        env=own_cluster.environment() | {"MYS3D_DATA": str(own_cluster.data), "PATH": programs},
+        cwd=tmp_path, capture_output=True, text=True, timeout=300, check=False, stdin=subprocess.DEVNULL,
+    )  # fmt: skip
+    assert done.returncode == 0, done.stderr[-3000:]
+    assert re.search(r"SNAPSHOTS +QUOTA\nphotos .* 2 \(8 B\)", done.stdout), done.stdout
+    assert "photos: the schedule keeps 48 hourly, 7 daily, 4 weekly\n" in done.stdout
+    assert (tmp_path / "cat.jpg").read_text() == "cat\n"
+    assert done.stdout.endswith("deleted the snapshot before-cleanup of photos\ndog\n")
