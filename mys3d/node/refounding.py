@@ -128,7 +128,7 @@ def with_targets(rows: Iterable[Row], vault: Vault, openers: Sequence[bytes], en
             row = encode(msgspec.structs.replace(found, sealed_secret=take_over(vault, openers, entropy, found)))
         elif key[:1] == keys.SCHEDULES:
             row = encode(schedule_secrets.take_over(vault, openers, entropy, schedules.decode_schedule(row)))
-        elif key.startswith(keys.UNFINISHED_RESTORES):
+        elif key.startswith(keys.unfinished_restores()):
             row = restores.paused(row)
         yield key, row
 

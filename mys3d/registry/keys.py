@@ -92,8 +92,6 @@ SNAPSHOTS: Final = b"#"
 SAVED: Final = b"$"
 SWEEPS: Final = b"%"
 RESTORES: Final = b"&"
-UNFINISHED_RESTORES: Final = RESTORES + b"u"
-RESTORE_RECEIPTS: Final = RESTORES + b"k"
 
 # Laid out in docs/formats/registry.md for operations that come later; no row of them exists yet.
 STAGED: Final = b"j"
@@ -375,8 +373,13 @@ def sweep(bucket: BucketId) -> bytes:
     return SWEEPS + number(bucket)
 
 
+def unfinished_restores() -> bytes:
+    """What the keys of all `restore` rows begin with."""
+    return RESTORES + b"u"
+
+
 def restore(bucket: BucketId) -> bytes:
-    return UNFINISHED_RESTORES + number(bucket)
+    return unfinished_restores() + number(bucket)
 
 
 def ended_restore(bucket: BucketId) -> bytes:
@@ -384,11 +387,12 @@ def ended_restore(bucket: BucketId) -> bytes:
 
 
 def restore_receipt(bucket: BucketId, key: str) -> bytes:
-    return RESTORE_RECEIPTS + name(bucket, key)
+    return restore_receipts(bucket) + escape(key) + _END
 
 
-def restore_receipts(bucket: BucketId) -> tuple[bytes, bytes]:
-    return stretch(RESTORE_RECEIPTS + number(bucket))
+def restore_receipts(bucket: BucketId) -> bytes:
+    """What the keys of a bucket's receipts begin with: two letters, and then comes a `name`."""
+    return RESTORES + b"k" + number(bucket)
 
 
 def deleted_bucket(bucket: BucketId) -> bytes:

@@ -54,7 +54,7 @@ def last_ended(reader: Reader, bucket: BucketId) -> Restore | None:
 
 def all_unfinished(reader: Reader) -> list[Restore]:
     """At most `limits.restores_max`."""
-    return [_restore(row) for _, row in reader.scan(*keys.stretch(keys.UNFINISHED_RESTORES))]
+    return [_restore(row) for _, row in reader.scan(*keys.stretch(keys.unfinished_restores()))]
 
 
 def has_receipt(reader: Reader, bucket: BucketId, key: str) -> bool:
@@ -252,13 +252,13 @@ def _collect(tx: Transaction, job: Restore, below: str | None) -> Restore:
     """Add the receipts below a key to the totals, and delete them. There are no more than the keys of one page."""
     totals, left_out = dict(job.totals), list(job.left_out)
     start = keys.restore_receipt(job.bucket, job.cursor)  # the store would step over all that were deleted before
-    stop = keys.restore_receipts(job.bucket)[1] if below is None else keys.restore_receipt(job.bucket, below)
+    stop = keys.after(keys.restore_receipts(job.bucket)) if below is None else keys.restore_receipt(job.bucket, below)
     for row_key, row in tx.scan(start, stop):
         receipt = _receipt(row)
         count, size = totals.get(receipt.action, (0, 0))
         totals[receipt.action] = count + 1, size + receipt.length
         if receipt.reason and len(left_out) < limits.restore_left_out_max:
-            left_out.append((keys.key_of(row_key[len(keys.RESTORE_RECEIPTS) :]), receipt.reason))
+            left_out.append((keys.key_of(row_key[2:]), receipt.reason))
         tx.delete(row_key)
     return replace(job, totals=totals, left_out=tuple(left_out))
 
@@ -272,7 +272,7 @@ def check_restores(reader: Reader) -> Iterator[str]:
         bucket = BucketId(keys.body_id(key[1:]))
         if not buckets.has_bucket(reader, bucket):
             yield f"row {key.hex()}: its bucket is gone"
-        elif key.startswith(keys.RESTORE_RECEIPTS):
+        elif key.startswith(keys.restore_receipts(bucket)):
             owner = unfinished(reader, bucket)
             if owner is None or key < keys.restore_receipt(bucket, owner.cursor):
                 yield f"row {key.hex()}: no restore will collect this receipt"
