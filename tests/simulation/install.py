@@ -68,6 +68,8 @@ LIMITS = {  # small bodies go through every path of large ones
     "buffer_budget_bytes": 1 * limits.MIB,
     "reap_grace_ms": 4_000,
     "reap_tick_seconds": 1.0,
+    "sweep_rows_max": 60,
+    "sweep_tick_seconds": 3.0,
     "staged_lifetime_ms": 20_000,
     "scrub_cycle_ms": 20_000,
     "scrub_step_bytes": 64 * limits.KIB,

@@ -8,6 +8,7 @@ keeps its promises. A mutant that survives fifty seeds says that the hunter look
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import msgspec
@@ -25,14 +26,14 @@ from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.mirror_list import MirrorList
 from mys3d.consensus.mirrored_store import MirroredStore
 from mys3d.consensus.raft import Raft
-from mys3d.duties import absences, gc, membership
+from mys3d.duties import absences, gc, membership, sweeping
 from mys3d.duties.gc import Collector
 from mys3d.duties.rebuilds import Outlook
 from mys3d.duties.voting import Electorate
 from mys3d.engine import intake, replicate
 from mys3d.model.names import GcEpoch
 from mys3d.node.mirror_lists.lists import Evidence
-from mys3d.registry import apply, bodies, carried, objects
+from mys3d.registry import apply, bodies, carried, objects, snapshot_rows, snapshots
 from tests.simulation.drives import Drive
 from tests.simulation.files import Disk, File, Folder
 
@@ -291,6 +292,41 @@ def no_rebuild(stack: ExitStack) -> None:
 @mutant("a rebuild begins whether or not the other nodes have room", "no-room")
 def rebuild_ignores_room(stack: ExitStack) -> None:
     stack.enter_context(patch.object(Outlook, "lacking_bytes", lambda *_: 0))
+
+
+# --- snapshots of buckets
+
+
+@mutant("a delete saves nothing for snapshots", "fast-gc")
+def delete_not_saved(stack: ExitStack) -> None:
+    real = snapshot_rows.save
+    stack.enter_context(patch.object(snapshot_rows, "save", lambda *change: change[-1] and real(*change)))
+
+
+@mutant("a saved row does not count its blobs", "fast-gc")
+def saved_blobs_not_counted(stack: ExitStack) -> None:
+    uncounted = SimpleNamespace(blobs_of=snapshots.references.blobs_of, change=lambda *_, **__: None)
+    for module in (snapshot_rows, snapshots):
+        stack.enter_context(patch.object(module, "references", uncounted))
+
+
+@mutant("the sweep removes what was saved for a deleted snapshot, although an older one reads it", "fast-gc")
+def sweep_forgets_older_snapshots(stack: ExitStack) -> None:
+    real = snapshots._sweep_key
+
+    def sweep_key(*arguments: object) -> int:
+        *first, rows, ids, left = arguments
+        return real(*first, rows, [each for each in ids if each in dict(rows)], left)
+
+    stack.enter_context(patch.object(snapshots, "_sweep_key", sweep_key))
+
+
+@mutant("no leader sweeps what deleted snapshots held", "fast-gc")
+def no_sweep(stack: ExitStack) -> None:
+    async def unswept(_: object) -> list[object]:
+        return []
+
+    stack.enter_context(patch.object(sweeping, "unswept", unswept))
 
 
 # --- the disks of one machine

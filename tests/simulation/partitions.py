@@ -5,6 +5,7 @@ layout of all of them, take the time of a simulated cluster with some dozen blob
 """
 
 from mys3d.blobs import index, rendezvous
+from mys3d.duties import gc
 from mys3d.model import digest
 from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
@@ -35,6 +36,11 @@ def edges_of(partition: Partition) -> tuple[Digest, Digest]:
     return _edges_of(_first(partition))[0], _edges_of(_last(partition))[1]
 
 
+def mark(name: Digest) -> int:
+    """In the order of the digests of a wide partition, which differ in their first byte too."""
+    return int.from_bytes(name[:8], "big")
+
+
 def _first(partition: Partition) -> Partition:
     return Partition(partition * WIDTH)
 
@@ -48,4 +54,5 @@ EXCHANGED = {
     _references: references,
     _partition_keys: partition_keys,
     _edges_of: edges_of,
+    gc._mark: mark,
 }

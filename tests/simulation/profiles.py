@@ -39,6 +39,7 @@ class Profile:
     flush_chance: float = 0.02  # that a write of rows is followed by a flush of all of them
     rounds: Mapping[str, int] = field(default_factory=dict)  # parts of each kind of round in the life of disks
     first_count: int | None = None  # of the nodes that exist before the faults begin; None: all
+    has_snapshots: bool = False  # snapshots of the bucket are taken, read and deleted all the time
 
 
 PROFILES = {
@@ -46,6 +47,7 @@ PROFILES = {
         "every kind of brief fault may be there, rare or frequent",
         clusters=("AAA", "AAA", "AAA", "AAA", "AAB", "ABC", "ABC", "ABC", "AAAA", "AABC", "AAAAA", "AABBC"),
         fleets=(EQUAL, UNEQUAL),
+        has_snapshots=True,
     ),
     "hot-keys": Profile(
         "most requests go to two keys, while nodes stop hearing their leader",
@@ -60,6 +62,7 @@ PROFILES = {
         gc_periods_ms=(200, 300),
         mix={**MIX, "put": 50, "delete": 30, "get": 20},
         blocks_count=12,
+        has_snapshots=True,
     ),
     "rotten-journal": Profile(
         "bits flip in what the journal of one node synced last, and its rows forget as much",
@@ -76,6 +79,7 @@ PROFILES = {
         "logs are cut behind twenty entries, while nodes are away",
         faults={"isolate": 2.5, "power": 8.0, "power all": 15.0},
         log_keeps=(20,),
+        has_snapshots=True,
         is_loyal=True,
         flush_chance=0.004,
     ),
@@ -83,6 +87,7 @@ PROFILES = {
         "nodes join, leave, are drained and die while the layout changes",
         faults={"leave": 6.0, "join": 5.0, "drain": 15.0, "kill": 6.0, "isolate": 12.0, "kill leader": 15.0},
         clusters=("AAAA", "AAAAA", "AABC", "AABBC"),
+        has_snapshots=True,
     ),
     "five-voters": Profile(
         "leaders of five voters come and go",

@@ -38,6 +38,7 @@ from tests.simulation.network import Network, Trace
 from tests.simulation.node import BUCKET, SECRET_KEY, SimulatedNode
 from tests.simulation.profiles import Profile
 from tests.simulation.rebuilds import Rebuilds
+from tests.simulation.snapshots import Snapshots
 from tests.simulation.storm import Storm
 from tests.simulation.workload import KEYS, Bodies, Client, read_everything
 
@@ -80,6 +81,7 @@ class World:
         self.laws = self._make_laws(self.nodes, self.problems, now=trio.current_time)
         self.hold, self.clients_pause = Hold(), Hold()
         self.archive = Archive(self)
+        self.snapshots = Snapshots(self)
         self.rebuilds = Rebuilds(self)
         self.claims = Claims(self)
         self._zones, self._fleet = dice.choice(profile.clusters), dice.choice(profile.fleets)
@@ -93,6 +95,8 @@ class World:
             "faults": 0 if self.storm is None else sum(self.storm.counts.values()),
             "installs": sum(node.installs_count for node in self.nodes),
             "registries compared": len(seen) - len({index for _, index in seen}),
+            "snapshots": len(self.snapshots.copies),
+            "reads of snapshots": self.snapshots.reads_count,
             "deaths": len(self.dead),
             "disks filled": self.archive.filled_count,
             "events": self.trace.events_count,
@@ -111,7 +115,8 @@ class World:
             self.nursery = nursery
             self.network = Network(self.dice, nursery, self.trace)
             try:
-                await self._tell_the_story()
+                with self.snapshots.copying():
+                    await self._tell_the_story()
             finally:
                 for node in self.nodes:
                     node.is_retired = True
@@ -153,6 +158,8 @@ class World:
         for number in range(self.profile.clients_count):
             weather.start_soon(Client(number, self, bodies).run)
         weather.start_soon(self.archive.run)
+        if self.profile.has_snapshots:
+            weather.start_soon(self.snapshots.run)
         weather.start_soon(self.rebuilds.watch)
         self.storm.begin(weather)
         weather.start_soon(self.claims.run)
@@ -431,6 +438,9 @@ class World:
                 if why := await attempt(node, self.archive.reading(key)):
                     self.problems.append(f"{key} through {node.id[:4]}: {why}")
             self.problems += violations(node.rows()) + unopened(node)
+        if not self.problems and self.snapshots.copies:
+            await self.snapshots.judge()
+            self.problems += violations(self.laws.newest_rows())
         if not self.problems:
             with trio.move_on_after(HEAL_SECONDS_MAX):  # else status says what is left
                 for node in self.dead:
