@@ -218,6 +218,11 @@ syncs: setup ## Count the syncs of small PUTs and of idle nodes, and slow all sy
 scale: setup ## Measure how costs grow from 10^3 to 10^6 objects
 	@$(BIN)/python -m bench.scale --out $(BENCH)/scale $(ARGS)
 
+# About ten minutes and 1.5 GB of disk; ARGS="--objects 100000 --rounds 10" is a short run.
+.PHONY: bench-snapshots
+bench-snapshots: setup ## Measure snapshots of a million objects, and writes beside them
+	@$(BIN)/python -u -m bench.snapshots $(ARGS)
+
 # What chaos, power-cuts and space need beside root, on Debian and similar systems.
 campaign-tools: ## Install what chaos, power-cuts and space need (root, Debian)
 	apt-get install -y iproute2 iptables e2fsprogs xfsprogs btrfs-progs util-linux

@@ -1,0 +1,167 @@
+"""What snapshots cost: writes beside them, taking one of a large bucket, listing it, and the sweep.
+
+python -m bench.snapshots --objects 1000000 --rounds 40
+
+Writes go over HTTP to three buckets in turns: one on a node without any snapshot, and on a second node one with a
+snapshot and one without. Each overwrite and delete is the first change of its key since the snapshot. The table shows
+the CPU of the node for each request in the cheapest fifth of the turns. The large bucket is filled as in bench.scale.
+"""
+
+import argparse
+import os
+import statistics
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from bench.scale import begin, fill, say
+from bench.scale_fill import key_of, stopped
+from bench.scale_loads import deletes
+from bench.scale_node import BUCKET, RunningNode
+from bench.small import cpu_seconds, line
+from mys3d.bench.caller import Caller
+from mys3d.bench.connection import Connection, Request
+from mys3d.bench.load import Bounds, run
+from mys3d.bench.run import order_of
+from mys3d.bench.sign import Signer
+from mys3d.bench.target import Target
+from mys3d.bench.workload import make_bucket
+from mys3d.cli.admin_client import ask_any
+from mys3d.model.snapshots import BUCKET_PREFIX
+
+SIDES: Final = ("no snapshots", "other bucket", "with snapshot")
+BODY_BYTES: Final = 512
+CONNECTIONS: Final = 8
+TURN_REQUESTS: Final = 250
+PAGES_COUNT: Final = 20  # of 1,000 keys, in one turn
+TAKEN_COUNT: Final = 5
+SECONDS_MAX: Final = 3_600.0
+POLL_SECONDS: Final = 0.1
+
+
+@contextmanager
+def running(data: Path) -> Iterator[RunningNode]:
+    node = RunningNode(data)
+    try:
+        yield node
+    finally:
+        node.stop()
+
+
+def admin(node: RunningNode, call: str, **fields: str) -> Any:
+    return ask_any(node.data, "POST", f"/snapshot-{call}", fields)
+
+
+def cpu_us(node: RunningNode, connections: Sequence[Connection], count: int) -> float:
+    """Send all requests of these connections. Returns the CPU of the node, divided by `count`."""
+    before = cpu_seconds(node.pid)
+    result = run(connections, Bounds(SECONDS_MAX))
+    if result.errors_count:
+        raise SystemExit(f"{node.data}: {dict(result.errors)}")
+    return (cpu_seconds(node.pid) - before) / count * 1e6
+
+
+def writes(target: Target, method: str, keys: Sequence[str]) -> list[Connection]:
+    signer, length = Signer(target.keys, target.endpoints[0]), BODY_BYTES if method == "PUT" else 0
+    heads = [signer.head(method, f"/{target.bucket}/{key}", length=length) for key in keys]
+    requests = iter([Request((head, os.urandom(length)), method) for head in heads])
+    return [Connection(target.endpoints, requests) for _ in range(CONNECTIONS)]
+
+
+def in_turns(rounds: int, sides: Sequence[Callable[[int], float]]) -> list[list[float]]:
+    """What each side returns for the number of each round."""
+    costs: list[list[float]] = [[] for _ in sides]
+    for number in range(rounds):
+        for side in order_of(range(len(sides)), number):
+            costs[side].append(sides[side](number))
+    return costs
+
+
+def compare_writes(folder: Path, rounds: int) -> None:
+    count = rounds * TURN_REQUESTS
+    for data in (folder / "without", folder / "with"):  # both hold the same
+        with running(data) as node:
+            for bucket in (BUCKET, "other"):
+                make_bucket(replace(node.target, bucket=bucket))
+        for bucket in (BUCKET, "other"):
+            with stopped(data, bucket) as filled:
+                filled.fill((f"{bucket}/{key_of(number)}" for number in range(2 * count)), BODY_BYTES, lambda _: None)
+
+    def turn(node: RunningNode, bucket: str, method: str, first: int, number: int) -> float:
+        start = first + number * TURN_REQUESTS
+        keys = [f"{bucket}/{key_of(each)}" for each in range(start, start + TURN_REQUESTS)]
+        return cpu_us(node, writes(replace(node.target, bucket=bucket), method, keys), TURN_REQUESTS)
+
+    with ExitStack() as stack:
+        plain, kept = (stack.enter_context(running(folder / name)) for name in ("without", "with"))
+        admin(kept, "create", bucket=BUCKET, name="before")
+        for node in (plain, kept):
+            node.quiet(SECONDS_MAX)
+        sides = [(plain, BUCKET), (kept, "other"), (kept, BUCKET)]
+        for name, method, first in (
+            ("new key", "PUT", 2 * count),
+            ("overwrite", "PUT", 0),
+            ("delete", "DELETE", count),
+        ):
+            costs = in_turns(rounds, [partial(turn, *side, method, first) for side in sides])
+            print(line(f"{name:9}", SIDES, costs))
+        assert held_count(kept) == 2 * count, "each overwrite and delete has saved a row"
+
+
+def held_count(node: RunningNode) -> int:
+    return int(admin(node, "list", bucket=BUCKET)["buckets"][0]["snapshot_count"])
+
+
+def compare_listings(node: RunningNode, objects: int, rounds: int) -> None:
+    def turn(bucket: str, number: int) -> float:
+        caller = Caller(replace(node.target, bucket=bucket), node.target.endpoints[0])
+        after = (key_of((number * PAGES_COUNT + each) % objects) for each in range(PAGES_COUNT))
+        pages = iter([caller.page("scale/", key) for key in after])
+        return cpu_us(node, [Connection(node.target.endpoints, pages)], PAGES_COUNT)
+
+    costs = in_turns(rounds, [partial(turn, BUCKET), partial(turn, f"{BUCKET_PREFIX}{BUCKET}--s0")])
+    print(line("page of a listing", ("bucket", "snapshot"), costs))
+
+
+def large_bucket(folder: Path, objects: int, rounds: int) -> None:
+    fill(begin(folder / "large"), objects, BODY_BYTES)
+    with running(folder / "large") as node:
+        node.quiet(SECONDS_MAX)
+        seconds = []
+        for number in range(TAKEN_COUNT):
+            began = time.perf_counter()
+            assert admin(node, "create", bucket=BUCKET, name=f"s{number}")["objects_count"] == objects
+            seconds.append(time.perf_counter() - began)
+        median, most = 1000 * statistics.median(seconds), 1000 * max(seconds)
+        print(f"taking a snapshot of {objects:,} objects: median {median:.0f} ms, at most {most:.0f} ms")
+        keys = [key_of(number) for number in range(objects // 10)]
+        say(f"deleting {len(keys):,} objects")
+        run(deletes(node.target, keys, 2), Bounds(SECONDS_MAX))
+        assert held_count(node) == len(keys)
+        compare_listings(node, objects, rounds)
+        began, before = time.perf_counter(), cpu_seconds(node.pid)
+        for number in range(TAKEN_COUNT):
+            admin(node, "delete", bucket=BUCKET, name=f"s{number}")
+        while held_count(node):
+            time.sleep(POLL_SECONDS)
+        each_us = (cpu_seconds(node.pid) - before) / len(keys) * 1e6
+        print(f"sweep of {len(keys):,} objects: {time.perf_counter() - began:.1f} s, {each_us:.0f} us of CPU for each")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--objects", type=int, default=1_000_000, help="of the large bucket; a tenth is deleted")
+    parser.add_argument("--rounds", type=int, default=40)
+    arguments = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="mys3d-bench-") as folder:
+        compare_writes(Path(folder), arguments.rounds)
+        large_bucket(Path(folder), arguments.objects, arguments.rounds)
+
+
+if __name__ == "__main__":
+    main()
