@@ -28,7 +28,7 @@ from mys3d.registry.commands import CreateSnapshot
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Transaction
 from tests.simulation.archive import attempt
-from tests.simulation.node import BUCKET, SimulatedNode
+from tests.simulation.node import BUCKET
 from tests.simulation.workload import KEYS, ROW, call_of
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 PAUSE_SECONDS = 0.4  # mean between two requests
 KEPT_MAX = 4
 PAGE_KEYS = 7
-RETURN_SECONDS = 120.0  # after the last deletion, until all space is back
+RETURN_SECONDS = 40.0  # after the last deletion, until all space is back
 
 Copy = dict[str, tuple[str, int]]  # the entity tag and size of each key
 
@@ -51,6 +51,7 @@ class Snapshots:
         self._kept: list[str] = []  # known to exist, and their deletion was never asked for
         self._deleted: set[str] = set()  # their deletion was acknowledged
         self._asked_at: dict[str, float] = {}  # all that were asked for; removed when they are first known to exist
+        self._named_before: set[Digest] = set()  # all blobs, before the last snapshots were deleted
         self._sent_count = 0
 
     @contextmanager
@@ -130,33 +131,37 @@ class Snapshots:
             self._world.problems.append(f"a reader of snapshot {name} was told {error}")
         self.reads_count += 1
 
-    async def judge(self) -> None:
-        """At rest: read them whole, delete them, and wait for their space."""
-        nodes = [node for node in self._world.nodes if node.ports is not None and not node.is_witness]
+    async def finish(self) -> str:
+        """After the faults: read them whole and delete them. Returns why that failed; empty: none is left."""
 
         async def read_and_delete(services: Services) -> None:
             for name in await self._list(services):
                 await self._read(name, sorted({*KEYS, *self.copies[name]}), services)
-                await delete_snapshot(services.ports, calls.DeleteSnapshot(BUCKET, name))
+                self._named_before.update(self._world.laws.named())
+                self._exists(name)
+                await self._delete(name, services)
 
-        named = set(self._world.laws.named())
-        if why := await attempt(self._dice.choice(nodes), read_and_delete):
+        return await attempt(self._dice.choice(self._world.nodes), read_and_delete) if self.copies else ""
+
+    async def judge(self) -> None:
+        """At rest, all their space must return."""
+        if why := await self.finish():
             self._world.problems.append(f"the snapshots could not be read and deleted: {why}")
             return
         with trio.move_on_after(RETURN_SECONDS):
-            while self._left(nodes, named):  # noqa: ASYNC110 # looks at disks and rows, which have no event
+            while self._left():  # noqa: ASYNC110 # looks at disks and rows, which have no event
                 await trio.sleep(1.0)
             return
-        self._world.problems.append(f"after the last snapshot was deleted, {self._left(nodes, named)}")
+        self._world.problems.append(f"after the last snapshot was deleted, {self._left()}")
 
-    def _left(self, nodes: list[SimulatedNode], named_before: set[Digest]) -> str:
+    def _left(self) -> str:
         """What has not returned yet. That the remaining blobs belong to objects is an invariant of the rows."""
         rows = self._world.laws.newest_rows()
         for table in (keys.SNAPSHOTS, keys.SAVED, keys.SWEEPS, keys.DEAD_BODIES):
             if next(rows.scan(*keys.stretch(table)), None) is not None:
                 return f"rows of table {table.decode()} stay"
-        released = named_before - set(self._world.laws.named())
-        holders = [node.id[:4] for node in nodes if node.node and any(map(node.node.blobs.holds, released))]
+        released = self._named_before - set(self._world.laws.named())
+        holders = [node.id[:4] for node in self._world.nodes if node.node and any(map(node.node.blobs.holds, released))]
         return f"{', '.join(holders)} keep blobs that only snapshots held" if holders else ""
 
 

@@ -388,7 +388,9 @@ class World:
             await until(lambda: all(node.ports is not None for node in self.nodes), patience)
             for node in self.nodes:
                 await self._pass_barrier(node)
-            await trio.sleep(DOUBT_SECONDS)
+            await trio.sleep(DOUBT_SECONDS / 3)
+            await self.snapshots.finish()  # their space returns during this wait; if it fails, `_judge` tries again
+            await trio.sleep(2 * DOUBT_SECONDS / 3)
             await until(self._is_level, patience, every=0.5)
         except Unavailable as error:
             self.problems.append(f"after the last fault the cluster did not come to rest: {error}")
