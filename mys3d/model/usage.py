@@ -52,7 +52,8 @@ class Held(msgspec.Struct, array_like=True):
         self.snapshot_count += sign * other.snapshot_count
         self.snapshot_bytes += sign * other.snapshot_bytes
         self.saved_bytes += sign * other.saved_bytes
-        self.sizes = [own + sign * more for own, more in zip(self.sizes, other.sizes, strict=True)]
+        if any(other.sizes):  # the trash, uploads and snapshots have none
+            self.sizes = [own + sign * more for own, more in zip(self.sizes, other.sizes, strict=True)]
 
 
 class Quota(msgspec.Struct, frozen=True, array_like=True):

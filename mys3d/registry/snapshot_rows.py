@@ -51,7 +51,7 @@ def save(tx: Transaction, bucket: BucketId, key: ObjectKey, after: Version | Non
     if before is None or before.id > newest:
         if after is None or after.id > newest:
             return
-        before = nothing(newest)  # an older version becomes visible again
+        before, row = nothing(newest), None  # an older version becomes visible again
     name = keys.name(bucket, key)
     if highest == newest:
         is_saved = tx.get(keys.saved(name, newest)) is not None
@@ -62,7 +62,7 @@ def save(tx: Transaction, bucket: BucketId, key: ObjectKey, after: Version | Non
     if before.body is not None:
         bodies.share(tx, before.body)
         references.change(tx, added=references.blobs_of(before.body))
-    tx.put(keys.saved(name, newest), encode(before))
+    tx.put(keys.saved(name, newest), row or encode(before))
 
 
 def refusal_of_writes(attempt: Overlay) -> Rejected | None:

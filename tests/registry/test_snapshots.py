@@ -3,6 +3,7 @@
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import Reason
@@ -11,6 +12,7 @@ from mys3d.objects.undelete import undo_of
 from mys3d.registry import commands, counters, invariants, keys, listing, queries, snapshots, trash
 from mys3d.registry.commands import CreateSnapshot, DeleteSnapshot, SweepSnapshots
 from mys3d.registry.snapshot_rows import SnapshotView
+from tests.registry.test_encryption import SEALING
 
 KEYS = ("a", "a/b", "b")
 
@@ -113,3 +115,44 @@ def test_only_a_version_that_has_left_its_bucket_is_given_up(machine, make):
     machine.done(commands.GiveUpSaved(bucket, "a", version))
     assert machine.do(commands.GiveUpSaved(bucket, "a", version)).reason is Reason.NO_SUCH_VERSION
     assert invariants.violations(machine.rows) == []
+
+
+def test_a_saved_version_that_becomes_a_dead_body_is_released_once_for_each_owner(machine, make, monkeypatch):
+    """The dead body has the id of the version, and so have its saved rows."""
+    monkeypatch.setattr(limits, "removal_rows_max", 0)
+    bucket = machine.bucket()
+    version = machine.done(make.put(bucket, "a", *"12345")).index
+    for name in ("first", "second"):
+        machine.done(CreateSnapshot(bucket, name))
+        machine.done(commands.TagVersion(bucket, "a", None, (("n", name),)))
+    machine.done(make.delete(bucket, "a"))
+    for name in ("first", "second"):
+        delete(machine, bucket, name)
+    machine.done(SweepSnapshots(bucket))
+    assert queries.references_count(machine.rows, make.blob("1").digest) == 1
+    machine.done(commands.Reap(version, 0))
+    assert list(machine.rows.scan(*keys.stretch(keys.REFERENCES))) == invariants.violations(machine.rows) == []
+
+
+def test_a_snapshot_keeps_the_key_that_an_object_had(machine, make):
+    bucket = machine.bucket()
+    version = machine.done(replace(make.put(bucket, "a", "bytes"), sealing=SEALING)).index
+    snapshot = machine.done(CreateSnapshot(bucket, "s")).index
+    machine.done(commands.RewrapVersion(bucket, "a", version, replace(SEALING, data_key=b"by another key")))
+    assert queries.live(SnapshotView(machine.rows, bucket, snapshot), bucket, "a").sealing == SEALING
+
+
+def test_a_bucket_comes_back_from_the_trash_while_its_snapshots_are_swept(machine, make):
+    bucket = machine.bucket()
+    machine.done(commands.CountBucket(bucket))
+    machine.done(make.put(bucket, "a", "bytes"))
+    machine.done(CreateSnapshot(bucket, "s"))
+    machine.done(make.delete(bucket, "a"))
+    machine.done(commands.SetTrash(bucket, 1))
+    machine.done(commands.DeleteBucketWithSnapshots(bucket, "photos"))
+    machine.done(commands.UndoBucket(bucket, "photos", "root"))
+    snapshot = machine.done(CreateSnapshot(bucket, "s")).index
+    assert contents(SnapshotView(machine.rows, bucket, snapshot), bucket) == {}
+    machine.done(SweepSnapshots(bucket))
+    assert counters.held(machine.rows, bucket).total_bytes == 0
+    assert list(machine.rows.scan(*keys.stretch(keys.REFERENCES))) == invariants.violations(machine.rows) == []
