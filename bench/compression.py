@@ -1,6 +1,6 @@
 """What compression costs: CPU for each PUT and GET, in a bucket with it and in one without.
 
-python -m bench.compression --sizes 4K,64K,1M,16M --rounds 40
+python -m bench.compression --sizes 4K,64K,1M,8M --rounds 40
 
 Both buckets are in the same cluster, and take turns in short slices. As in `bench.small`, the table shows the cheapest
 slices, and the CPU of all nodes together. "noise" does not shrink; "logs" are generated lines of JSON.
@@ -29,9 +29,9 @@ from mys3d.bench.workload import make_bucket
 from mys3d.cli.admin_client import ask_any
 
 _BLOCK_BYTES: Final = 4 << 20
-_KEYS_COUNT: Final = 8
-_SLICE_BYTES: Final = 32 << 20
-_SLICE_REQUESTS_MAX: Final = 400
+_KEYS_COUNT: Final = 4
+_SLICE_BYTES: Final = 16 << 20
+_SLICE_REQUESTS_MAX: Final = 200
 
 
 def logs(size: int) -> bytes:
@@ -77,7 +77,7 @@ def compare(targets: Sequence[Target], operation: str, size: int, block: bytes, 
 
 def main(arguments: Sequence[str]) -> None:
     parser = argparse.ArgumentParser("python -m bench.compression", description=__doc__)
-    parser.add_argument("--sizes", default="4K,64K,1M,16M")
+    parser.add_argument("--sizes", default="4K,64K,1M,8M")
     parser.add_argument("--data", default="noise,logs")
     parser.add_argument("--nodes", type=int, default=1)
     parser.add_argument("--concurrency", type=int, default=4)

@@ -42,6 +42,7 @@ from mys3d.consensus.writer import own_thread
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from mys3d.node import life, rebirth, running
+from mys3d.objects import compressed
 from mys3d.peers import identity as identities
 from mys3d.peers import pki
 from tests.simulation import machine, papers, partitions, rocks, threads
@@ -175,6 +176,7 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
                     patches.set(module, name, value)
         for name, value in LIMITS.items():
             patches.set(limits, name, value)
+        patches.set(compressed, "FRAME_BYTES", limits.carried_bytes_max)  # two in a blob
         patches.set(trio.to_thread, "run_sync", threads.run_sync)
         patches.set(trio.lowlevel, "current_trio_token", threads.Token)
         patches.set(Index, "forget", _told_of(Index.forget))

@@ -36,6 +36,7 @@ class Profile:
     hot_share: float = 0.0  # of requests that go to two keys
     is_loyal: bool = False  # each client keeps to one node: who waits for one that is cut off stops no other
     blocks_count: int = 40  # so many that one is often named by nothing, and put again while it is collected
+    compression_chance: float = 0.0  # that the bucket compresses, and half of what is sent shrinks
     flush_chance: float = 0.02  # that a write of rows is followed by a flush of all of them
     rounds: Mapping[str, int] = field(default_factory=dict)  # parts of each kind of round in the life of disks
     first_count: int | None = None  # of the nodes that exist before the faults begin; None: all
@@ -48,6 +49,7 @@ PROFILES = {
         clusters=("AAA", "AAA", "AAA", "AAA", "AAB", "ABC", "ABC", "ABC", "AAAA", "AABC", "AAAAA", "AABBC"),
         fleets=(EQUAL, UNEQUAL),
         has_snapshots=True,
+        compression_chance=0.5,
     ),
     "hot-keys": Profile(
         "most requests go to two keys, while nodes stop hearing their leader",

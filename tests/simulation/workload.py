@@ -71,13 +71,17 @@ def call_of(services: Services, body: bytes = b"", breaks_at: int | None = None)
 class Bodies:
     """Makes bodies: whole blobs that others share, and a tail of their own."""
 
-    def __init__(self, dice: Random, blocks_count: int) -> None:
-        self._dice = dice
+    def __init__(self, dice: Random, blocks_count: int, shrink: bool = False) -> None:
+        """`shrink`: every other block and every tail can be compressed."""
+        self._dice, self._shrink = dice, shrink
         self._blocks = [dice.randbytes(limits.blob_bytes_max) for _ in range(blocks_count)]
+        if shrink:
+            self._blocks[::2] = [block.hex().encode()[: len(block)] for block in self._blocks[::2]]
 
     def make(self, label: str) -> bytes:
         blocks = self._dice.choice((0, 0, 0, 1, 1, 2, 3, 7))
         tail = self._dice.randbytes(self._dice.choice((0, 0, 100, 4_000)))
+        tail = tail.hex().encode() if self._shrink else tail
         return b"".join(self._dice.choices(self._blocks, k=blocks)) + label.encode() + b" " + tail
 
 

@@ -24,7 +24,7 @@ from mys3d.model.members import Addresses, Member
 from mys3d.model.names import AccessKey, BucketName, NodeId
 from mys3d.ports import Ports
 from mys3d.registry import keys, queries, references
-from mys3d.registry.commands import ChangeSettings, JoinMember, PutCredential
+from mys3d.registry.commands import ChangeSettings, JoinMember, PutCredential, SetCompression
 from mys3d.registry.invariants import violations
 from mys3d.registry.levels import LEVEL
 from tests.simulation import papers, rocks
@@ -71,6 +71,7 @@ class World:
         self.crashes_count = 0
         self.dice = dice
         self.profile = profile
+        self._compresses = False
         self._is_hunting = is_hunting
         self._seconds = seconds
         self.say = say
@@ -154,7 +155,7 @@ class World:
             await self._judge()
 
     def _begin_weather(self, weather: trio.Nursery) -> None:
-        bodies = Bodies(self.dice, self.profile.blocks_count)
+        bodies = Bodies(self.dice, self.profile.blocks_count, self._compresses)
         for number in range(self.profile.clients_count):
             weather.start_soon(Client(number, self, bodies).run)
         weather.start_soon(self.archive.run)
@@ -199,6 +200,10 @@ class World:
             await first.ports.registry.propose(PutCredential(name, sealed, "root", True, False, vault.generation))
         chosen = {name: self.dice.choice(values) for name, values in self.profile.settings.items()}
         await first.ports.registry.propose(ChangeSettings(**chosen))
+        if self.profile.compression_chance and self.dice.random() < self.profile.compression_chance:
+            self._compresses = True
+            bucket = queries.bucket(first.ports.registry.view(), BucketName(BUCKET))
+            await first.ports.registry.propose(SetCompression(bucket.id, is_on=True))
 
     async def join(self) -> None:
         """What `mys3d token` and `mys3d join` do, through any node that answers."""
