@@ -9,6 +9,8 @@ import pytest
 
 import tests.sites
 from mys3d.auth.data_keys import add_key
+from mys3d.registry import counters
+from mys3d.registry.commands import SetCompression
 from tests.sites import SSE, configuration, refusal
 
 sites = tests.sites.sites
@@ -41,6 +43,18 @@ async def test_a_replica_answers_like_its_original(sites, autojump_clock, encryp
     for path in ("/large", "/parts", "/parts?partNumber=2"):
         here, there = await a("GET", path, b"", headers), await b("GET", path, b"", headers)
         assert (there.headers | own, there.body) == (here.headers | own, here.body)
+
+
+@pytest.mark.parametrize("is_foreign", [False, True])
+async def test_a_compressed_object_is_sent_as_its_original_bytes(sites, autojump_clock, is_foreign):
+    a, b = await sites.pair(is_foreign=is_foreign)
+    await a.ports.registry.propose(SetCompression(a.bucket.id, is_on=True))
+    text = b"a line of a log\n" * 5000
+    await a.put("one", text)
+    await a.put_parts("parts", text, b"end")
+    await sites.settle()
+    assert [(await b("GET", path)).body for path in ("/one", "/parts")] == [text, text + b"end"], await a.progress()
+    assert counters.held(a.ports.registry.view(), a.bucket.id).saved_bytes > len(text)
 
 
 async def test_a_kms_object_gets_the_key_that_its_rule_names(sites, autojump_clock):

@@ -120,6 +120,15 @@ async def test_a_blob_that_ends_early_for_a_slow_client_costs_one_frame(ports):
     assert await read(ports, version) == data
 
 
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 40))])
+async def test_any_mixture_is_encoded_in_its_buffer_wherever_its_client_pauses(ports, seed):
+    dice = Random(seed)
+    lengths = [dice.randrange(1, dice.choice((FRAME, limits.MIB, 2 * limits.MIB))) for _ in range(dice.randint(3, 9))]
+    data = b"".join(dice.choice((text, bytes, dice.randbytes, dice.randbytes))(length) for length in lengths)
+    pauses = sorted(dice.sample(range(len(data)), dice.randrange(6)))
+    assert await read(ports, await store(ports, Slow(data, *pauses), BufferBudget(BLOB))) == data
+
+
 class Stored:
     """Stored bytes without a node, and the ranges that were read of them."""
 

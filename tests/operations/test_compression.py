@@ -17,6 +17,7 @@ from mys3d.registry.invariants import violations
 from tests.objects.test_compressed import NOISE, text
 from tests.operations.conftest import Client
 from tests.operations.test_encryption import customer
+from tests.operations.test_snapshots import MONDAY, take
 
 ENCRYPTED = {"x-amz-server-side-encryption": "AES256"}
 TEXT = text(3 * FRAME_BYTES + 5)
@@ -192,6 +193,16 @@ async def test_a_copy_in_parts_compresses_an_existing_object(bucket):
     await bucket("POST", url, f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>".encode())
     assert row(bucket, "k").size < len(TEXT) / 3
     assert (await bucket("GET", "/photos/k")).body == TEXT
+
+
+async def test_a_snapshot_keeps_a_compressed_object_that_was_replaced(bucket):
+    await compress(bucket)
+    await bucket("PUT", "/photos/k", TEXT)
+    await take(bucket)
+    await bucket("PUT", "/photos/k", b"new")
+    assert (await bucket("GET", f"{MONDAY}/k", headers={"range": "bytes=70000-"})).body == TEXT[70_000:]
+    totals = await used(bucket)
+    assert (totals.snapshot_bytes, totals.saved_bytes) == (len(TEXT), 0)
 
 
 async def test_an_object_stays_readable_through_the_trash_after_compression_was_turned_off(bucket):
