@@ -1,4 +1,4 @@
-"""What snapshots cost: writes beside them, taking one of a large bucket, listing it, and the sweep.
+"""What snapshots cost: writes beside them, taking one of a large bucket, listing it, a restore, and the sweep.
 
 python -m bench.snapshots --objects 1000000 --rounds 40
 
@@ -53,7 +53,7 @@ def running(data: Path) -> Iterator[RunningNode]:
         node.stop()
 
 
-def admin(node: RunningNode, call: str, **fields: str) -> Any:
+def admin(node: RunningNode, call: str, **fields: object) -> Any:
     return ask_any(node.data, "POST", f"/snapshot-{call}", fields)
 
 
@@ -128,6 +128,26 @@ def compare_listings(node: RunningNode, objects: int, rounds: int) -> None:
     print(line("page of a listing", ("bucket", "snapshot"), costs))
 
 
+def restore(node: RunningNode, objects: int, deleted_count: int) -> None:
+    """Plan over the whole bucket, and bring back what was deleted."""
+    began = time.perf_counter()
+    plan = admin(node, "restore", bucket=BUCKET, name="s0")
+    while plan["after"]:
+        plan = admin(node, "restore", bucket=BUCKET, name="s0", after=plan["after"])
+    print(f"plan of a restore: {objects / (time.perf_counter() - began):,.0f} keys/s")
+    began, before = time.perf_counter(), cpu_seconds(node.pid)
+    status = admin(node, "restore", bucket=BUCKET, name="s0", dry_run=False)
+    while status["actions"]["recreate"]["objects_count"] < deleted_count:
+        time.sleep(POLL_SECONDS)
+        status = admin(node, "restore-status", bucket=BUCKET)
+    rate, spent = deleted_count / (time.perf_counter() - began), cpu_seconds(node.pid) - before
+    print(
+        f"restore of {deleted_count:,} objects: {rate:,.0f} a second, {spent / deleted_count * 1e6:.0f} us of CPU each"
+    )
+    while admin(node, "restore-status", bucket=BUCKET)["state"] != "done":
+        time.sleep(POLL_SECONDS)
+
+
 def large_bucket(folder: Path, objects: int, rounds: int) -> None:
     fill(begin(folder / "large"), objects, BODY_BYTES)
     with running(folder / "large") as node:
@@ -144,6 +164,7 @@ def large_bucket(folder: Path, objects: int, rounds: int) -> None:
         run(deletes(node.target, keys, 2), Bounds(SECONDS_MAX))
         assert held_count(node) == len(keys)
         compare_listings(node, objects, rounds)
+        restore(node, objects, len(keys))
         began, before = time.perf_counter(), cpu_seconds(node.pid)
         for number in range(TAKEN_COUNT):
             admin(node, "delete", bucket=BUCKET, name=f"s{number}")
