@@ -133,7 +133,7 @@ async def test_a_batch_that_would_save_too_much_for_a_snapshot_is_sent_in_halves
 
 @pytest.mark.slow
 def test_removing_versions_stays_within_its_rows_if_their_keys_have_many_saved_rows() -> None:
-    machine = Machine()
+    machine = Machine().initialised()
     bucket, keys = machine.bucket(), [str(number) for number in range(limits.delete_versions_max)]
     machine.done(SetVersioning(bucket, Versioning.ENABLED))
     removals = [Removal(key, Wanted(machine.done(put_blobs(bucket, key, key)).index)) for key in keys]
