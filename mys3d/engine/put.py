@@ -7,6 +7,7 @@ and are never served.
 
 from collections.abc import Awaitable, Callable
 from time import perf_counter
+from typing import Final
 
 import msgspec
 import trio
@@ -18,12 +19,14 @@ from mys3d.engine.hashing import BodyHashes
 from mys3d.engine.intake import Blob, DurableBlobs, Intake, Source
 from mys3d.engine.replicate import refuse_without_quorum
 from mys3d.engine.staging import Staging, abandon, name_blobs
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Damaged, Reason, Rejected, S3Error, Unavailable
 from mys3d.model.body import InlineBlobs, SimpleBody
 from mys3d.model.names import Epoch, GcEpoch
 from mys3d.ports import SPENT, ObjectPorts
 from mys3d.registry.commands import Command
 from mys3d.registry.outcomes import Applied
+
+_FAILURES: Final = (S3Error, Unavailable, Rejected, Damaged)  # the last two come from the source of a copy
 
 
 class StoredBody(msgspec.Struct, frozen=True):
@@ -42,9 +45,10 @@ Check = Callable[[], Awaitable[None]]  # raises S3Error or Unavailable to keep a
 
 
 async def store_body(ports: ObjectPorts, budget: BufferBudget, source: Source, hashes: BodyHashes) -> StoredBody:
-    """Read `source` to its end and make its blobs durable; stage them if there are many. Raises S3Error, Unavailable.
+    """Read `source` to its end and make its blobs durable; stage them if there are many.
 
-    Memory holds the names of one extent and the blobs being pushed, however long the body is.
+    Memory holds the names of one extent and the blobs being pushed, however long the body is. Raises S3Error,
+    Unavailable; Rejected or Damaged if the source is another object that cannot be read.
     """
     refuse_without_quorum(ports)
     spent, began = SPENT.get(), perf_counter()
@@ -60,7 +64,7 @@ async def store_body(ports: ObjectPorts, budget: BufferBudget, source: Source, h
             await _push_some(intake)
             if intake.named_count == 0:
                 break
-    except (S3Error, Unavailable):
+    except _FAILURES:
         await abandon(ports, staging.body())
         raise
     finally:
@@ -108,7 +112,7 @@ async def _push_some(intake: Intake) -> None:
 
 
 async def _push_while_reading(intake: Intake, first: Blob) -> None:
-    """Push each blob while the next is read, and keep from collection what was pushed. Raises S3Error, Unavailable."""
+    """Push each blob while the next is read, and keep from collection what was pushed. Raises as `store_body`."""
     async with trio.open_nursery() as nursery:
         nursery.start_soon(intake.keep)
         nursery.start_soon(intake.keep_copies)
@@ -128,14 +132,14 @@ async def _until_idle(places: trio.Semaphore) -> None:
         places.release()
 
 
-async def _push_each(intake: Intake, first: Blob) -> S3Error | Unavailable | None:
+async def _push_each(intake: Intake, first: Blob) -> Exception | None:
     """Push each blob while the next is read, at most `pushes_ahead_max` at a time; return the first error, without its
     traceback: the frames hold blobs.
 
     While the budget is tight the next one is read only when no blob of this body is being pushed: a request that holds
     buffers and waits for more would block requests that hold none.
     """
-    failure: S3Error | Unavailable | None = None
+    failure: Exception | None = None
     async with trio.open_nursery() as nursery:
         ahead = trio.Semaphore(limits.pushes_ahead_max)
 
@@ -160,7 +164,7 @@ async def _push_each(intake: Intake, first: Blob) -> S3Error | Unavailable | Non
                 if intake.is_tight:
                     await _until_idle(ahead)
                 blob = await intake.next_blob()
-        except (S3Error, Unavailable) as error:
+        except _FAILURES as error:
             failure = error.with_traceback(None)
             nursery.cancel_scope.cancel()
     return failure

@@ -96,7 +96,7 @@ async def copy_object(
 async def prepare_range(
     budget: BufferBudget, target: NewPart, source: OpenObject, span: range, wanted: frozenset[str], known: Known | None
 ) -> Prepared:
-    """As `prepare`, for bytes of another object. `known`: their hashes. Raises Unavailable."""
+    """As `prepare`, for bytes of another object. `known`: their hashes. Raises Unavailable, Rejected, Damaged."""
     if not (source.codec.is_plain and codec_for_writing(target.codec, target.bucket).is_plain):
         return await prepare(source.ports, budget, target, Pieces(source.read(span.start, span.stop)), wanted)
     assert source.version.body is not None, "a delete marker is not a source"

@@ -18,7 +18,7 @@ from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
 from mys3d.engine.hashing import BodyHashes
 from mys3d.engine.put import StoredBody, commit_body, store_body
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Damaged, Reason, Rejected, S3Error, Unavailable
 from mys3d.model.body import InlineBlobs, StagedBody
 from mys3d.model.names import Epoch, GcEpoch, Instant, ObjectKey
 from mys3d.model.objects import Version
@@ -194,7 +194,9 @@ def staged_and_dead(grid: Grid) -> tuple[int, int]:
     return len(queries.bodies_expired(view, ever)), len(queries.bodies_dead(view, ever))
 
 
-@pytest.mark.parametrize("failure", [S3Error("IncompleteBody"), Unavailable("cut off")])
+@pytest.mark.parametrize(
+    "failure", [S3Error("IncompleteBody"), Unavailable("cut off"), Rejected(Reason.BYTES_LOST), Damaged(b"")]
+)
 async def test_a_staged_body_whose_source_breaks_off_is_given_up(
     make_grid: MakeGrid, pieces: Any, finisher: Any, small: int, failure: Exception
 ) -> None:

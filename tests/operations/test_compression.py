@@ -10,10 +10,13 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin import calls, contents, trash, usage
+from mys3d.backup.export.reading import Keys, ObjectReader
 from mys3d.model.body import PartsBody
 from mys3d.objects.compressed import FRAME_BYTES
 from mys3d.registry import queries
 from mys3d.registry.invariants import violations
+from tests.backup.export.conftest import Stored
+from tests.backup.export.test_reading import read as read_exported
 from tests.objects.test_compressed import NOISE, text
 from tests.operations.conftest import Client
 from tests.operations.test_encryption import customer
@@ -193,6 +196,36 @@ async def test_a_copy_in_parts_compresses_an_existing_object(bucket):
     await bucket("POST", url, f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>".encode())
     assert row(bucket, "k").size < len(TEXT) / 3
     assert (await bucket("GET", "/photos/k")).body == TEXT
+
+
+async def test_a_copy_in_parts_reports_a_source_that_has_lost_a_later_blob(bucket):
+    await bucket("PUT", "/photos/k", text(limits.blob_bytes_max + 1))
+    await compress(bucket)
+    bucket.blobs.lose(row(bucket, "k").body.blobs[1].digest)
+    url = "/photos/copy?partNumber=1&uploadId=" + (await bucket("POST", "/photos/copy?uploads")).xml["UploadId"]
+    assert (await bucket("PUT", url, headers={"x-amz-copy-source": "photos/k"})).code == "InvalidObjectState"
+
+
+async def test_an_export_has_the_original_bytes_of_staged_plain_and_empty_parts(bucket, monkeypatch):
+    monkeypatch.setattr(limits, "part_bytes_min", 0)
+    monkeypatch.setattr(limits, "inline_blobs_max", 1)
+    await compress(bucket)
+    url = "/photos/k?uploadId=" + (await bucket("POST", "/photos/k?uploads")).xml["UploadId"]
+    parts, listed = {1: b"", 2: text(limits.blob_bytes_max + 1), 4: NOISE[:70_000], 5: TEXT, 6: b""}, ""
+    await bucket("PUT", f"{url}&partNumber=3", TEXT)  # left over
+    for number, data in parts.items():
+        etag = (await bucket("PUT", f"{url}&partNumber={number}", data)).headers["etag"]
+        listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
+    await bucket("POST", url, f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode())
+    version, data = row(bucket, "k"), b"".join(parts.values())
+    assert (await bucket("GET", "/photos/k")).body == data
+    source = Stored(dict(bucket.services.ports.registry.view().scan(b"", b"\xff")))
+    blobs = list(ObjectReader(source.inventory(), source.read, Keys()).blobs_of(version))
+    assert sum(blob.length for blob in blobs) == version.size < len(data) / 3
+    source.hold("pack", *[await bucket.blobs.read(blob.digest, 0, blob.length) for blob in blobs])
+    assert await read_exported(source, version) == data
+    for inventory in source.inventories:
+        inventory.close()
 
 
 async def test_a_snapshot_keeps_a_compressed_object_that_was_replaced(bucket):
