@@ -50,7 +50,7 @@ class SetSnapshotSchedule(msgspec.Struct, frozen=True, array_like=True, tag="sna
             else:
                 snapshots.unschedule(tx, self.bucket, period)
         excess = -snapshots.room(snapshots.of_bucket(tx, self.bucket), after)
-        if excess > 0 and after.total > before.total:
+        if excess > 0 and any(after.of(period) > before.of(period) for period in Period):
             most = limits.snapshots_max
             return Rejected(Reason.TOO_MANY, f"{name} would exceed {most} snapshots: delete {excess} of them first")
         taken = {period: start for period, start in schedule.taken.items() if after.of(period)}

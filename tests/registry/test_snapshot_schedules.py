@@ -94,3 +94,12 @@ def test_the_largest_schedule_is_lowered_in_one_command(machine):
     machine.done(SetSnapshotSchedule(bucket, hourly=1, may_lower=True))
     assert names(machine, bucket) == ["s239"]
     assert machine.most_rows <= limits.command_rows_max
+
+
+def test_a_period_that_replaces_another_needs_room_beside_the_snapshots_that_stay(machine, monkeypatch):
+    monkeypatch.setattr(limits, "snapshots_max", 6)
+    bucket = scheduled(machine, hourly=4)
+    run(machine, bucket, 0, 1, 2, 3)
+    outcome = machine.do(SetSnapshotSchedule(bucket, hourly=0, daily=4, may_lower=True))
+    assert outcome.reason is Reason.TOO_MANY
+    assert {each.schedule for each in snapshots.of_bucket(machine.rows, bucket)} == {"hourly"}
