@@ -30,7 +30,7 @@ OperationId = NewType("OperationId", bytes)  # 16 random bytes, chosen once by t
 _BUCKET: Final = re.compile(r"[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]")
 _IPV4: Final = re.compile(r"\d+\.\d+\.\d+\.\d+")
 _RESERVED_PREFIXES: Final = ("xn--", "sthree-", "amzn-s3-demo-")
-_RESERVED_SUFFIXES: Final = ("-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3")
+RESERVED_SUFFIXES: Final = ("-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3")
 _NODE: Final = re.compile(r"[0-9a-f]{32}")
 
 
@@ -46,7 +46,7 @@ def parse_bucket_name(text: str) -> BucketName:
         raise ValueError("a bucket name has no hyphen beside a dot: its parts are labels of a host name")
     if _IPV4.fullmatch(text) is not None:
         raise ValueError("a bucket name is not formatted as an IP address")
-    if text.startswith(_RESERVED_PREFIXES) or text.endswith(_RESERVED_SUFFIXES):
+    if text.startswith(_RESERVED_PREFIXES) or text.endswith(RESERVED_SUFFIXES):
         raise ValueError("a bucket name has no reserved prefix or suffix")
     return BucketName(text)
 

@@ -11,7 +11,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.model.buckets import Bucket
-from mys3d.model.names import BucketId, BucketName, Instant, parse_bucket_name
+from mys3d.model.names import RESERVED_SUFFIXES, BucketId, BucketName, Instant, parse_bucket_name
 
 SnapshotId = NewType("SnapshotId", int)  # log index of the command that took it
 _NAMED_MAX: Final = 3  # snapshots in one line of a report
@@ -48,9 +48,10 @@ class Address(msgspec.Struct, frozen=True):
 
 
 def bucket_name_of(bucket: Bucket, snapshot: Snapshot) -> str:
-    """The name under which S3 clients read a snapshot. Where the two names are too long for it, it has their ids."""
+    """The name under which S3 clients read a snapshot. It has their ids where clients would refuse the two names."""
     name = f"{BUCKET_PREFIX}{bucket.name}--{snapshot.name}"
-    return name if len(name) <= limits.bucket_name_max else f"{BUCKET_PREFIX}{bucket.id}-{snapshot.id}"
+    is_usable = len(name) <= limits.bucket_name_max and not name.endswith(RESERVED_SUFFIXES)
+    return name if is_usable else f"{BUCKET_PREFIX}{bucket.id}-{snapshot.id}"
 
 
 def address_of(name: str) -> Address | None:

@@ -20,6 +20,8 @@ def test_a_name_fits_into_a_host_name():
         ("100", "2", "sthree-100--2", Address("100", "2")),
         ("a" * 48, "monday", f"sthree-{'a' * 48}--monday", Address("a" * 48, "monday")),
         ("a" * 49, "monday", "sthree-7-90", Address(7, 90)),
+        ("photos", "x-s3", "sthree-7-90", Address(7, 90)),
+        ("photos", "old-s3alias", "sthree-7-90", Address(7, 90)),
     ],
 )
 def test_a_snapshot_has_a_bucket_name_that_no_bucket_can_have(bucket, snapshot, name, address):
