@@ -204,7 +204,9 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
     if not state.is_done:
         return Emptied(removed_count, state.left_count, seal_state(state, bucket, request.prefix), why)
     is_deleted = False
-    if request.with_bucket:
+    if request.with_bucket and bucket.newest_snapshot > state.until:
+        why = why or "a snapshot was taken after the bucket was counted"
+    elif request.with_bucket:
         command = DeleteBucketWithSnapshots if bucket.newest_snapshot else DeleteBucket  # as it was checked above
         try:
             await ports.registry.propose(command(bucket.id, bucket.name))

@@ -11,13 +11,15 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.contents import bucket_of
 from mys3d.auth import authors, needs
-from mys3d.errors import Reason, Rejected
+from mys3d.auth.needs import Need
+from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.snapshot_schedules import Retention, Schedule, fault_of_manual_name
 from mys3d.model.snapshots import Snapshot, bucket_name_of, fault_of_name
 from mys3d.model.units import span
 from mys3d.model.usage import Held
+from mys3d.policy.decide import admin_resource
 from mys3d.ports import Ports
 from mys3d.registry import counters, queries, snapshots
 from mys3d.registry.commands import CreateSnapshot, DeleteSnapshot, SetSnapshotSchedule
@@ -65,8 +67,8 @@ async def create_snapshot(ports: Ports, request: calls.CreateSnapshot) -> Snapsh
     return _info(bucket, snapshot_of(ports.registry.view(), bucket, request.name))
 
 
-async def list_snapshots(ports: Ports, request: calls.ListSnapshots) -> SnapshotPage:
-    """Raises Rejected NO_SUCH_BUCKET, Unavailable."""
+async def list_snapshots(ports: Ports, request: calls.ListSnapshots, caller: Author | None = None) -> SnapshotPage:
+    """A visitor sees only the buckets for which it has the permission. Raises Rejected NO_SUCH_BUCKET, Unavailable."""
 
     def read_page(reader: Reader) -> SnapshotPage:
         if request.bucket:
@@ -81,7 +83,17 @@ async def list_snapshots(ports: Ports, request: calls.ListSnapshots) -> Snapshot
         return SnapshotPage(listed, buckets[-1].name if len(buckets) == limits.buckets_listed_max else "")
 
     await ports.registry.barrier()
-    return await ports.registry.scan(read_page)
+    page = await ports.registry.scan(read_page)
+    return SnapshotPage([own for own in page.buckets if await _may_list(ports, caller, own.bucket)], page.after)
+
+
+async def _may_list(ports: Ports, caller: Author | None, bucket: str) -> bool:
+    action = calls.right_to(calls.ListSnapshots)
+    try:
+        await authors.check(ports, caller, [Need(action, admin_resource(action, bucket))])
+    except S3Error:
+        return False
+    return True
 
 
 async def delete_snapshot(ports: Ports, request: calls.DeleteSnapshot) -> SnapshotInfo:

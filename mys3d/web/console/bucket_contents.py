@@ -69,11 +69,21 @@ async def empty(visit: Visit) -> Response:
     try:
         await go_on(visit.visitor, name, prefix, progress)
         if progress.is_done and with_bucket and not progress.kept_count:
-            await visit.visitor.s3("DELETE", name)
+            await _delete_bucket(visit, name, progress.until)
             return visit.go("buckets", visit.t("{name} was deleted.", name=name))
     except (S3Error, Unavailable) as error:
         return _show(visit, progress=progress, error=_words(error), **values)
     return _show(visit, progress=progress, **values)
+
+
+async def _delete_bucket(visit: Visit, name: str, counted_at: LogIndex) -> None:
+    """Raises S3Error, also if that would delete a snapshot that is newer than the count; Unavailable."""
+    registry = visit.visitor.ports.registry
+    await registry.barrier()
+    bucket = queries.bucket(registry.view(), BucketName(name))
+    if bucket is not None and bucket.newest_snapshot > counted_at:
+        raise S3Error("OperationAborted", visit.t("A snapshot was taken after the count, so the bucket stays."))
+    await visit.visitor.s3("DELETE", name)
 
 
 def _words(error: S3Error | Unavailable) -> str:

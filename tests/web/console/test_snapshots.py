@@ -72,3 +72,31 @@ async def test_permissions_for_one_bucket_reach_no_other_and_protect_it_from_del
         await root.parts.calls.answer(deletion, ann)
     assert (await visitor.s3("HEAD", "pictures", "k")).status == 200
     assert (await visitor.ask(deletion)).is_bucket_deleted
+
+
+async def test_a_snapshot_taken_after_the_count_is_not_deleted_with_its_bucket(root, visitor):
+    await visitor.s3("PUT", "pictures", "k")
+    counted = await visitor.ask(calls.CountContents("pictures"))
+    until, _ = queries.applied(visitor.ports.registry.view())
+    await visitor.ask(calls.CreateSnapshot("pictures", "monday"))
+    emptied = await visitor.ask(calls.EmptyBucket("pictures", counted.confirm, with_bucket=True))
+    assert (emptied.is_bucket_deleted, "snapshot" in emptied.kept_because) == (False, True)
+    form = {"name": "pictures", "typed": "pictures", "with_bucket": "on", "until": until, "total": 1}
+    assert "snapshot was taken after" in (await root.post("empty-bucket", **form)).text
+    assert (await visitor.s3("HEAD", MONDAY, "k")).status == 200
+    assert (await root.post("empty-bucket", **form | {"until": 10**9})).status == 303
+
+
+async def test_the_list_of_all_snapshots_obeys_a_deny_for_one_bucket(root, visitor):
+    await visitor.s3("PUT", "others")
+    for bucket in ("pictures", "others"):
+        await visitor.ask(calls.CreateSnapshot(bucket, "monday"))
+    await visitor.ask(calls.CreateUser("ann"))
+    statements = [
+        {"Effect": "Allow", "Action": "mys3d:ListSnapshots", "Resource": "*"},
+        {"Effect": "Deny", "Action": "mys3d:*", "Resource": "arn:mys3d:admin:::bucket/pictures"},
+    ]
+    await visitor.ask(calls.ChangeRights(user="ann", attach=("own",), text=json.dumps({"Statement": statements})))
+    view = visitor.ports.registry.view()
+    ann = author_of(view, acting_as(view, queries.user_named(view, "ann")), Context())
+    assert [own.bucket for own in (await root.parts.calls.answer(calls.ListSnapshots(), ann)).buckets] == ["others"]
