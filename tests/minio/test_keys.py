@@ -5,7 +5,8 @@ import json
 import pytest
 
 from mys3d.admin.access import list_users
-from mys3d.admin.calls import ListUsers
+from mys3d.admin.calls import CreateSnapshot, ListUsers
+from mys3d.admin.snapshots import create_snapshot
 from mys3d.model.names import AccessKey
 from mys3d.policy.ready_made import text_of
 from mys3d.registry.commands import PutCredential
@@ -98,3 +99,30 @@ async def test_a_secret_of_root_that_was_replaced_elsewhere_makes_no_key(
     monkeypatch.setattr(ports.registry, "barrier", catch_up)
     assert (await root.refused("PUT", "add-service-account", {}))[0] == "ServiceUnavailable"
     assert await list_users(ports, ListUsers()) == []
+
+
+@pytest.mark.slow
+async def test_a_key_with_all_of_s3_cannot_get_the_permissions_of_snapshots(
+    root: Caller, ann: Caller, attach: Attach
+) -> None:
+    everything, of_s3 = json.loads(text_of("administrator")), json.loads(text_of("readwrite"))
+    await attach("ann", "readwrite")
+    assert await ann.s3("PUT", "/pictures") == 200
+    await create_snapshot(root.store.services.ports, CreateSnapshot("pictures", "monday"))
+    await ann("PUT", "add-service-account", {"accessKey": "ANNS", "secretKey": "its secret", "policy": everything})
+    await root("PUT", "add-service-account", {"accessKey": "ROOTS", "secretKey": "its secret", "policy": of_s3})
+    backup = root.as_key("ROOTS", "its secret")
+    for calling in (
+        ann.refused("PUT", "set-user-or-group-policy", userOrGroup="ann", policyName="administrator", isGroup="false"),
+        backup.refused("PUT", "add-service-account", {"policy": everything}),
+        backup.refused("POST", "update-service-account", {"newPolicy": everything}, accessKey="ROOTS"),
+    ):
+        assert (await calling)[0] == "AccessDenied"
+    for caller in (ann, root.as_key("ANNS", "its secret"), backup):
+        assert await caller.s3("GET", "/pictures") == 200
+        assert (await caller.s3("GET", "/sthree-pictures--monday"), await caller.s3("DELETE", "/pictures")) == (
+            403,
+            403,
+        )
+    await root("PUT", "add-service-account", {"accessKey": "MORE", "secretKey": "its secret"})
+    assert await root.as_key("MORE", "its secret").s3("DELETE", "/pictures") == 204
