@@ -90,11 +90,11 @@ class Excess(NamedTuple):
 
     @property
     def sentence(self) -> str:
-        """For the client."""
+        """For the client. It is stored in the row of the outcome, so all releases must use the same text."""
         whose = "this bucket" if self.user is None else "the bucket's owner"
         return (
             f"The quota of {whose} is {self.most} {self.unit}, and this request would exceed it. "
-            "Old versions, unfinished uploads, the trash and snapshots count too."
+            "Old versions, unfinished uploads and the trash count too."
         )
 
 

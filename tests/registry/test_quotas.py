@@ -119,3 +119,12 @@ def test_only_what_can_hold_objects_has_a_quota(machine):
     of_ann(machine, "one")
     machine.done(CreateUser("b" * 64, "bob", "", account=ANN))
     assert "belong to ann" in machine.do(LimitUser("b" * 64, Quota(1))).detail
+
+
+def test_a_refusal_is_stored_with_the_text_of_release_0_2(machine, make):
+    """Nodes compare their rows, including outcomes. With another text, those of a mixed cluster would differ."""
+    refusal = machine.do(make.put(limited(machine, Quota(bytes_max=1)), "a", "12"))
+    assert refusal.detail == (
+        "The quota of this bucket is 1 bytes, and this request would exceed it. "
+        "Old versions, unfinished uploads and the trash count too."
+    )
