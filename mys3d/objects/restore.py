@@ -69,6 +69,13 @@ class _Inspector:
         self._author: Final = author
         self._keys: Final = KeyCheck(ports, vault)
 
+    async def revised(self, difference: Difference) -> Difference:
+        """A change of the encryption key is reverted only if it has made the object unreadable."""
+        live = difference.live
+        if difference.is_rewrapped and live is not None and not await self._keys.failure(live):
+            return Difference(difference.key, Action.UNCHANGED, live, live)
+        return difference
+
     async def obstacle(self, difference: Difference) -> Obstacle | None:
         """Raises Unavailable."""
         if self._author is not None:
@@ -107,7 +114,8 @@ async def plan_page(
 
     differences, tally.cursor = await ports.registry.scan(read)
     inspector, now = _Inspector(ports, vault, what.bucket, author), queries.now(ports.registry.view())
-    for difference in differences:
+    for compared in differences:
+        difference = await inspector.revised(compared)
         action, live = difference.action, difference.live
         if action.is_write and (obstacle := await inspector.obstacle(difference)) is not None:
             count, first = tally.blocked.get(obstacle.kind, (0, obstacle))
@@ -129,15 +137,22 @@ async def restore_page(ports: Ports, vault: Vault, bucket: BucketId) -> bool:
     step = await ports.registry.scan(partial(_next_page, bucket=bucket))
     if step is None:
         return False
-    job, what, differences, cursor = step
-    commands, obstacle = await _commands(ports, job, _Inspector(ports, vault, what.bucket, job.author), differences)
+    job, what, compared, cursor = step
+    inspector = _Inspector(ports, vault, what.bucket, job.author)
+    differences = [await inspector.revised(each) for each in compared]
+    # Conflicts that will not be named need no command, or clients could add keys faster than the cursor passes them.
+    unnamed = (Action.CONFLICT,) if len(job.left_out) >= limits.restore_left_out_max else ()
+    proposed = [each for each in differences if each.action not in (Action.UNCHANGED, *unnamed)]
+    commands, obstacle = await _commands(ports, job, inspector, proposed)
     cursor = cursor if obstacle is None else obstacle.key
     outcomes = await propose_all(ports, commands, limits.restore_writes_max)
     refused = [each.key for each, outcome in zip(commands, outcomes, strict=True) if isinstance(outcome, Rejected)]
     if refused:  # something changed after it was checked: the next step sees what
         cursor, obstacle = refused[0], None
     if (cursor, obstacle) != (job.cursor, job.obstacle):
-        await ports.registry.propose(AdvanceRestore(bucket, job.id, job.cursor, cursor, obstacle))
+        sizes = [each.length for each in differences if each.action in unnamed and (not cursor or each.key < cursor)]
+        advance = AdvanceRestore(bucket, job.id, job.cursor, cursor, obstacle, len(sizes), sum(sizes))
+        await ports.registry.propose(advance)
     return cursor not in (None, job.cursor) and obstacle is None
 
 

@@ -40,6 +40,7 @@ class Difference(NamedTuple):
     live: Version | None
     loses_grants: bool = False
     obstacle: Obstacle | None = None  # by the rules of the bucket
+    is_rewrapped: bool = False  # only its encryption key differs: the proposer leaves it while that key works
 
     @property
     def length(self) -> int:
@@ -85,7 +86,7 @@ def _compare(
     reader: Reader, what: Comparison, key: ObjectKey, saved: Version | None, live: Version | None
 ) -> Difference:
     bucket = what.bucket
-    wanted, loses_grants = None, False
+    wanted, loses_grants, is_rewrapped = None, False, False
     if saved is not None:
         wanted = replace(saved, acl=_acl_for(what, saved, live))
         loses_grants = bucket.acl_of(wanted.acl) != bucket.acl_of(saved.acl)
@@ -96,12 +97,14 @@ def _compare(
     else:
         acls = (bucket.acl_of(saved.acl), bucket.acl_of(wanted.acl))
         has_other_acl = what.scope.with_acls and bucket.acl_of(live.acl) not in acls
-        action = Action.REPLACE if has_other_acl or not _is_same_object(saved, live) else Action.UNCHANGED
+        is_same = not has_other_acl and _is_same_object(saved, live)
+        is_rewrapped = is_same and saved.sealing != live.sealing
+        action = Action.UNCHANGED if is_same and not is_rewrapped else Action.REPLACE
     if not action.is_write:
         return Difference(key, action, wanted, live)
     if what.began is not None and _was_changed(reader, bucket, what.began, key, live):
-        return Difference(key, Action.CONFLICT, wanted, live)
-    return Difference(key, action, wanted, live, loses_grants, _obstacle(reader, bucket, key, wanted))
+        return Difference(key, Action.CONFLICT, wanted, live, is_rewrapped=is_rewrapped)
+    return Difference(key, action, wanted, live, loses_grants, _obstacle(reader, bucket, key, wanted), is_rewrapped)
 
 
 def _acl_for(what: Comparison, saved: Version, live: Version | None) -> Acl | None:

@@ -180,11 +180,14 @@ class AdvanceRestore(msgspec.Struct, frozen=True, array_like=True, tag="restored
     start: str  # the cursor that the proposer saw
     cursor: str | None  # None: all keys are done
     obstacle: Obstacle | None = None
+    conflicts_count: int = 0  # keys that it passes which clients have changed, and which have no receipt
+    conflicts_bytes: int = 0
 
     def fault(self) -> str:
         obstacle = self.obstacle
         named = filter(None, (self.start, self.cursor, None if obstacle is None else obstacle.key))
         fault = faults.keys(self.bucket, *named) or faults.number(self.restore)
+        fault = fault or faults.number(self.conflicts_count) or faults.number(self.conflicts_bytes)
         if self.cursor is not None and self.cursor < self.start:
             return "a cursor that moves backwards"
         return fault or ("" if obstacle is None else _fault_of_reason(obstacle.reason))
@@ -193,6 +196,10 @@ class AdvanceRestore(msgspec.Struct, frozen=True, array_like=True, tag="restored
         job = unfinished(tx, self.bucket)
         if job is None or (job.id, job.cursor, job.state) != (self.restore, self.start, State.RUNNING):
             return Rejected(Reason.NO_SUCH_RESTORE)
+        if self.conflicts_count:
+            count, size = job.totals.get(Action.CONFLICT, (0, 0))
+            conflicts = count + self.conflicts_count, size + self.conflicts_bytes
+            job = replace(job, totals=job.totals | {Action.CONFLICT: conflicts})
         if self.cursor is None:
             return _end(tx, at, job, State.DONE)
         return _put(tx, at, replace(_collect(tx, job, self.cursor), cursor=self.cursor, obstacle=self.obstacle))

@@ -8,10 +8,12 @@ from typing import Any
 import pytest
 
 import tests.restoring
+import tests.sites
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.restores import show_restore
 from mys3d.auth.authors import author_of
+from mys3d.auth.transit import Transit
 from mys3d.auth.vault import Vault
 from mys3d.errors import OutcomeUnknown, Rejected, S3Error
 from mys3d.model.names import AccessKey
@@ -20,11 +22,15 @@ from mys3d.objects.restore import restore_page
 from mys3d.policy.facts import Context, Principal
 from mys3d.registry import commands, keys, restores, snapshots, versions
 from mys3d.registry.rights import of_user
+from tests.auth.test_transit import WITH_TOKEN, MemoryVault
 from tests.operations.conftest import ACCESS_KEY
 from tests.operations.test_authoring import eve_of, only
+from tests.operations.test_encryption import AES
+from tests.operations.test_rewrapping import UPDATE
 from tests.restoring import ENCRYPT, Photos, counts
 
 photos = tests.restoring.photos
+sites = tests.sites.sites
 KEYS = "abcdefgh"
 
 
@@ -166,3 +172,58 @@ async def test_a_restore_waits_when_its_author_loses_the_permission(photos: Phot
         await show_restore(photos.ports, calls.ShowRestore("photos"), eve[1])
     await only(eve[0], ["s3:*", "mys3d:RestoreSnapshot"])
     assert (await photos.run()).state == "done"
+
+
+async def test_an_object_gets_its_former_key_back_only_if_its_present_one_fails(photos: Photos) -> None:
+    server = MemoryVault()
+    ports = dataclasses.replace(photos.ports, key_server=Transit(server, WITH_TOKEN))
+    await photos.s3("PUT", "/a", b"1", AES)
+    await photos.snapshot()
+    services = photos.client.services
+    photos = Photos(dataclasses.replace(photos.client, services=dataclasses.replace(services, ports=ports)))
+    await photos.s3("PUT", "/a?encryption", UPDATE)
+    assert (counts(await photos.plan()), counts(await photos.restore())) == ({"unchanged": 1}, {})
+    del server.versions["team"]
+    ports = dataclasses.replace(ports, key_server=Transit(server, WITH_TOKEN))  # it has no keys in its cache
+    photos = Photos(dataclasses.replace(photos.client, services=dataclasses.replace(services, ports=ports)))
+    assert counts(await photos.plan()) == counts(await photos.restore()) == {"replace": 1}
+    assert await photos.contents() == {"a": "1"}
+
+
+async def test_keys_that_clients_add_cost_no_command_once_enough_are_named(photos: Photos, monkeypatch: Any) -> None:
+    """Otherwise a restore would never catch up with clients that write ascending keys as fast as it proposes."""
+    monkeypatch.setattr(limits, "restore_keys_max", 3)
+    monkeypatch.setattr(limits, "restore_left_out_max", 2)
+    await photos.write(n4z="old")
+    await photos.snapshot()
+    await photos.write(n4z=None)
+    await photos.begin()
+    await photos.write(**{f"n{number}": "new" for number in range(8)})
+    await photos.s3("PUT", "?encryption", ENCRYPT)  # blocks it in the middle of a page
+    applied: list[Any] = []
+    photos.ports.registry.subscribe(lambda entries: applied.extend(each.command for each in entries))
+    assert counts(await photos.run()) == counts(await photos.run()) == {"conflict": 5}
+    await photos.s3("DELETE", "?encryption")
+    status = await photos.run()
+    assert (counts(status), status.actions["conflict"].bytes_count) == ({"conflict": 8, "recreate": 1}, 24)
+    assert [key for key, _ in status.left_out] == ["n0", "n1"]
+    assert [each.key for each in applied if isinstance(each, commands.RestoreKey)][3:] == ["n4z"]
+
+
+@pytest.mark.parametrize("is_mutual", [False, pytest.param(True, marks=pytest.mark.slow)])
+async def test_a_restore_and_its_undo_are_replicated(sites: Any, autojump_clock: Any, is_mutual: bool) -> None:
+    a, b = await sites.pair(is_mutual=is_mutual)
+    here, there = Photos(a.client), Photos(b.client)
+    await (there if is_mutual else here).write(replica="0")
+    await a.put_parts("parts", b"1", b"2", headers=AES)
+    await sites.settle()
+    await here.damaged()
+    await here.write(replica=None, parts=None)
+    await sites.settle()
+    before = await here.contents()
+    status = await here.restore()
+    await sites.settle()
+    assert await there.contents() == {"a": "1", "b": "22", "c": "333", "parts": "12", "replica": "0"}
+    await here.restore(status.undo_snapshot)
+    await sites.settle()
+    assert await there.contents() == await here.contents() == before and a.contents() == b.contents()
