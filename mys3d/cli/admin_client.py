@@ -34,7 +34,6 @@ _REFUSALS: Final[dict[str, tuple[str, str]]] = {  # by their `Reason`: a sentenc
     Reason.NO_SUCH_BUCKET: ("there is no bucket {}", "mys3d bucket list"),
     Reason.BUCKET_EXISTS: ("there is a bucket {} already", "mys3d bucket list"),
     Reason.BUCKET_OWNED_BY_YOU: ("there is a bucket {} already", "mys3d bucket list"),
-    Reason.NO_SUCH_RESTORE: ("the bucket {} has no such restore", ""),
     Reason.NO_SUCH_KEY: ("there is no object {}", ""),
     Reason.NO_SUCH_SNAPSHOT: ("there is no snapshot {}", "mys3d snapshot list"),
 }
@@ -97,6 +96,8 @@ def _in_words(refused: str) -> Failure | None:
     reason, _, name = refused.partition(": ")
     if reason == Reason.NOT_IN_TRASH:
         return Failure(name, "mys3d trash list [BUCKET]", Exit.NOT_FOUND)
+    if reason == Reason.NO_SUCH_RESTORE and name:
+        return Failure(f"no restore of the bucket {name} was found", code=Exit.NOT_FOUND)
     if reason in (Reason.STILL_NEEDED, Reason.NO_SUCH_MEMBER) and " " in name:
         return with_advice(name, Exit.FAILED)
     if reason in (Reason.INVALID_COMMAND, Reason.NO_SUCH_TARGET) and " " in name:

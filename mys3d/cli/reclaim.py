@@ -70,7 +70,7 @@ def result_lines(progress: Progress) -> Iterator[str]:
     yield from (f"not finished: {obstacle}" for obstacle in progress["obstacles"])
     if kept_count := progress.get("snapshot_count"):
         kept = f"{counted(kept_count, 'deleted or overwritten object')} ({size(progress['snapshot_bytes'])})"
-        yield f"Snapshots keep {kept}. That space comes back when the snapshots are deleted."
+        yield f"Snapshots keep {kept}. They are released when the snapshots are deleted."
     if progress["is_complete"] and progress["purges"]:
         which = "other objects" if kept_count else "objects"
         yield f"No volume, journal or registry holds content of {which} that were deleted before this command."

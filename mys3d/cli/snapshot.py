@@ -18,6 +18,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
 from mys3d.cli.snapshot_restore import COMMANDS as RESTORE_COMMANDS
+from mys3d.cli.snapshot_restore import bucket_argument, find_snapshot
 from mys3d.cli.trash import local_time, pages
 from mys3d.cli.usage import print_table
 from mys3d.model.snapshot_schedules import Period, Retention, fault_of_manual_name
@@ -25,13 +26,6 @@ from mys3d.model.snapshots import fault_of_name
 from mys3d.model.units import counted, size
 
 _KEPT: Final = click.IntRange(0, limits.scheduled_snapshots_max)
-
-
-def _not_empty(_context: click.Context, _parameter: click.Parameter, bucket: str) -> str:
-    """An unset variable in a script must not select all buckets."""
-    if not bucket:
-        raise Failure("expected the name of a bucket", "mys3d bucket list", Exit.USAGE)
-    return bucket
 
 
 @click.group(commands=RESTORE_COMMANDS)
@@ -42,7 +36,7 @@ def snapshot() -> None:
 @snapshot.command("create")
 @data_option
 @json_option
-@click.argument("bucket", callback=_not_empty)
+@bucket_argument
 @click.argument("name", required=False)
 def snapshot_create(data: str | None, as_json: bool, bucket: str, name: str | None) -> None:
     """Take a snapshot of the current objects of a bucket. It copies nothing.
@@ -59,21 +53,24 @@ def snapshot_create(data: str | None, as_json: bool, bucket: str, name: str | No
     echo(json.dumps(taken) if as_json else f"took the snapshot {name} of {bucket}: s3://{taken['read_as']}")
 
 
-@snapshot.command("list")
+@snapshot.command("list", short_help="List the snapshots and schedules of one or all buckets.")
 @data_option
 @json_option
 @click.argument("bucket", default="")
 def snapshot_list(data: str | None, as_json: bool, bucket: str) -> None:
     """List the snapshots and the schedule of a bucket, or of all buckets.
 
-    READ AS is the name of the read-only bucket for S3 clients.
+    TAKEN is in local time. READ AS is the name of the read-only bucket for S3 clients.
     """
     buckets = [each for page in pages(data_directory(data), calls.ListSnapshots(bucket)) for each in page["buckets"]]
     if as_json:
         echo(json.dumps(buckets))
         return
     rows = [_cells(each) for own in buckets for each in own["snapshots"]]
-    print_table([["BUCKET", "SNAPSHOT", "TAKEN", "OBJECTS", "SIZE", "SCHEDULE", "READ AS"], *rows])
+    if rows:
+        print_table([["BUCKET", "SNAPSHOT", "TAKEN", "OBJECTS", "SIZE", "SCHEDULE", "READ AS"], *rows])
+    else:
+        echo(f"{bucket} has no snapshots" if bucket else "there are no snapshots")
     for own in buckets:
         if any(own["schedule"].values()):
             echo(_schedule_line(own))
@@ -98,21 +95,18 @@ def _schedule_line(own: Mapping[str, Any]) -> str:
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @data_option
 @json_option
-@click.argument("bucket", callback=_not_empty)
+@bucket_argument
 @click.argument("name")
 def snapshot_delete(yes: bool, data: str | None, as_json: bool, bucket: str, name: str) -> None:
     """Delete a snapshot permanently, after a question. Objects that only it holds are lost."""
     directory = data_directory(data)
-    (own,) = call_node(directory, calls.ListSnapshots(bucket))["buckets"]
-    info = next((each for each in own["snapshots"] if each["name"] == name), None)
-    if info is None:
-        raise Failure(f"{bucket} has no snapshot {name}", f"mys3d snapshot list {bucket}", Exit.NOT_FOUND)
+    info = find_snapshot(directory, bucket, name)
     confirm(f"Delete the snapshot {name} of {bucket}, taken {local_time(info['created_at'])}, permanently?", yes)
     deleted = call_node(directory, calls.DeleteSnapshot(bucket, name, info["id"]))
     echo(json.dumps(deleted) if as_json else f"deleted the snapshot {name} of {bucket}")
 
 
-@snapshot.command("schedule")
+@snapshot.command("schedule", short_help="Show or change the schedule of a bucket.")
 @click.option("--hourly", type=_KEPT, metavar="COUNT", help="Take one every hour, and keep this many.")
 @click.option("--daily", type=_KEPT, metavar="COUNT", help="Take one every day at 00:00 UTC, and keep this many.")
 @click.option("--weekly", type=_KEPT, metavar="COUNT", help="Take one every Monday at 00:00 UTC, and keep this many.")
@@ -120,7 +114,7 @@ def snapshot_delete(yes: bool, data: str | None, as_json: bool, bucket: str, nam
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @data_option
 @json_option
-@click.argument("bucket", callback=_not_empty)
+@bucket_argument
 def snapshot_schedule(off: bool, yes: bool, data: str | None, as_json: bool, bucket: str, **counts: int | None) -> None:
     """Show or change how many hourly, daily and weekly snapshots a bucket keeps.
 

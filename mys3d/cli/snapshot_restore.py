@@ -44,15 +44,37 @@ _skip_option = click.option("--skip-blocked", is_flag=True, help="Leave out obje
 _no_wait_option = click.option("--no-wait", is_flag=True, help="Do not wait for the restore to end.")
 
 
-@click.command("restore")
-@click.option("--prefix", help="Only the keys that begin with it.")
+def _not_empty(_context: click.Context, _parameter: click.Parameter, bucket: str) -> str:
+    """An unset variable in a script must not select all buckets."""
+    if not bucket:
+        raise Failure("expected the name of a bucket", "mys3d bucket list", Exit.USAGE)
+    return bucket
+
+
+bucket_argument = click.argument("bucket", callback=_not_empty)
+
+
+def find_snapshot(directory: Path, bucket: str, name: str) -> Answer:
+    """Return the snapshot as it is listed, or end the command."""
+    (own,) = call_node(directory, calls.ListSnapshots(bucket))["buckets"]
+    hint = f"mys3d snapshot list {bucket}"
+    for info in own["snapshots"]:
+        if info["name"] == name:
+            return dict(info)
+        if info["read_as"] == name.removeprefix("s3://").rstrip("/"):
+            hint = f"that name is for S3 clients; here the snapshot is called {info['name']}"
+    raise Failure(f"{bucket} has no snapshot {name}", hint, Exit.NOT_FOUND)
+
+
+@click.command("restore", short_help="Restore a bucket, a prefix or one key from a snapshot.")
+@click.option("--prefix", help="Only the keys that begin with it. For a folder, end it with /.")
 @click.option("--key", help="Only this key.")
 @click.option("--keep-new", is_flag=True, help="Do not delete objects that the snapshot does not have.")
 @click.option("--acls", is_flag=True, help="Restore ACLs too, also grants that were revoked since.")
 @_skip_option
 @_no_wait_option
 @plan_options
-@click.argument("bucket")
+@bucket_argument
 @click.argument("name")
 def restore(
     *,
@@ -69,14 +91,16 @@ def restore(
     bucket: str,
     name: str,
 ) -> None:
-    """Make a bucket, a prefix or one key what it was in a snapshot, after a plan and a question.
+    """Restore a bucket, a prefix or one key from a snapshot, after a plan and a question.
 
-    It first takes a snapshot of the present state, with which it can be undone. It continues in the cluster if you
-    interrupt this command. Exit code 8: it is blocked, was cancelled, or left some objects out.
+    Objects that the snapshot does not have are deleted, unless you give --keep-new. The restore first takes a snapshot
+    of the present state, with which it can be undone. It continues in the cluster if you interrupt this command.
+    Exit code 8: it is blocked, was cancelled, or left some objects out.
     """
     if "" in (prefix, key) or (prefix and key):  # an empty variable of a script must not mean the whole bucket
         raise Failure("expected either --prefix or --key, and not an empty one", code=Exit.USAGE)
     directory = data_directory(data)
+    find_snapshot(directory, bucket, name)
     request = calls.RestoreSnapshot(bucket, name, key or prefix or "", bool(key), keep_new, acls, skip_blocked)
     plan = _plan(directory, request)
     is_needed = plan["planned_count"] > 0
@@ -84,12 +108,11 @@ def restore(
         echo(json.dumps(plan))
     else:
         echo(*plan_lines(plan), err=as_json)
+    if request.prefix and not _total(plan):
+        raise _no_match(request)
     if dry_run:
         return
     if not is_needed:
-        if request.prefix and not _total(plan):  # probably a typing error
-            place = f"the key {key}" if key else f"keys that begin with {prefix}"
-            raise Failure(f"neither the snapshot nor the bucket has {place}", code=Exit.NOT_FOUND)
         echo("nothing to restore", err=as_json)
         click.get_current_context().exit(Exit.DEGRADED if plan["actions"]["skip"]["objects_count"] else Exit.OK)
     if plan["blocks"]:
@@ -99,23 +122,23 @@ def restore(
     _finish(directory, call_node(directory, replace(request, dry_run=False, **planned)), as_json, waits=not no_wait)
 
 
-@click.command("restore-status")
+@click.command("restore-status", short_help="Show the progress or the result of a restore.")
 @click.option("--wait", is_flag=True, help="Wait for the restore to end.")
 @data_option
 @json_option
-@click.argument("bucket")
+@bucket_argument
 def restore_status(wait: bool, data: str | None, as_json: bool, bucket: str) -> None:
     """Show the progress of a bucket's restore, or the result of its last one."""
     directory = data_directory(data)
     _finish(directory, call_node(directory, calls.ShowRestore(bucket)), as_json, waits=wait)
 
 
-@click.command("restore-resume")
+@click.command("restore-resume", short_help="Continue a paused or blocked restore.")
 @_skip_option
 @_no_wait_option
 @data_option
 @json_option
-@click.argument("bucket")
+@bucket_argument
 def restore_resume(skip_blocked: bool, no_wait: bool, data: str | None, as_json: bool, bucket: str) -> None:
     """Continue a restore that is paused, or blocked by some objects."""
     directory = data_directory(data)
@@ -125,14 +148,26 @@ def restore_resume(skip_blocked: bool, no_wait: bool, data: str | None, as_json:
 @click.command("restore-cancel")
 @data_option
 @json_option
-@click.argument("bucket")
+@bucket_argument
 def restore_cancel(data: str | None, as_json: bool, bucket: str) -> None:
     """Cancel the restore of a bucket. What it has written stays, and can be undone."""
     directory = data_directory(data)
-    _finish(directory, call_node(directory, calls.CancelRestore(bucket)), as_json, waits=False)
+    status = call_node(directory, calls.CancelRestore(bucket))
+    if status["state"] == "done":
+        echo("nothing was cancelled: the last restore has already finished", err=True)
+    _finish(directory, status, as_json, waits=False)
 
 
 COMMANDS: Final = (restore, restore_status, restore_resume, restore_cancel)
+
+
+def _no_match(request: calls.RestoreSnapshot) -> Failure:
+    """A key or prefix that selects nothing is probably a typing error."""
+    scope = f"the key {request.prefix}" if request.is_key else f"keys that begin with {request.prefix}"
+    hint = "write it without the bucket, a leading / or wildcards"
+    if request.is_key:
+        hint += "; for a folder, use --prefix"
+    return Failure(f"neither the snapshot nor the bucket has {scope}", hint, Exit.NOT_FOUND)
 
 
 def _plan(directory: Path, request: calls.RestoreSnapshot) -> Answer:
@@ -148,10 +183,13 @@ def plan_lines(plan: Answer) -> Iterator[str]:
         amount = plan["actions"][action]
         if amount["objects_count"] or action == "unchanged":
             yield _amount_line(words, amount)
-            yield from (f"      {key}" for key in amount["examples"] if action != "unchanged")
+        if action != "unchanged" and amount["examples"]:
+            yield from (f"      {key}" for key in amount["examples"])
+            if more_count := amount["objects_count"] - len(amount["examples"]):
+                yield f"      and {more_count:,} more"
     yield from warning_lines(plan)
     if plan["planned_count"]:
-        yield f"  the present state is kept as the snapshot {plan['undo_snapshot']}"
+        yield f"  the present state will be kept as the snapshot {plan['undo_snapshot']}"
         for block in plan["blocks"]:
             yield f"  blocked: {block['text']}"
             yield f"    -> {with_data(block['remedy'])}"

@@ -15,7 +15,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.cli.rights import json_option
 from mys3d.model.copies import CopyState
-from mys3d.model.units import size
+from mys3d.model.units import counted, size
 
 
 @click.command()
@@ -41,7 +41,7 @@ def xray(context: click.Context, version: str, data: str | None, as_json: bool, 
     if as_json:
         echo(json.dumps(found | {"blobs": blobs}))
     else:
-        echo(f"{bucket}/{key}  {size(found['size'])} in {found['blobs_count']} blobs")
+        echo(f"{bucket}/{key}  {size(found['size'])} in {counted(found['blobs_count'], 'blob')}")
         for line in lines_of(blobs):
             echo(line)
     states = {copy["state"] for blob in blobs for copy in blob["copies"]}

@@ -46,8 +46,10 @@ def parse_bucket_name(text: str) -> BucketName:
         raise ValueError("a bucket name has no hyphen beside a dot: its parts are labels of a host name")
     if _IPV4.fullmatch(text) is not None:
         raise ValueError("a bucket name is not formatted as an IP address")
-    if text.startswith(_RESERVED_PREFIXES) or text.endswith(RESERVED_SUFFIXES):
-        raise ValueError("a bucket name has no reserved prefix or suffix")
+    if text.startswith(_RESERVED_PREFIXES):
+        raise ValueError(f"the prefix {next(filter(text.startswith, _RESERVED_PREFIXES))} is reserved")
+    if text.endswith(RESERVED_SUFFIXES):
+        raise ValueError(f"the suffix {next(filter(text.endswith, RESERVED_SUFFIXES))} is reserved")
     return BucketName(text)
 
 

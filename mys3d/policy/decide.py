@@ -266,6 +266,7 @@ OF_OBJECTS: Final[Mapping[str, Permission]] = {
 
 _NO_LISTS: Final = Finding(None, "the bucket {bucket} enforces its owner (BucketOwnerEnforced), so no grant counts")
 _NO_GRANTS: Final = Finding(None, "{action} concerns no existing bucket, so no grant counts")
+_NOT_BY_GRANTS: Final = Finding(None, "no grant can allow {action}")
 _NOT_GRANTABLE: Final = Finding(None, "no grant allows {action}: only the owner of the bucket may do it")
 _OTHERS_UPLOAD: Final = Finding(None, "a grant does not reach the uploads of others, and {initiator} began this one")
 _OWN_LIST: Final = Finding(Effect.ALLOW, "{user} owns the object, and may always see and change its grants")
@@ -280,7 +281,7 @@ def _grants(principal: Principal, action: str, resource: Resource, _: Context, _
     """What the access control list of the bucket or of the object says."""
     bucket, acl = resource.bucket, resource.acl
     if bucket is None:
-        return _NO_GRANTS
+        return _NOT_BY_GRANTS if action in PER_BUCKET else _NO_GRANTS
     if bucket.ownership is Ownership.BUCKET_OWNER_ENFORCED:
         return _NO_LISTS
     grants: Grants | None
@@ -314,6 +315,7 @@ def _grantees(principal: Principal, bucket: Bucket) -> tuple[str, ...]:
 
 
 _NO_BUCKET: Final = Finding(None, "{action} concerns no existing bucket, so no policy of one counts")
+_NOT_BY_BUCKETS: Final = Finding(None, "no bucket policy can allow {action}")
 _NO_POLICY: Final = Finding(None, "the bucket {bucket} has no policy")
 _SILENT: Final = Finding(None, "no statement of the bucket's policy applies{mismatches}")
 _ALLOWED: Final = Finding(Effect.ALLOW, "{statement} of the bucket's policy allows {action}")
@@ -327,8 +329,10 @@ _OF_POLICIES: Final = frozenset(("s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3
 def _policy(principal: Principal, action: str, resource: Resource, _: Context, rulings: Rulings) -> Finding:
     """What the policy of the bucket says."""
     bucket, statement = resource.bucket, rulings.of_bucket
-    if bucket is None or resource.attached is None:
-        return _NO_BUCKET if bucket is None else _NO_POLICY
+    if bucket is None:
+        return _NOT_BY_BUCKETS if action in PER_BUCKET else _NO_BUCKET
+    if resource.attached is None:
+        return _NO_POLICY
     if statement is None:
         return _SILENT
     if statement.is_deny:

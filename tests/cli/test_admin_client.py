@@ -142,6 +142,13 @@ def test_a_missing_or_taken_name_is_reported_as_a_sentence(
     assert (caught.value.hint, caught.value.code) == (hint, Exit.FAILED)
 
 
+def test_a_missing_restore_is_not_found(node: RunningNode, answers: type[Answers]) -> None:
+    answers.status, answers.body = 409, b'{"error": "no-such-restore: photos"}'
+    with pytest.raises(Failure, match="no restore of the bucket photos was found") as caught:
+        admin_client.ask(node, "POST", "/snapshot-restore-status")
+    assert caught.value.code == Exit.NOT_FOUND
+
+
 def test_an_answer_that_is_not_json_is_named(node: RunningNode, answers: type[Answers]) -> None:
     answers.body = b"<html>"
     with pytest.raises(Failure, match="did not answer with JSON"):

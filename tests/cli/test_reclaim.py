@@ -30,5 +30,5 @@ def test_only_a_complete_purge_promises_that_nothing_is_left() -> None:
 def test_a_purge_says_what_snapshots_keep() -> None:
     progress = Progress(Phase.DONE, True, "", (), (), True, 2, 3_000_000)
     kept, promise = result_lines(msgspec.to_builtins(progress))
-    assert kept.startswith("Snapshots keep 2 deleted or overwritten objects (3.0 MB).")
+    assert kept.startswith("Snapshots keep 2 deleted or overwritten objects (3.0 MB). They are released when")
     assert "content of other objects" in promise

@@ -29,6 +29,11 @@ def test_a_snapshot_without_a_name_is_named_after_the_time(mys3d: Any, answering
     assert re.fullmatch(r"\d{4}-\d\d-\d\d-\d{6}", sent[0][1]["name"])
 
 
+def test_an_empty_list_says_so(mys3d: Any, answering: Any) -> None:
+    answering({"buckets": [], "after": ""})
+    assert mys3d("snapshot", "list").stdout == "there are no snapshots\n"
+
+
 def test_only_the_snapshot_that_was_confirmed_is_deleted(mys3d: Any, answering: Any) -> None:
     sent = answering(PAGE, PAGE, PAGE, PAGE, INFO)
     assert "photos: only snapshots still hold 1 object (3 B)" in mys3d("snapshot", "list").stdout

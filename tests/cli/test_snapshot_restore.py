@@ -62,6 +62,21 @@ async def test_nothing_begins_after_a_dry_run_a_blocked_plan_or_a_wrong_scope(
     assert restores.last_ended(damaged.view, damaged.id) is None
 
 
+async def test_mistakes_are_explained(damaged: Photos, autojump_clock: Any) -> None:
+    for line, expected in (
+        (f"{RESTORE} --key a/ --dry-run", "for a folder, use --prefix"),
+        (f"{RESTORE} --prefix /a --dry-run --json", "keys that begin with /a"),
+        ("mys3d snapshot restore photos 'Last Monday'", "-> mys3d snapshot list photos"),
+        ("mys3d snapshot restore photos s3://sthree-photos--monday/", "the snapshot is called monday"),
+    ):
+        refused = await damaged.type_in(line)
+        assert refused.exit_code == Exit.NOT_FOUND and expected in refused.stderr, refused.output
+    assert (await damaged.type_in("mys3d snapshot restore '' monday")).exit_code == Exit.USAGE
+    await damaged.write(**dict.fromkeys("wxyz", "new"))
+    assert "      d\n      w\n      x\n      and 2 more\n" in (await damaged.type_in(f"{RESTORE} --yes")).stdout
+    assert "nothing was cancelled" in (await damaged.type_in("mys3d snapshot restore-cancel photos")).stderr
+
+
 async def test_waiting_ends_with_the_remedy_when_the_restore_stays_blocked(
     damaged: Photos, autojump_clock: Any, monkeypatch: Any
 ) -> None:

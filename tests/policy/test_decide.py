@@ -54,6 +54,12 @@ def test_root_may_do_anything(action: str) -> None:
         assert allowed(ROOT, action, bucket)
 
 
+def test_a_refusal_to_read_snapshots_does_not_say_that_the_bucket_is_missing() -> None:
+    snapshots = Resource(arn="arn:mys3d:admin:::bucket/photos")
+    reasons = repr(explain(decide(ANN, "mys3d:ReadSnapshot", snapshots, Context()), {}))
+    assert "no grant can allow" in reasons and "no bucket policy can allow" in reasons and "existing" not in reasons
+
+
 def test_a_user_may_do_anything_with_its_own_buckets_and_nothing_with_others() -> None:
     assert allowed(ANN, "s3:GetObject", bucket_of("ann"))
     assert allowed(ANN, "s3:GetObject", bucket_of("ann"), Acl(UserId("bob"), private_to(UserId("bob"))))

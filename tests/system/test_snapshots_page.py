@@ -22,12 +22,19 @@ aws s3 rm --recursive s3://photos
 mys3d usage photos
 mys3d dev kill n3
 """
+AS_ANN = """
+mys3d snapshot create photos last >&2
+(
+  set -- $(mys3d key create ann | awk '/^(access|secret) key/ {print $3}')
+  AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$2 aws s3 ls s3://sthree-photos--last/ >&2
+)
+"""
 
 
 @pytest.mark.slow
 def test_the_page_about_snapshots_does_what_it_says(own_cluster: Any, tmp_path: Path) -> None:
     first, *others = commands_of("snapshots.md")
-    script = f"set -ex{BEFORE}{first}{CLEANUP}{''.join(others)}aws s3 cp s3://photos/2026/dog.jpg -\n"
+    script = f"set -ex{BEFORE}{first}{CLEANUP}{''.join(others)}{AS_ANN}aws s3 cp s3://photos/2026/dog.jpg -\n"
     script = re.sub(r"snapshot restore (?!.*--dry-run)", "snapshot restore --yes ", script)
     programs = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     done = subprocess.run(
