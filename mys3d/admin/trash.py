@@ -126,7 +126,7 @@ async def empty_trash(ports: Ports, request: calls.EmptyTrash, caller: Author | 
     await _check_listing(ports, caller, request.bucket, request.prefix)  # a refusal names a key
     await authors.check(ports, caller, needed)
     items = [each.item for each in due]
-    for command in trash.purges(items, only_due=False):
+    for command in trash.purges(ports.registry.view(), items, only_due=False):
         await ports.registry.propose(command)
     deleted = deleted_buckets.find(ports.registry.view(), bucket.id)
     if after or request.prefix or deleted is None or deleted.deleted_at > request.until:

@@ -37,7 +37,7 @@ async def expire(ports: Ports) -> None:
         items, start = await ports.registry.scan(look)
         if not items:
             break
-        for command in trash.purges(items, only_due=True):
+        for command in trash.purges(ports.registry.view(), items, only_due=True):
             before = trio.current_time()
             await ports.registry.propose(command)
             EXPIRED.add(len(command.items))

@@ -86,8 +86,7 @@ def count_if_saved(tx: Transaction, bucket: BucketId, key: ObjectKey, gone: Vers
 def _was_saved(reader: Reader, bucket: BucketId, name: bytes, version: Version) -> bool:
     """Without versioning an object is current only once, so the first saved row after it decides.
 
-    LIMIT: with versioning this may read a row for each snapshot. Bulk deletes and lifecycle rules allow for that; a
-    purge of the trash does not, and reads up to 120 times as many.
+    With versioning this may read a row for each snapshot, which those who remove many versions allow for.
     """
     count = 1 if buckets.versioning(reader, bucket) is Versioning.NEVER else None
     return any(_is_same(saved, version) for _, saved in islice(saved_rows(reader, name, version.id), count))

@@ -7,6 +7,7 @@ that time.
 
 import enum
 from collections.abc import Iterable, Iterator
+from functools import cache
 from itertools import islice
 from typing import Final, NamedTuple
 
@@ -182,18 +183,19 @@ class PurgeObjects(msgspec.Struct, frozen=True, array_like=True, tag="purge"):
         return Applied(at.index)
 
 
-def purges(items: Iterable[Item], *, only_due: bool) -> Iterator[PurgeObjects]:
-    """The commands that remove these versions, each within its bounds."""
-    batch: list[Item] = []
-    size = 0
+def purges(reader: Reader, items: Iterable[Item], *, only_due: bool) -> list[PurgeObjects]:
+    """The commands that remove these versions, each within its bounds. Each may read a row for each snapshot."""
+    snapshots_count = cache(lambda bucket: sum(1 for _ in reader.scan(*keys.stretch(keys.snapshot(bucket, "")))))
+    batches: list[list[Item]] = [[]]
+    size = reads = 0
     for item in items:
-        batch.append(item)
-        size += len(item.key.encode()) + _ITEM_BYTES
-        if len(batch) == limits.delete_versions_max or size >= limits.delete_command_bytes_max:
-            yield PurgeObjects(tuple(batch), only_due)
-            batch, size = [], 0
-    if batch:
-        yield PurgeObjects(tuple(batch), only_due)
+        batches[-1].append(item)
+        size, reads = size + len(item.key.encode()) + _ITEM_BYTES, reads + snapshots_count(item.bucket)
+        is_full = len(batches[-1]) == limits.delete_versions_max or size >= limits.delete_command_bytes_max
+        if is_full or reads >= limits.removal_rows_max:
+            batches.append([])
+            size = reads = 0
+    return [PurgeObjects(tuple(batch), only_due) for batch in batches if batch]
 
 
 def check_trash(reader: Reader) -> Iterator[str]:

@@ -10,6 +10,7 @@ from mys3d.model.usage import Quota
 from mys3d.objects.undelete import undo_of
 from mys3d.registry import counters, invariants, keys, queries, trash, versions
 from mys3d.registry.commands import (
+    CreateSnapshot,
     DeleteBucket,
     DeleteObject,
     LimitUser,
@@ -37,7 +38,7 @@ def items(machine):
 
 
 def release_all(machine):
-    for command in trash.purges(items(machine), only_due=False):
+    for command in trash.purges(machine.rows, items(machine), only_due=False):
         machine.done(command)
     while dead := queries.bodies_dead(machine.rows, 2**62):
         for body, row in dead:
@@ -72,8 +73,16 @@ def test_the_largest_removals_stay_within_the_bounds_of_a_command(machine, make)
     machine.done(make.delete_many(bucket, names))
     release_all(machine)
     assert list(machine.rows.scan(*keys.stretch(keys.REFERENCES))) == []
-    longest = trash.purges([trash.Item(2**62, LONGEST_KEY, 2**62)] * 200, only_due=True)
+    longest = trash.purges(machine.rows, [trash.Item(2**62, LONGEST_KEY, 2**62)] * 200, only_due=True)
     assert max(map(size_of, longest)) < limits.command_bytes_max
+
+
+def test_a_purge_takes_fewer_versions_in_a_bucket_with_many_snapshots(machine):
+    bucket = with_trash(machine)
+    for number in range(64):
+        machine.done(CreateSnapshot(bucket, f"s{number}"))
+    commands = trash.purges(machine.rows, [trash.Item(bucket, "k", 1)] * 40, only_due=False)
+    assert [len(command.items) for command in commands] == [16, 16, 8]
 
 
 def test_an_object_that_would_never_expire_is_found(machine, make):
