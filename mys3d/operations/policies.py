@@ -85,13 +85,15 @@ class GetBucketPolicy(msgspec.Struct, frozen=True):
     bucket: Annotated[str, Uri("Bucket")]
 
 
-@operation("GET", "/{Bucket}?policy", GetBucketPolicy)
+@operation("GET", "/{Bucket}?policy", GetBucketPolicy, reads_snapshots=True)
 async def get_bucket_policy(call: Call, request: GetBucketPolicy) -> Response:
     registry = call.services.ports.registry
     await registry.barrier()
     bucket = await bucket_now(call, request.bucket)
     found = POLICY.of(registry.view(), bucket.id)
-    if found is None:
+    if (
+        found is None or call.snapshot is not None
+    ):  # a snapshot has none; after a refusal `mc stat` would call it public
         raise S3Error("NoSuchBucketPolicy", BucketName=request.bucket)
     return Response(200, [_JSON], found.text.encode())
 

@@ -58,6 +58,11 @@ async def monday(ann):
     return snapshot
 
 
+async def test_a_snapshot_has_no_policy_of_its_own(client, ann, monday):
+    await set_policy(ann, {"Effect": "Allow", "Action": "s3:GetObject"})
+    assert (await client("GET", f"{MONDAY}?policy")).code == "NoSuchBucketPolicy"
+
+
 async def test_objects_are_read_as_they_were(client, monday):
     for key in ("changed", "dir/deleted", "same"):
         assert (await client("GET", f"{MONDAY}/{key}")).body == f"old {key}".encode()

@@ -89,4 +89,13 @@ async def test_the_log_entry_of_a_bucket_without_events_is_that_of_release_0_2(s
 def test_every_command_that_names_a_key_was_considered() -> None:
     with_keys = {each for each in get_args(commands.Command) if {"key", "keys"} & set(each.__struct_fields__)}
     silent = {each.__name__ for each in with_keys - requesters._BUCKET_OF.keys()}
-    assert silent == {"AbortUpload", "CreateUpload", "PutPart", "ResealEncryptionKeys", "ResendCopies", "RewrapVersion"}
+    silent.remove("RestoreKey")  # the row of its job has the caller
+    assert silent == {
+        "GiveUpSaved",
+        "AbortUpload",
+        "CreateUpload",
+        "PutPart",
+        "ResealEncryptionKeys",
+        "ResendCopies",
+        "RewrapVersion",
+    }
