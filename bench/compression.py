@@ -18,7 +18,7 @@ from random import Random
 from typing import Final
 
 from bench.large import body, start, stop_all
-from bench.small import cpu_seconds, line
+from bench.small import cpu_seconds, line, paired
 from mys3d.bench.connection import Connection, Request
 from mys3d.bench.load import Bounds, run
 from mys3d.bench.run import order_of
@@ -30,8 +30,8 @@ from mys3d.cli.admin_client import ask_any
 
 _BLOCK_BYTES: Final = 4 << 20
 _KEYS_COUNT: Final = 4
-_SLICE_BYTES: Final = 16 << 20
-_SLICE_REQUESTS_MAX: Final = 200
+_SLICE_BYTES: Final = 4 << 20
+_SLICE_REQUESTS_MAX: Final = 48
 
 
 def logs(size: int) -> bytes:
@@ -72,7 +72,8 @@ def compare(targets: Sequence[Target], operation: str, size: int, block: bytes, 
     for number in range(words.rounds):
         for target in order_of(targets, number):
             costs[target.name].append(cost(target, requests[target.name], requests_count, words.concurrency))
-    return line(operation, list(costs), list(costs.values()))
+    table = list(costs), list(costs.values())
+    return line(operation, *table) + paired(*table)
 
 
 def main(arguments: Sequence[str]) -> None:

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from bench.large import Side, start, stop_all
+from mys3d.bench.figures import ratio_of_pairs
 from mys3d.bench.kinds import KINDS
 from mys3d.bench.load import Bounds, run
 from mys3d.bench.measure import family_of
@@ -57,6 +58,16 @@ def line(operation: str, sides: Sequence[str], costs: Sequence[Sequence[float]])
     return f"{operation:8} " + "   ".join(f"{name} {us:.1f} us ({us / first:.3f})" for name, us in found)
 
 
+def paired(sides: Sequence[str], costs: Sequence[Sequence[float]]) -> str:
+    """Each further target against the first, over all slices, with a 95 % interval."""
+    first, texts = [(cost, 1.0) for cost in costs[0]], []
+    for name, own in zip(sides[1:], costs[1:], strict=True):
+        ratio = ratio_of_pairs([(cost, 1.0) for cost in own], first)
+        interval = "" if ratio.low is None else f" [{ratio.low:.3f}, {ratio.high:.3f}]"
+        texts.append(f"   all slices: {name} {ratio.value:.3f}{interval}")
+    return "".join(texts)
+
+
 def parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser("python -m bench.small", description=__doc__)
     parser.add_argument("--target", action="append", required=True, help="NAME=CHECKOUT")
@@ -83,7 +94,8 @@ def main(arguments: Sequence[str]) -> None:
                 for number in range(words.rounds):
                     for side in order_of(sides, number):
                         found[side.name].append(cost(side, loads[side.name], words.concurrency, words.slice))
-                print(line(operation, list(found), list(found.values())), flush=True)
+                table = list(found), list(found.values())
+                print(line(operation, *table) + paired(*table), flush=True)
         finally:
             stop_all(sides)
 

@@ -2,9 +2,9 @@
 
 python -m bench.snapshots --objects 1000000 --rounds 40
 
-Writes go over HTTP to three buckets in turns: one on a node without any snapshot, and on a second node one with a
-snapshot and one without. Each overwrite and delete is the first change of its key since the snapshot. The table shows
-the CPU of the node for each request in the cheapest fifth of the turns. The large bucket is filled as in bench.scale.
+Writes go over HTTP in turns to two buckets on each of two nodes, so that both nodes have the same work in the
+background. One of these buckets has a snapshot, and each overwrite and delete is the first change of its key since.
+The table shows the CPU of the node for each request. The large bucket is filled as in bench.scale; 0 skips it.
 """
 
 import argparse
@@ -23,7 +23,7 @@ from bench.scale import begin, fill, say
 from bench.scale_fill import key_of, stopped
 from bench.scale_loads import deletes
 from bench.scale_node import BUCKET, RunningNode
-from bench.small import cpu_seconds, line
+from bench.small import cpu_seconds, line, paired
 from mys3d.bench.caller import Caller
 from mys3d.bench.connection import Connection, Request
 from mys3d.bench.load import Bounds, run
@@ -34,7 +34,6 @@ from mys3d.bench.workload import make_bucket
 from mys3d.cli.admin_client import ask_any
 from mys3d.model.snapshots import BUCKET_PREFIX
 
-SIDES: Final = ("no snapshots", "other bucket", "with snapshot")
 BODY_BYTES: Final = 512
 CONNECTIONS: Final = 8
 TURN_REQUESTS: Final = 250
@@ -102,14 +101,16 @@ def compare_writes(folder: Path, rounds: int) -> None:
         admin(kept, "create", bucket=BUCKET, name="before")
         for node in (plain, kept):
             node.quiet(SECONDS_MAX)
-        sides = [(plain, BUCKET), (kept, "other"), (kept, BUCKET)]
+        sides = [(plain, BUCKET), (plain, "other"), (kept, "other"), (kept, BUCKET)]
         for name, method, first in (
             ("new key", "PUT", 2 * count),
             ("overwrite", "PUT", 0),
             ("delete", "DELETE", count),
         ):
             costs = in_turns(rounds, [partial(turn, *side, method, first) for side in sides])
-            print(line(f"{name:9}", SIDES, costs))
+            for label, pair in (("with snapshot", (costs[0], costs[3])), ("other bucket", (costs[1], costs[2]))):
+                names = "no snapshots", label
+                print(line(f"{name:9}", names, pair) + paired(names, pair), flush=True)
         assert held_count(kept) == 2 * count, "each overwrite and delete has saved a row"
 
 
@@ -181,7 +182,8 @@ def main() -> None:
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="mys3d-bench-") as folder:
         compare_writes(Path(folder), arguments.rounds)
-        large_bucket(Path(folder), arguments.objects, arguments.rounds)
+        if arguments.objects:
+            large_bucket(Path(folder), arguments.objects, arguments.rounds)
 
 
 if __name__ == "__main__":
