@@ -2,7 +2,7 @@
 
 Called by: objects, duties, admin. Law: a restore begins in the entry that takes its undo snapshot, and changes only
 keys that still are as in that snapshot. Each key is decided once: it has a receipt until the cursor passes it, so a
-command that is repeated or late changes nothing. Source: docs/decisions/0072-a-restore-writes-each-key-anew.md.
+command that is repeated or late changes nothing. Source: docs/decisions/0072-a-restore-rewrites-each-key.md.
 """
 
 from collections.abc import Iterator
