@@ -21,7 +21,9 @@ import structlog
 
 from mys3d import limits
 from mys3d.blobs import opening, record, volume
-from mys3d.blobs.footprint import Footprint, Holes
+from mys3d.blobs.direct import Appender
+from mys3d.blobs.file_systems import Holes
+from mys3d.blobs.footprint import Footprint
 from mys3d.blobs.identity import FILE, Identity, claim
 from mys3d.blobs.index import IndexLost, IndexStuck, NoRoom, Place, Position
 from mys3d.blobs.record import RecordHeader, VolumeHeader
@@ -80,6 +82,7 @@ class Directory:
         self._holes = calls.holes(folder)
         self._can_punch = self._holes is not Holes.USELESS
         self._footprint = Footprint()
+        self._appender = Appender(folder, calls)
         self.copied_bytes = 0  # by the running compaction, whose old volumes are still there
         self._writing = threading.Lock()  # the committer and a compaction write in turn
         self.identity: Identity = claim(folder, cluster_id, expected)
@@ -403,18 +406,18 @@ class Directory:
         target = self._with_room(record.record_bytes(blobs[0].length))
         room = self._volume_bytes_max - target.end
         offset = target.end
-        buffers: list[Buffer] = []
+        records: list[list[Buffer]] = []
         rows: list[tuple[Digest, Place]] = []
         for blob in blobs:
             size = record.record_bytes(blob.length)
             if offset + size - target.end > room:
                 break
-            buffers += _encode(blob, offset, target)
+            records.append(_encode(blob, offset, target))
             rows.append((blob.digest, Place(target.header.number, offset, blob.length, 0, blob.touch)))
             offset += size
         written_bytes = offset - target.end
         target.preallocate(written_bytes, self._volume_bytes_max)
-        target.append(buffers, written_bytes)
+        self._appender.append(target, records)
         self._footprint.add(target.header.number, written_bytes)
         return rows
 

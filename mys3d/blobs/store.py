@@ -8,6 +8,7 @@ copies are no longer held, and the listeners are notified of the loss.
 import math
 import time
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 from types import TracebackType
 from typing import Self
@@ -61,6 +62,7 @@ class BlobStore:
         monotonic: Callable[[], float] = time.monotonic,
         volumes_open_max: int = limits.volumes_open_max,
         capacity_bytes: int | None = None,
+        direct_writes: bool = True,  # False: all blobs are written through the page cache
     ) -> None:
         """`folders`: as configured. `roster`: where earlier starts are remembered. `data`: a directory that has
         vanished from inside it is created again.
@@ -68,8 +70,9 @@ class BlobStore:
         `copies_count`, `mirrors_count`: as for `Disks.want`. `capacity_bytes`: how much all directories together may
         hold, with all copies. None: as much as fits on their disks.
         """
+        calls = calls or DiskCalls()
         hardware = Hardware(
-            calls or DiskCalls(),
+            calls if direct_writes else replace(calls, direct_block_bytes=lambda _: 0),
             space,
             disk_of or devices.disk_of,
             other_node_at,

@@ -18,7 +18,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.blobs import record
-from mys3d.blobs.footprint import Holes, holes_at
+from mys3d.blobs.file_systems import Holes, direct_block_bytes_at, holes_at
 from mys3d.blobs.record import VolumeHeader
 from mys3d.durable import reserve, sync_data, sync_folder
 from mys3d.ports import Buffer
@@ -61,6 +61,7 @@ class DiskCalls:
     punch: Callable[[int, int, int], None] = punch_hole
     unlink: Callable[[Path], None] = os.unlink
     holes: Callable[[Path], Holes] = holes_at
+    direct_block_bytes: Callable[[Path], int] = direct_block_bytes_at
 
 
 @dataclass(slots=True)
@@ -105,11 +106,10 @@ class Volume:
                 raise
             self.calls.allocate(self.fd, size, needed - size)
 
-    def append(self, buffers: Sequence[Buffer], size: int) -> None:
-        """Write `size` bytes at the end and sync them. If this raises OSError, nothing was appended."""
-        write_all(self.calls, self.fd, buffers, self.end)
+    def sync_to(self, end: int) -> None:
+        """Sync what was written up to `end`, which then becomes the end. Raises OSError."""
         self.calls.sync(self.fd)
-        self.end += size
+        self.end = end
 
     def drop_tail(self) -> None:
         """Cut the file at `end`, in the page cache too, where pages may look clean after a failed sync."""

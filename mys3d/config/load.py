@@ -317,8 +317,7 @@ def _secret_files(
 def _record(
     found: _Found, sources: Sources, secret_files: tuple[Path, ...], has_open_admin: Callable[[Path], bool]
 ) -> NodeConfig:
-    values, port = found.values, _default(found, "port", _PORT)
-    bind = values.get("bind", "0.0.0.0")
+    values, port, bind = found.values, _default(found, "port", _PORT), found.values.get("bind", "0.0.0.0")
     advertise = _default(found, "advertise", sources.host_address if bind in _WILDCARDS else bind)
     data = sources.directory / _default(found, "data", sources.data)
     admin_bind = Address(_admin_host(found, bind, data, has_open_admin), values.get("admin_port", port + 1))
@@ -366,6 +365,7 @@ def _record(
         buckets=values.get("buckets", ()),
         cors_origins=values.get("cors_origins", ()),
         apply=sources.directory / values["apply"] if "apply" in values else None,
+        direct_writes=values.get("direct_writes", True),
         peers_bulk=values.get("peers_bulk", "records"),
         state=sources.directory / values["state"] if "state" in values else sources.state,
         is_data_named="data" in values or sources.data != Path(DATA_NAME),

@@ -65,6 +65,7 @@ SETTINGS: Final = (
         'a size such as "2TB" or "500GiB"',
         "the size of the file system",
     ),
+    Setting("direct_writes", "node.direct_writes", values.read_bool, _BOOLS, "true"),
     Setting("state", "node.state", values.read_path, "a path", "/var/lib/mys3d-nodes, or ~/.local/state/mys3d-nodes"),
     Setting("bind", "node.bind", values.read_host, _HOSTS, "0.0.0.0"),
     Setting("advertise", "node.advertise", values.read_host, _HOSTS, "this machine's address"),

@@ -17,7 +17,7 @@ import pytest
 from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.directory import Directory, NewBlob
-from mys3d.blobs.footprint import Holes
+from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls, punch_hole
@@ -39,6 +39,7 @@ class FailingDisk:
     punch_errno: int | None = None
     unlink_errno: int | None = None
     holes: Holes = Holes.FREE
+    direct_block_bytes: int = 4096  # on any file system; one that refuses direct writes gets buffered ones
     write_bytes_max: int | None = None
     syncs_count: int = 0
     free_bytes: int = 300 * MIB
@@ -46,7 +47,8 @@ class FailingDisk:
     written: list[tuple[int, int]] = field(default_factory=list)
 
     def calls(self) -> DiskCalls:
-        return DiskCalls(self._write, self._sync, self._allocate, self._punch, self._unlink, lambda _: self.holes)
+        traits = (lambda _: self.holes), (lambda _: self.direct_block_bytes)
+        return DiskCalls(self._write, self._sync, self._allocate, self._punch, self._unlink, *traits)
 
     def space(self, _: Path) -> Space:
         return Space(self.size_bytes, self.free_bytes)
@@ -185,6 +187,7 @@ async def write(blobs, worker):
     count = 0
     while True:
         data = b"%s/%d/%d/" % (sys.argv[2].encode(), worker, count) * (1 + (worker * 7919 + count * 104729) % 20_000)
+        data *= 8 if worker == 0 else 1  # large enough for direct writes
         await blobs.put(digest_of(data), [data], 1)
         os.write(1, b"%d %d\\n" % (worker, count))
         count += 1
@@ -209,7 +212,10 @@ def _kill_writer(acknowledged: int, folder: Path, salt: int = 0) -> list[bytes]:
     assert len(lines) >= acknowledged
     assert all(lines), "the writer ended before it was killed"
     numbers = [(int(worker), int(count)) for worker, count in map(bytes.split, lines)]
-    return [b"%d/%d/%d/" % (salt, at, count) * (1 + (at * 7919 + count * 104729) % 20_000) for at, count in numbers]
+    return [
+        b"%d/%d/%d/" % (salt, at, count) * (1 + (at * 7919 + count * 104729) % 20_000) * (8 if at == 0 else 1)
+        for at, count in numbers
+    ]
 
 
 @pytest.fixture

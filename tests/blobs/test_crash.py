@@ -22,7 +22,7 @@ from mys3d.model.digest import Digest, digest_of
 from tests.blobs.goals import calm
 
 PAGE = 4 * KIB
-LENGTHS = [1, 15, 16, 17, 100, PAGE - 80, PAGE, 64 * KIB, 64 * KIB + 1, 300_000]
+LENGTHS = [1, 15, 16, 17, 100, PAGE - 80, PAGE, 64 * KIB, 64 * KIB + 1, 300_000, 600_000]
 
 
 class PowerLost(OSError):
@@ -39,7 +39,7 @@ class Crashes(RuleBasedStateMachine):
         self.free_bytes = 512 * MIB
         self.is_losing_power = False
         self.torn_count = 0  # batches that a power cut may have left with holes
-        self.written: list[tuple[int, int, int]] = []  # descriptor, offset, size: not synced yet
+        self.written: list[tuple[int, int]] = []  # offset, size: not synced yet
         self.directory = self._open()
 
     @initialize(seed=st.integers(0, 2**32))
@@ -194,13 +194,13 @@ class Crashes(RuleBasedStateMachine):
 
     def _write(self, fd: int, buffers: list[bytes], offset: int) -> int:
         count = os.pwritev(fd, buffers, offset)
-        self.written.append((fd, offset, count))
+        self.written.append((offset, count))
         return count
 
     def _sync(self, fd: int) -> None:
         if self.is_losing_power:
-            for torn, offset, size in self.written:
-                self._tear(torn, offset, size)
+            for offset, size in self.written:
+                self._tear(fd, offset, size)
             paths = [path for path in self.folder.iterdir() if path.suffix in (".volume", ".new")]
             self.left_behind = [(path, path.read_bytes()) for path in paths]
             raise PowerLost("power lost")

@@ -2,13 +2,12 @@
 
 import errno
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 
 from mys3d.blobs import compaction
 from mys3d.blobs.directory import Directory, NewBlob
-from mys3d.blobs.footprint import Holes, holes_at
+from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.record import record_bytes
 from mys3d.errors import Unavailable
 from mys3d.limits import KIB, MIB, TIB
@@ -20,12 +19,6 @@ Write = Callable[..., NewBlob]
 
 def allocated(directory: Directory) -> int:
     return sum(path.stat().st_blocks * 512 for path in directory.folder.glob("*.volume"))
-
-
-def test_only_known_file_systems_are_trusted_with_holes(tmp_path: Path) -> None:
-    assert holes_at(Path("/proc")) is holes_at(tmp_path / "not there") is Holes.UNKNOWN
-    if "tmpfs /dev/shm tmpfs" in Path("/proc/mounts").read_text():
-        assert holes_at(Path("/dev/shm")) is Holes.FREE
 
 
 @pytest.mark.parametrize("holes", list(Holes))

@@ -11,7 +11,7 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.blobs.footprint import Holes
+from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.errors import Unavailable

@@ -32,7 +32,8 @@ def append(target: Volume, *batch: bytes) -> list[int]:
         places.append(offset)
         buffers.append(record_of(data, offset, target.end))
         offset += len(buffers[-1])
-    target.append(buffers, offset - target.end)
+    volume.write_all(target.calls, target.fd, buffers, target.end)
+    target.sync_to(offset)
     return places
 
 

@@ -76,30 +76,11 @@ def test_a_volume_under_another_name_is_refused(tmp_path: Path, disk) -> None:
         volume.open_volume(other, disk.calls())
 
 
-def test_an_append_is_synced_before_it_counts(tmp_path: Path, disk) -> None:
-    made = volume.create(tmp_path, HEADER, MIB, disk.calls())
-    before = disk.syncs_count
-    made.append([b"abc", b"defg"], 16)
-    assert made.end == record.RECORDS_START + 16
-    assert disk.syncs_count == before + 1
-    assert made.path.read_bytes()[record.RECORDS_START :][:8] == b"abcdefg\0"
-    made.close()
-
-
-def test_an_append_that_fails_does_not_count(tmp_path: Path, disk) -> None:
-    made = volume.create(tmp_path, HEADER, MIB, disk.calls())
-    disk.sync_errno = errno.EIO
-    with pytest.raises(OSError, match="Input/output"):
-        made.append([b"abc"], 16)
-    assert made.end == record.RECORDS_START
-    made.close()
-
-
 @pytest.mark.parametrize("count", [1, 7, 50])
 def test_short_writes_are_continued(tmp_path: Path, disk, count: int) -> None:
     made = volume.create(tmp_path, HEADER, MIB, disk.calls())
     disk.write_bytes_max = count
-    made.append([b"some", b"", b"bytes in pieces", bytes(100), b"end"], 128)
+    volume.write_all(disk.calls(), made.fd, [b"some", b"", b"bytes in pieces", bytes(100), b"end"], made.end)
     assert made.path.read_bytes()[record.RECORDS_START :][:122] == b"somebytes in pieces" + bytes(100) + b"end"
     made.close()
 
@@ -108,13 +89,14 @@ def test_a_disk_that_writes_nothing_is_an_error(tmp_path: Path, disk) -> None:
     made = volume.create(tmp_path, HEADER, MIB, disk.calls())
     disk.write_bytes_max = 0
     with pytest.raises(OSError, match="wrote 0"):
-        made.append([b"abc"], 16)
+        volume.write_all(disk.calls(), made.fd, [b"abc"], made.end)
     made.close()
 
 
 def test_a_cut_drops_the_tail(tmp_path: Path, disk) -> None:
     made = volume.create(tmp_path, HEADER, MIB, disk.calls())
-    made.append([b"keep"], 16)
+    volume.write_all(disk.calls(), made.fd, [b"keep"], made.end)
+    made.sync_to(made.end + 16)
     volume.write_all(disk.calls(), made.fd, [b"torn"], made.end)
     made.cut()
     assert made.size == made.end

@@ -30,7 +30,7 @@ from mys3d import devices, limits
 from mys3d.auth import cluster_keys
 from mys3d.blobs import volume
 from mys3d.blobs.committer import Committer
-from mys3d.blobs.footprint import Holes
+from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.index import Index
 from mys3d.blobs.store import BlobStore
 from mys3d.consensus import store
@@ -46,6 +46,7 @@ from mys3d.objects import compressed
 from mys3d.peers import identity as identities
 from mys3d.peers import pki
 from tests.simulation import machine, papers, partitions, rocks, threads
+from tests.simulation.files import SECTOR_BYTES
 from tests.simulation.threads import HERE
 
 LIMITS = {  # small bodies go through every path of large ones
@@ -64,6 +65,8 @@ LIMITS = {  # small bodies go through every path of large ones
     "carried_store_seconds": 1.0,
     "carried_report_bodies": 6,
     "carried_report_seconds": 3.0,
+    "direct_bytes_min": 2 * limits.KIB,
+    "direct_buffer_bytes": 8 * limits.KIB,
     "punch_bytes_min": 1 * limits.KIB,
     "punches_waiting_max": 100,
     "buffer_budget_bytes": 1 * limits.MIB,
@@ -111,6 +114,11 @@ def _holes_at(folder: object) -> Holes:
     return Holes.FREE if disk is not None and disk.frees_holes else Holes.UNKNOWN
 
 
+def _direct_block_bytes_at(folder: object) -> int:
+    """An unknown file system gets no direct writes. A block is one sector, because blobs are small here."""
+    return SECTOR_BYTES if _holes_at(folder) is Holes.FREE else 0
+
+
 @dataclass(frozen=True, slots=True)
 class SimulatedCalls(volume.DiskCalls):
     """`blobs.volume.DiskCalls` on a simulated disk."""
@@ -121,6 +129,7 @@ class SimulatedCalls(volume.DiskCalls):
     punch: object = machine.OS.punch
     unlink: object = machine.OS.unlink
     holes: object = _holes_at
+    direct_block_bytes: object = _direct_block_bytes_at
 
 
 @dataclass

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from types import SimpleNamespace
 
-from tests.simulation.files import Disk, File, Folder, PowerCut
+from tests.simulation.files import SECTOR_BYTES, Disk, File, Folder, PowerCut
 
 ROOT = "/simulated/"
 FIRST_FD = 1 << 20
@@ -30,6 +30,7 @@ class _Handle:
     life: int
     node: File | Folder
     is_append: bool
+    is_direct: bool
     at: int = 0
 
 
@@ -76,7 +77,8 @@ class SimulatedOs:
         if flags & os.O_TRUNC and isinstance(node, File):
             node.change(("size", 0, 0))
         self._next_fd += 1
-        self._handles[self._next_fd] = _Handle(disk, disk.life, node, bool(flags & os.O_APPEND))
+        is_direct = bool(flags & getattr(os, "O_DIRECT", 0))
+        self._handles[self._next_fd] = _Handle(disk, disk.life, node, bool(flags & os.O_APPEND), is_direct)
         return self._next_fd
 
     def _node_for(self, disk: Disk, path: str, flags: int) -> File | Folder:
@@ -204,7 +206,8 @@ class SimulatedOs:
     def pwritev(self, fd: int, buffers: Sequence[bytes], offset: int, flags: int = 0) -> int:
         if fd < FIRST_FD:
             return os.pwritev(fd, buffers, offset, flags)
-        return self.pwrite(fd, b"".join(buffers), offset)
+        handle, data = self._handle(fd), b"".join(buffers)
+        return self.pwrite(fd, _accepted_directly(handle.disk, data, offset) if handle.is_direct else data, offset)
 
     def read(self, fd: int, count: int) -> bytes:
         handle = self._handle(fd)
@@ -285,6 +288,15 @@ class SimulatedOs:
     def fchmod(self, fd: int, mode: int) -> None:
         if self._handle(fd) is None:
             os.fchmod(fd, mode)
+
+
+def _accepted_directly(disk: Disk, data: bytes, offset: int) -> bytes:
+    """A direct write is sometimes refused or short. It is as volatile as any other until its file is synced."""
+    assert offset % SECTOR_BYTES == len(data) % SECTOR_BYTES == 0, f"{len(data)} bytes at {offset} are not aligned"
+    luck = disk.dice.random()
+    if luck < 0.002:
+        raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
+    return data[: disk.dice.randrange(0, len(data), SECTOR_BYTES)] if luck < 0.05 else data
 
 
 def _refuse_other_disk(disk: Disk, target: object) -> None:

@@ -31,6 +31,7 @@ _OF_ALL: Final = (
     "MYS3D_SLOW_REQUEST_MS",
     "MYS3D_METRICS_TOKEN",
     "MYS3D_GATEWAYS",
+    "MYS3D_DIRECT_WRITES",
 )
 OURS: Final = re.compile(r"(dev\.json|credentials)(\.new)?|dev\.lock|n\d+|n\d+/log(\.1)?")  # the nodes handle the rest
 
