@@ -32,6 +32,7 @@ KEY_BYTES: Final = 32
 SALT_BYTES: Final = 16
 RING_PREFIX: Final = "encryption key "  # of what a key of the ring is bound to; no access key begins like this
 _ETAG: Final = b"entity tag"
+_ETAG_BYTES: Final = 16  # as long as an MD5, which clients expect
 _CHECKSUMS: Final = b"checksums"
 _NONCE: Final = bytes(NONCE_BYTES)  # each key that wraps is made for one data key
 _NUMBER_BYTES: Final = 4  # of the version of a key in the ring, before what it wraps
@@ -78,9 +79,9 @@ class DataKey:
         assert len(salt) == SALT_BYTES, f"a salt has {SALT_BYTES} bytes, found {len(salt)}"
         return DataKey(blake3(salt, key=self._key).digest())
 
-    def etag(self, md5: bytes) -> str:
+    def etag(self, fingerprint: bytes) -> str:
         """An entity tag that says nothing about the plain text to those who lack the key."""
-        return blake3(_ETAG + md5, key=self._key).digest(len(md5)).hex()
+        return blake3(_ETAG + fingerprint, key=self._key).digest(_ETAG_BYTES).hex()
 
     def seal_checksums(self, plain: Sequence[Checksum]) -> tuple[Checksum, ...]:
         """Checksums as they are stored. Plain ones would confirm a guess, and the CRC of a few bytes reveals them."""

@@ -11,6 +11,7 @@ from mys3d.auth.decisions import policy_of
 from mys3d.auth.needs import Need
 from mys3d.auth.vault import Vault
 from mys3d.engine.budget import BufferBudget
+from mys3d.engine.hashing import MD5
 from mys3d.engine.put import StoredBody
 from mys3d.errors import Reason, Rejected
 from mys3d.model.acl import Acl, Grants, Ownership, private_to
@@ -75,7 +76,7 @@ async def deliver(
     grants: Grants = (),
     encryption: Sealing | None = None,
 ) -> StoredBody:
-    """Store one object; `grants` are added to what its owner may do. `encryption` None: that of the bucket.
+    """Store one object and compute its MD5. `grants` add to what its owner may do. `encryption` None: the bucket's.
 
     Raises Rejected, Unavailable, OutcomeUnknown.
     """
@@ -90,7 +91,7 @@ async def deliver(
     new = NewObject(target, ObjectKey(key), Content(content_type), codec, acl)
     outer = CAUSE.set(THE_STORE)
     try:
-        prepared = await prepare(ports, budget, new, Pieces(body))
+        prepared = await prepare(ports, budget, new, Pieces(body), frozenset([MD5]))
         await commit(ports, prepared)
     finally:
         CAUSE.reset(outer)

@@ -25,6 +25,7 @@ from mys3d.auth.vault import Vault
 from mys3d.duties.delivery import deliver, each, needs_to_deliver, origin_of, target_now
 from mys3d.duties.duty import Duty
 from mys3d.engine.budget import BufferBudget
+from mys3d.engine.hashing import MD5
 from mys3d.errors import Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
@@ -224,7 +225,7 @@ async def _write(
     await authors.check(ports, wanted.author, [*needs_of(view, bucket, wanted, due.run.began_at), *own])
     target = target_now(ports, Service.INVENTORIES, origin, place.name, key)
     stored = await deliver(ports, budget, vault, target, key, body, content_type, encryption=place.sealing)
-    return stored.size, stored.md5
+    return stored.size, stored.hashes[MD5]
 
 
 class _List:

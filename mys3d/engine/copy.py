@@ -98,7 +98,7 @@ class _Copying:
 
     def hashed(self) -> tuple[bytes, dict[str, bytes]]:
         assert self._hashes is not None, "nothing was hashed"
-        return self._hashes.md5(), self._hashes.wanted()
+        return self._hashes.fingerprint(), self._hashes.wanted()
 
     async def _push(self, data: bytes, pushed: list[tuple[Epoch, GcEpoch]]) -> BlobRef:
         layout, touch = present_layout(self._ports), queries.gc_epoch(self._ports.registry.view())

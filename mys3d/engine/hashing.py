@@ -63,7 +63,9 @@ class _XxHash:
         return self._digest
 
 
+MD5: Final = "md5"
 _MAKERS: Final[dict[str, Callable[[], Hash]]] = {
+    MD5: partial(hashlib.md5, usedforsecurity=False),
     "sha256": hashlib.sha256,
     "sha512": hashlib.sha512,
     "sha1": partial(hashlib.sha1, usedforsecurity=False),
@@ -74,8 +76,7 @@ _MAKERS: Final[dict[str, Callable[[], Hash]]] = {
     "xxhash3": lambda: _XxHash(checksums.XXHash.new_xxhash3_64),
     "xxhash128": lambda: _XxHash(checksums.XXHash.new_xxhash3_128),
 }
-_MD5: Final = "md5"  # computed of every body, for its entity tag
-NAMES: Final = frozenset(_MAKERS) | {_MD5}
+NAMES: Final = frozenset(_MAKERS)
 _COMBINERS: Final[dict[str, Callable[[int, int, int], int]]] = {
     "crc32": checksums.combine_crc32,
     "crc32c": checksums.combine_crc32c,
@@ -84,14 +85,17 @@ _COMBINERS: Final[dict[str, Callable[[int, int, int], int]]] = {
 
 
 class BodyHashes:
-    """MD5 and the wanted hashes over a whole body, and BLAKE3 over its current blob."""
+    """The fingerprint and the wanted hashes of a whole body, and the BLAKE3 of its current blob."""
 
-    def __init__(self, wanted: frozenset[str]) -> None:
+    def __init__(self, wanted: frozenset[str], *, has_md5_fingerprint: bool = True) -> None:
         assert wanted <= NAMES, f"unknown hashes: {sorted(wanted - NAMES)}"
-        self._md5: Final[Hash] = hashlib.md5(usedforsecurity=False)
-        self._wanted: Final = {name: _MAKERS[name]() for name in sorted(wanted - {_MD5})}
-        self._wants_md5: Final = _MD5 in wanted
-        self._all: Final = (self._md5, *self._wanted.values())
+        self._wanted: Final = {name: _MAKERS[name]() for name in sorted(wanted)}
+        self._all: Final = list(self._wanted.values())
+        if has_md5_fingerprint and MD5 in wanted:
+            self._fingerprint = self._wanted[MD5]
+        else:
+            self._fingerprint = _MAKERS[MD5]() if has_md5_fingerprint else blake3()
+            self._all.append(self._fingerprint)
         self._blob: Hash = blake3()
 
     @property
@@ -133,12 +137,12 @@ class BodyHashes:
         self._blob = blake3()
         return digest
 
-    def md5(self) -> bytes:
-        return self._md5.digest()
+    def fingerprint(self) -> bytes:
+        """The digest of the plain text from which the ETag is made: its MD5, or else its BLAKE3, which costs less."""
+        return self._fingerprint.digest()
 
     def wanted(self) -> dict[str, bytes]:
-        found = {name: each.digest() for name, each in self._wanted.items()}
-        return found | {_MD5: self.md5()} if self._wants_md5 else found
+        return {name: each.digest() for name, each in self._wanted.items()}
 
     def _hash(self, pieces: Sequence[Buffer]) -> None:
         for piece in pieces:
@@ -160,8 +164,6 @@ async def off_loop(work: Callable[[], Result], size: int) -> Result:
 
 def hash_of(name: str, data: bytes) -> bytes:
     """Return one hash of a few bytes."""
-    if name == _MD5:
-        return hashlib.md5(data, usedforsecurity=False).digest()
     made = _MAKERS[name]()
     made.update(data)
     return made.digest()

@@ -30,11 +30,11 @@ _FAILURES: Final = (S3Error, Unavailable, Rejected, Damaged)  # the last two com
 
 
 class StoredBody(msgspec.Struct, frozen=True):
-    """A body whose blobs are durable. `hashes` holds the wanted ones, raw bytes by name, as `md5` of the plain text."""
+    """A body whose blobs are durable. `hashes` holds the wanted ones of its plain text, raw bytes by name."""
 
     body: SimpleBody
     size: int  # bytes that the client sent
-    md5: bytes
+    fingerprint: bytes  # of the plain text, for the ETag: its MD5, unless its codec has chosen a faster hash
     hashes: dict[str, bytes]
     layout_epoch: Epoch
     gc_epoch: GcEpoch
@@ -73,7 +73,7 @@ async def store_body(ports: ObjectPorts, budget: BufferBudget, source: Source, h
     named = intake.take_named()
     body = staging.body() or InlineBlobs(named.blobs)
     epochs = named.layout_epoch, named.gc_epoch
-    return StoredBody(body, intake.size, hashes.md5(), hashes.wanted(), *epochs, intake.stored_size)
+    return StoredBody(body, intake.size, hashes.fingerprint(), hashes.wanted(), *epochs, intake.stored_size)
 
 
 async def commit_body(

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.hashing import combined, hash_of, off_loop
+from mys3d.engine.hashing import MD5, combined, hash_of, off_loop
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.importer.retries import with_retries
 from mys3d.importer.source import Changed, Details, Download, Source, SourceVersion, Unreadable
@@ -37,7 +37,7 @@ from mys3d.registry import listing
 from mys3d.registry.commands import AbortUpload
 from mys3d.registry.transaction import Reader
 
-_MD5: Final = re.compile(r"[0-9a-f]{32}")
+_MD5_ETAG: Final = re.compile(r"[0-9a-f]{32}")
 _OF_PARTS: Final = re.compile(r"[0-9a-f]{32}-[0-9]+")
 _STORABLE: Final = re.compile(r"[A-Za-z0-9+/=_.:-]{1,128}")  # as an ETag in headers and XML
 _CRCS: Final = ("CRC32", "CRC32C", "CRC64NVME")
@@ -115,7 +115,7 @@ class Transfers:
         codec, imported = await self._codec_for(bucket, details), replace(imported, etag=etag)
         new = NewObject(bucket, ObjectKey(version.key), details.content, codec, lock=details.lock, imported=imported)
         copy = _Copy(self, new, version, download, earlier)
-        is_whole = (not etag or _MD5.fullmatch(etag)) and version.size <= limits.put_bytes_max
+        is_whole = (not etag or _MD5_ETAG.fullmatch(etag)) and version.size <= limits.put_bytes_max
         with copy.counting():
             return await (copy.whole() if is_whole else copy.in_parts())
 
@@ -150,14 +150,16 @@ class _Copy:
     async def whole(self) -> VersionId:
         prepared = await self._prepare(self._new, 0, self._version.size, None)
         stored, etag = prepared.stored, self._version.etag
-        is_md5 = stored.md5.hex() == etag or bool(self._download.details.encryption) or not _MD5.fullmatch(etag)
+        is_md5 = (
+            stored.hashes[MD5].hex() == etag or bool(self._download.details.encryption) or not _MD5_ETAG.fullmatch(etag)
+        )
         computed = (each for each in self._checksums if each.value == stored.hashes[each.algorithm.lower()])
         kept = tuple(each for each in computed if not each.is_composite)
         if not is_md5 or any(each not in kept and not each.is_composite for each in self._checksums):
             prepared = replace(prepared, target=self._with_own_etag())
 
         async def check() -> None:
-            self._require(is_md5 and kept == self._checksums, [stored.md5])
+            self._require(is_md5 and kept == self._checksums, [stored.hashes[MD5]])
 
         return VersionId((await commit(self._ports, replace(prepared, checksums=kept), check)).index)
 
@@ -178,10 +180,10 @@ class _Copy:
         parts = []
         for number, (start, length) in enumerate(zip(accumulate(lengths, initial=0), lengths, strict=False), 1):
             parts.append(await with_retries(partial(self._part, upload, number, start, start + length)))
-        md5s, has_same_parts = [part.stored.md5 for part in parts], lengths == list(self._download.parts)
+        md5s, has_same_parts = [part.stored.hashes[MD5] for part in parts], lengths == list(self._download.parts)
         own = f"{hash_of('md5', b''.join(md5s)).hex()}-{len(parts)}"
         expected = own if has_same_parts and _OF_PARTS.fullmatch(etag) else etag
-        expected = self._md5.hexdigest() if _MD5.fullmatch(etag) else expected
+        expected = self._md5.hexdigest() if _MD5_ETAG.fullmatch(etag) else expected
         verifiable = [each for each in self._checksums if (has_same_parts if each.is_composite else _is_crc(each))]
         kept = [each for each in verifiable if each.value == _checksum_of(each, parts)]
         has_its_etag = etag == expected or bool(self._download.details.encryption)
@@ -202,8 +204,10 @@ class _Copy:
     async def _part(self, upload: UploadId, number: int, start: int, stop: int) -> Prepared:
         codec, md5 = self._new.codec.for_new_part(self._ports.entropy), self._md5.copy()
         target = NewPart(self._new.bucket, self._new.key, upload, number, codec)
-        prepared = await self._prepare(target, start, stop, md5.update if _MD5.fullmatch(self._version.etag) else None)
-        checksums = tuple(Checksum(name.upper(), value) for name, value in prepared.stored.hashes.items())
+        prepared = await self._prepare(
+            target, start, stop, md5.update if _MD5_ETAG.fullmatch(self._version.etag) else None
+        )
+        checksums = tuple(Checksum(name.upper(), prepared.stored.hashes[name]) for name in self._wanted)
         await commit(self._ports, replace(prepared, checksums=checksums))
         self._md5 = md5
         return prepared
@@ -244,7 +248,7 @@ class _Copy:
             with self.counting(), self._transfers.watching():
                 async with aclosing(self._download.read(start, stop)) as read, aclosing(pieces(read)) as counted:
                     return await prepare(
-                        self._ports, self._transfers.budget, target, Pieces(counted), self._wanted, stop - start
+                        self._ports, self._transfers.budget, target, Pieces(counted), self._wanted | {MD5}, stop - start
                     )
         except Unavailable:
             if failures:

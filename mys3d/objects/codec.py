@@ -50,8 +50,8 @@ class Codec:
         """For the row of a version or part, after its encoder has finished. None: it is not compressed."""
         return None
 
-    def etag(self, md5: bytes) -> str:
-        return md5.hex()
+    def etag(self, fingerprint: bytes) -> str:
+        return fingerprint.hex()
 
     def stored_checksums(self, plain: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
         return plain

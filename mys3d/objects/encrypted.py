@@ -45,7 +45,7 @@ class Encrypted(Codec):
         self._key: Final = key
 
     def encoder(self, wanted: frozenset[str]) -> BodyHashes:
-        return _Encrypting(wanted, self._body_key())
+        return _Encrypting(wanted, self._body_key(), has_md5_fingerprint=self.sealing.method == Method.CLUSTER)
 
     def decode(self, read: ReadStored, body: Body, row: Version | Part, start: int, stop: int) -> AsyncIterator[Bytes]:
         return _Decrypting(partial(read, body), row.length, self._body_key(), start, stop)
@@ -59,9 +59,9 @@ class Encrypted(Codec):
     def sealing_for(self, length: int) -> Sealing:
         return replace(self.sealing, length=length)
 
-    def etag(self, md5: bytes) -> str:
+    def etag(self, fingerprint: bytes) -> str:
         """S3 API, "Object": of encrypted objects, only those with AES256 have the MD5 of their data as ETag."""
-        return md5.hex() if self.sealing.method == Method.CLUSTER else self._key.etag(md5)
+        return fingerprint.hex() if self.sealing.method == Method.CLUSTER else self._key.etag(fingerprint)
 
     def stored_checksums(self, plain: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
         return self._key.seal_checksums(plain)
@@ -98,7 +98,7 @@ class AlreadyEncrypted(Codec):
             raise S3Error("InvalidRequest", f"An encrypted body cannot have {length} bytes.")
         return replace(self._sealed.sealing, length=plain_length(length))
 
-    def etag(self, md5: bytes) -> str:
+    def etag(self, fingerprint: bytes) -> str:
         return self._sealed.etag
 
     def stored_checksums(self, plain: tuple[Checksum, ...]) -> tuple[Checksum, ...]:
@@ -141,8 +141,8 @@ class _Encrypting(BodyHashes):
     """Hashes a body, and encrypts it before its blobs are named. The last bytes are kept until it is known whether more
     follow."""
 
-    def __init__(self, wanted: frozenset[str], key: DataKey) -> None:
-        super().__init__(wanted)
+    def __init__(self, wanted: frozenset[str], key: DataKey, *, has_md5_fingerprint: bool) -> None:
+        super().__init__(wanted, has_md5_fingerprint=has_md5_fingerprint)
         self._key: Final = key
         self._kept: bytes = b""  # not encrypted yet: at most one piece
         self._number = 0  # of the next piece

@@ -71,7 +71,7 @@ class Prepared(msgspec.Struct, frozen=True):
 
     @property
     def etag(self) -> str:
-        return self.target.codec.etag(self.stored.md5)
+        return self.target.codec.etag(self.stored.fingerprint)
 
     def command(self, stored: StoredBody, data: bytes = b"") -> PutObject | PutPart:
         """`stored` has the newest epochs. Raises S3Error if the codec refuses the body."""
@@ -124,7 +124,7 @@ async def prepare(
     size, data = len(data), hashes.encode_small(data)
     body = InlineBlobs((BlobRef(digest_of(data), len(data)),))
     epochs = present_layout(ports).epoch, queries.gc_epoch(ports.registry.view())
-    stored = StoredBody(body, size, hashes.md5(), hashes.wanted(), *epochs, len(data))
+    stored = StoredBody(body, size, hashes.fingerprint(), hashes.wanted(), *epochs, len(data))
     return Prepared(target, stored, data, (), codec.original_length(hashes))
 
 

@@ -161,5 +161,5 @@ async def read_whole(payload: Payload, bytes_max: int, held: Reservation) -> byt
     await held.cover(limits.xml_memory_factor * size)  # not before: a slow client holds no more than it sends
     hashes = BodyHashes(promised.wanted())
     await hashes.update(pieces, size)
-    promises.check(promised, payload.trailers, size, hashes.md5(), hashes.wanted())
+    promises.check(promised, payload.trailers, size, hashes.wanted())
     return b"".join(pieces)

@@ -192,7 +192,7 @@ async def receive(call: Call, target: NewObject | NewPart, wanted: frozenset[str
     prepared = await prepare(ports, call.services.budget, target, payload, wanted, payload.promised.length or 0)
     stored = prepared.stored
     try:
-        checksum = promises.check(payload.promised, payload.trailers, stored.size, stored.md5, stored.hashes)
+        checksum = promises.check(payload.promised, payload.trailers, stored.size, stored.hashes)
     except S3Error:
         await abandon(ports, stored.body)
         raise

@@ -61,7 +61,7 @@ class Promises(msgspec.Struct, frozen=True):
     def wanted(self, default: str = "") -> frozenset[str]:
         """The hashes to compute while the body arrives. `default`: the one to keep when no checksum is promised."""
         chosen = self.checksum.algorithm.hash if self.checksum is not None else default
-        return frozenset(filter(None, (chosen, "sha256" if self.sha256 is not None else "")))
+        return frozenset(filter(None, (chosen, "sha256" if self.sha256 else "", "md5" if self.md5 else "")))
 
 
 NOTHING: Final = Promises(Framing.UNSIGNED, None, None, None, None, frozenset())
@@ -106,9 +106,7 @@ def read(headers: Mapping[str, str], own: Container[str] = frozenset()) -> Promi
     )
 
 
-def check(
-    promises: Promises, trailers: Mapping[str, str], size: int, md5: bytes, hashes: Mapping[str, bytes]
-) -> Checksum | None:
+def check(promises: Promises, trailers: Mapping[str, str], size: int, hashes: Mapping[str, bytes]) -> Checksum | None:
     """Compare what arrived with what was promised; return the checksum to keep. Raises S3Error."""
     if promises.length is not None and size != promises.length:
         raise S3Error("IncompleteBody", f"The request promised {promises.length} bytes, but sent {size}.")
@@ -119,7 +117,7 @@ def check(
             S3ComputedContentSHA256=hashes["sha256"].hex(),
         )
     if promises.md5 is not None:
-        checksums.verify_md5(promises.md5, md5)
+        checksums.verify_md5(promises.md5, hashes["md5"])
     return _checksum(promises, trailers, hashes)
 
 

@@ -31,7 +31,7 @@ async def test_an_object_belongs_to_the_owner_of_its_bucket(make_grid: MakeGrid)
         )
         found = queries.live(ports.registry.view(), grid.bucket, ObjectKey("k"))
         assert found is not None
-        assert (found.size, found.etag, found.content.content_type) == (3, stored.md5.hex(), "text/plain")
+        assert (found.size, found.etag, found.content.content_type) == (3, stored.fingerprint.hex(), "text/plain")
         assert len(() if found.acl is None else found.acl.grants) == count
 
 

@@ -49,10 +49,10 @@ async def test_a_range_is_named_and_only_cut_blobs_are_new(
     assert all(len(grid.holders(blob)) == 3 for blob in stored.body.blobs)
     assert budget.free_bytes == limits.buffer_budget_bytes
     if known is None:
-        assert stored.md5 == hashlib.md5(data[start:stop]).digest()
+        assert stored.fingerprint == hashlib.md5(data[start:stop]).digest()
         assert stored.hashes == {"sha1": hashlib.sha1(data[start:stop]).digest()}
     else:
-        assert (stored.md5, stored.hashes) == (known.md5, known.hashes)
+        assert (stored.fingerprint, stored.hashes) == (known.md5, known.hashes)
 
 
 async def test_nothing_is_read_where_everything_is_known(make_grid: MakeGrid) -> None:

@@ -33,7 +33,7 @@ async def test_a_wanted_hash_has_its_published_value(name: str, value: str) -> N
     await hashes.update([bytearray(CHECK[7:])], 2)
     assert hashes.wanted() == hashes.wanted() == {name: bytes.fromhex(value)}
     assert hash_of(name, CHECK) == bytes.fromhex(value)
-    assert hashes.md5() == hashlib.md5(CHECK).digest()
+    assert hashes.fingerprint() == hashlib.md5(CHECK).digest()
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ async def test_hashes_are_the_same_on_the_loop_and_in_a_thread(size: int) -> Non
     data = bytes(range(256)) * (size // 256) + bytes(size % 256)
     hashes = BodyHashes(NAMES)
     await hashes.update([data], size)
-    assert hashes.md5() == hashlib.md5(data).digest()
+    assert hashes.fingerprint() == hashlib.md5(data).digest()
     assert hashes.wanted()["crc32"] == zlib.crc32(data).to_bytes(4, "big")
     assert hashes.blob_digest() == digest_of(data)
 
@@ -76,7 +76,7 @@ async def test_each_blob_gets_its_own_name_while_the_body_hash_goes_on() -> None
     first = hashes.blob_digest()
     await hashes.update([b"two"], 3)
     assert (first, hashes.blob_digest()) == (digest_of(b"one"), digest_of(b"two"))
-    assert hashes.md5() == hashlib.md5(b"onetwo").digest()
+    assert hashes.fingerprint() == hashlib.md5(b"onetwo").digest()
 
 
 def test_an_unknown_hash_is_a_broken_promise() -> None:
@@ -89,3 +89,11 @@ async def test_bytes_are_known_by_their_name(size: int) -> None:
     data = [bytes(size), b"end"]
     assert await names(digest_of(b"".join(data)), data)
     assert not await names(digest_of(b"other"), data)
+
+
+@pytest.mark.parametrize("wanted", [frozenset(), frozenset({"md5"})])
+async def test_a_fingerprint_that_need_not_be_an_md5_is_the_same_with_and_without_one(wanted: frozenset[str]) -> None:
+    hashes = BodyHashes(wanted, has_md5_fingerprint=False)
+    await hashes.update([CHECK], len(CHECK))
+    assert hashes.fingerprint() == digest_of(CHECK)
+    assert hashes.wanted() == dict.fromkeys(wanted, hashlib.md5(CHECK).digest())

@@ -163,7 +163,13 @@ async def test_a_body_of_known_length_is_cut_and_hashed_as_any_other(
             if intake.is_complete:
                 break
         made.append(
-            (intake.take_named().blobs, intake.size, intake._hashes.md5(), intake._hashes.wanted(), budget.free_bytes)
+            (
+                intake.take_named().blobs,
+                intake.size,
+                intake._hashes.fingerprint(),
+                intake._hashes.wanted(),
+                budget.free_bytes,
+            )
         )
     assert made[0] == made[1]
     assert b"".join([await grid[0].blobs.read(ref.digest, 0, ref.length) for ref in made[0][0]]) == body
@@ -269,7 +275,7 @@ async def blobs_of(grid: Any, budget: BufferBudget, source: Slow) -> tuple[list[
         await intake.push(blob)
     refs = intake.take_named().blobs
     body = b"".join([await grid[0].blobs.read(ref.digest, 0, ref.length) for ref in refs])
-    assert intake._hashes.md5() == hashlib.md5(body, usedforsecurity=False).digest()
+    assert intake._hashes.fingerprint() == hashlib.md5(body, usedforsecurity=False).digest()
     return [ref.length for ref in refs], body
 
 

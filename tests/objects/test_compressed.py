@@ -44,7 +44,7 @@ async def store(ports, source, budget=None, codec=COMPRESSED) -> Version:
     assert all(0 < blob.length <= BLOB for blob in stored.body.blobs)
     assert sum(blob.length for blob in stored.body.blobs) == stored.stored_size
     version = version_of(stored.body, stored.stored_size, codec.original_length(encoder))
-    assert (version.length, stored.md5) == (stored.size, hashlib.md5(await read(ports, version)).digest())
+    assert (version.length, stored.fingerprint) == (stored.size, hashlib.md5(await read(ports, version)).digest())
     return version
 
 

@@ -203,6 +203,22 @@ async def test_an_entity_tag_says_nothing_of_what_a_customer_encrypted(bucket: A
     assert found != f'"{md5}"'
 
 
+@pytest.mark.parametrize("given", [customer("k"), named_key("alias/team")], ids=["customer", "named"])
+async def test_a_part_keeps_its_etag_when_it_is_sent_again_and_its_md5_is_verified(
+    bucket: Any, with_ports: Any, given: dict[str, str]
+) -> None:
+    bucket = with_ports(bucket, key_server=Transit(MemoryVault(), WITH_TOKEN))
+    upload = (await bucket("POST", "/photos/k?uploads", headers=given)).xml["UploadId"]
+    path, own = f"/photos/k?partNumber=1&uploadId={upload}", given if given == customer("k") else {}
+    with_md5 = own | {"content-md5": base64.b64encode(hashlib.md5(b"data").digest()).decode()}
+    sent = [(b"data", own), (b"data", own), (b"data", with_md5), (b"other", own)]
+    *same, other = [(await bucket("PUT", path, body, headers)).headers["etag"] for body, headers in sent]
+    assert len(set(same)) == 1
+    assert other not in same
+    assert (await bucket("PUT", path, b"other", with_md5)).code == "BadDigest"
+    assert (await bucket("PUT", "/photos/k", b"other", given | with_md5)).code == "BadDigest"
+
+
 @pytest.mark.parametrize("given", [AES, named_key("alias/team")], ids=["default", "named"])
 async def test_nothing_opens_without_the_key_server(bucket: Any, with_ports: Any, given: dict[str, str]) -> None:
     server = MemoryVault()

@@ -11,8 +11,10 @@ from typing import Any
 import pytest
 
 from mys3d import limits
+from mys3d.auth.transit import Transit
 from mys3d.duties.inventories import make_due
 from mys3d.engine.budget import BufferBudget
+from tests.auth.test_transit import WITH_TOKEN, MemoryVault
 from tests.operations.fields import VERSIONING
 from tests.operations.test_encryption import DEFAULT, stored
 
@@ -136,6 +138,15 @@ async def test_every_field_of_s3_may_be_asked_for(lists: Any) -> None:
 async def test_what_cannot_be_listed_is_refused(bucket: Any, before: str, after: str, code: str) -> None:
     document = wanted().replace(before.encode(), after.encode())
     assert (await bucket("PUT", "/photos?inventory&id=daily", document)).code == code
+
+
+async def test_a_manifest_has_the_md5_of_files_whose_etag_is_not_one(lists: Any, with_ports: Any) -> None:
+    lists = with_ports(lists, key_server=Transit(MemoryVault(), WITH_TOKEN))
+    named = b"</Prefix><Encryption><SSE-KMS><KeyId>alias/team</KeyId></SSE-KMS></Encryption>"
+    assert (await lists("PUT", "/photos?inventory&id=daily", wanted().replace(b"</Prefix>", named))).status == 204
+    manifest, _ = await listed(lists)
+    (file,) = manifest["files"]
+    assert (await lists("HEAD", f"/lists/{file['key']}")).headers["etag"] != f'"{file["MD5checksum"]}"'
 
 
 @pytest.mark.parametrize("is_requested", [True, False], ids=["by-request", "by-bucket"])

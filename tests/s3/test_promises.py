@@ -17,7 +17,7 @@ HASHES = {"sha256": SHA256.digest(), "crc32": CRC32, "crc64nvme": bytes(8)}
 
 
 def check(headers: dict[str, str], trailers: dict[str, str] | None = None, size: int = 5) -> Checksum | None:
-    return promises.check(promises.read(headers), trailers or {}, size, MD5, HASHES)
+    return promises.check(promises.read(headers), trailers or {}, size, HASHES | {"md5": MD5})
 
 
 def refusal(headers: dict[str, str], trailers: dict[str, str] | None = None, size: int = 5) -> str:
@@ -58,7 +58,7 @@ def test_a_kept_promise_passes() -> None:
         "content-md5": "XUFAKrxLKna5cZ2REBfFkg==",
         "x-amz-checksum-crc32": "NhCmhg==",
     }
-    assert promises.read(headers).wanted() == {"sha256", "crc32"}
+    assert promises.read(headers).wanted() == {"sha256", "crc32", "md5"}
     assert check(headers) == Checksum("CRC32", CRC32)
 
 
