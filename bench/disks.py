@@ -29,6 +29,7 @@ from mys3d.bench.sizes import parse_size
 from mys3d.bench.target import Target
 from mys3d.bench.workload import Load, Workload, make_bucket
 from mys3d.cli.bench import others
+from mys3d.cli.bench.launch import Launch, is_ok
 from mys3d.cli.dev.plan import HOST
 from tests.campaigns.disks import LoopDisk
 from tests.campaigns.sandbox import NotHere, sandbox
@@ -94,7 +95,7 @@ def measure(targets: Sequence[Target], size: int, concurrency: int, rounds: int,
 def _serve(name: str, checkout: Path, disks: Sequence[Path], stack: ExitStack) -> Target:
     """Run `mys3d server` of a checkout on these directories."""
     folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="mys3d-disks-")))
-    launch = others.Launch(sys.executable, folder, stack)
+    launch = Launch(name, sys.executable, folder, stack)
     port = launch.port()
     launch.serve(
         "n1", "-P", "-m", "mys3d", "server", f"--address={HOST}:{port}", *map(str, disks),
@@ -103,7 +104,7 @@ def _serve(name: str, checkout: Path, disks: Sequence[Path], stack: ExitStack) -
     )  # fmt: skip
     log = folder / "n1.log"
     launch.wait("n1", lambda: "API: http" in log.read_text())
-    launch.wait("n1", partial(others.is_ok, port, "/_mys3d/health/cluster"))
+    launch.wait("n1", partial(is_ok, port, "/_mys3d/health/cluster"))
     target = Target(name, (f"{HOST}:{port}",), launch.keys, BUCKET, {"n1": launch.servers["n1"].pid})
     make_bucket(target)
     for line in log.read_text().splitlines():

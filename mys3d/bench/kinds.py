@@ -209,7 +209,7 @@ class Multipart:
         began = time.perf_counter()
         answers: list[Answer] = []
         yield caller.create_upload(key, answers.append)
-        upload_id = _upload_id(answers.pop())
+        upload_id = upload_id_of(answers.pop())
         if upload_id is None:
             return
         etags: list[str] = []
@@ -222,7 +222,7 @@ class Multipart:
         yield caller.complete(key, upload_id, etags, began)
 
 
-def _upload_id(answer: Answer) -> str | None:
+def upload_id_of(answer: Answer) -> str | None:
     found = _UPLOAD_ID.search(answer.body)
     return found.group(1).decode() if found and answer.status == 200 else None
 

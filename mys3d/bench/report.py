@@ -10,7 +10,7 @@ import html
 import os
 import platform
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -143,9 +143,13 @@ def _cpu_model() -> str:
 
 def as_markdown(rows: Sequence[Measured]) -> str:
     """The whole table and what its marks mean."""
-    rule = "|".join("---" if head in _LEFT else "--:" for head in HEADS)
-    lines = [f"| {' | '.join(HEADS)} |", f"|{rule}|", *(f"| {' | '.join(cells(measured))} |" for measured in rows)]
-    return "\n".join([*lines, "", *notes(rows)]) + "\n"
+    return "\n".join([*markdown_table(HEADS, _LEFT, map(cells, rows)), "", *notes(rows)]) + "\n"
+
+
+def markdown_table(heads: Sequence[str], left: Container[str], rows: Iterable[Sequence[str]]) -> list[str]:
+    """The lines of a table. The columns named in `left` are aligned left, the others right."""
+    rule = "|".join("---" if head in left else "--:" for head in heads)
+    return [f"| {' | '.join(heads)} |", f"|{rule}|", *(f"| {' | '.join(row)} |" for row in rows)]
 
 
 def notes(rows: Sequence[Measured]) -> list[str]:

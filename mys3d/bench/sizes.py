@@ -1,4 +1,4 @@
-"""Sizes, times and shares as they are typed and shown.        Floor: bench (pure). Called by: cli, run, report."""
+"""Sizes, times, rates and shares as text.        Floor: bench (pure). Called by: cli, run, report."""
 
 import re
 from typing import Final
@@ -7,6 +7,8 @@ SIZE_MAX: Final = 5 << 30  # S3 UserGuide: an object uploaded in one PUT
 SECONDS_MAX: Final = 600.0  # signatures are good for 15 minutes
 _UNITS: Final = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30}
 _TIMES: Final = {"ms": 1e-3, "s": 1.0, "": 1.0, "m": 60.0}
+_BIT_RATES: Final = {"mbit": 10**6, "gbit": 10**9}
+_BIT_RATE: Final = re.compile(r"(\d{1,6}(?:\.\d{1,3})?)(mbit|gbit)")
 _SIZE: Final = re.compile(r"(\d{1,12})([KMG]?)")
 _TIME: Final = re.compile(r"(\d{1,6}(?:\.\d{1,6})?)(ms|s|m|)")
 _SHARE: Final = re.compile(r"(\d{1,3}(?:\.\d{1,6})?)%?")
@@ -35,6 +37,15 @@ def parse_seconds(text: str) -> float:
     if not 0 < seconds <= SECONDS_MAX:
         raise ValueError(f"expected a time up to {SECONDS_MAX:.0f}s such as 500ms, 10s or 2m, found {text!r}")
     return seconds
+
+
+def parse_bit_rate(text: str) -> int:
+    """`200mbit` or `2.5gbit` -> bits a second. Raises ValueError."""
+    match = _BIT_RATE.fullmatch(text.strip().lower())
+    rate = round(float(match[1]) * _BIT_RATES[match[2]]) if match else 0
+    if not 10**7 <= rate <= 10**11:
+        raise ValueError(f"expected a rate from 10mbit to 100gbit such as 200mbit or 1gbit, found {text!r}")
+    return rate
 
 
 def parse_share(text: str) -> float:

@@ -83,7 +83,7 @@ def make_bucket(target: Target) -> None:
         if not set(result.errors) - {"status 409"}:  # 409: it exists
             return
         if not any(error.startswith("status 5") for error in result.errors) or time.monotonic() > deadline:
-            raise Unavailable(f"target {target.name} made no bucket {target.bucket}: {_text_of(result)}")
+            raise Unavailable(f"target {target.name} made no bucket {target.bucket}: {errors_text(result)}")
         time.sleep(_START_PAUSE_SECONDS)
 
 
@@ -105,7 +105,7 @@ def upload(target: Target, objects: list[tuple[str, int, int]]) -> None:
     result = _ask(target, puts, _CONCURRENCY)
     done = len(result.latencies["put"])
     if done != len(objects):
-        raise Unavailable(f"target {target.name} took {done} of {len(objects)} objects: {_text_of(result)}")
+        raise Unavailable(f"target {target.name} took {done} of {len(objects)} objects: {errors_text(result)}")
 
 
 def upload_keys(target: Target, keys: Sequence[str], size: int) -> None:
@@ -121,7 +121,7 @@ def sweep(target: Target, prefix: str = PREFIX) -> int:
         caller = _caller(target)
         result = _ask(target, [caller.delete(key) for key in keys], _CONCURRENCY)
         if set(result.errors) - {"status 404"}:
-            raise Unavailable(f"target {target.name} did not delete what the bench wrote: {_text_of(result)}")
+            raise Unavailable(f"target {target.name} did not delete what the bench wrote: {errors_text(result)}")
         count += len(keys)
         if len(keys) < PAGE_KEYS_COUNT:
             return count
@@ -145,7 +145,7 @@ def list_page(target: Target, prefix: str, after: str = "") -> list[str]:
     request.keeps_body = True
     result = _ask(target, [request])
     if result.errors:
-        raise Unavailable(f"target {target.name} does not list {prefix}: {_text_of(result)}")
+        raise Unavailable(f"target {target.name} does not list {prefix}: {errors_text(result)}")
     return keys_of(pages[0])
 
 
@@ -168,5 +168,5 @@ def _ask(target: Target, requests: Iterable[Request], concurrency: int = 1) -> R
         raise unanswered(target, target.endpoints[0], error) from error
 
 
-def _text_of(result: Result) -> str:
+def errors_text(result: Result) -> str:
     return ", ".join(f"{count} times {what}" for what, count in result.errors.items()) or "not in time"

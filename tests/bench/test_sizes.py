@@ -2,7 +2,7 @@
 
 import pytest
 
-from mys3d.bench.sizes import parse_seconds, parse_share, parse_size, size_text
+from mys3d.bench.sizes import parse_bit_rate, parse_seconds, parse_share, parse_size, size_text
 
 
 def test_sizes_are_read_and_shown_alike() -> None:
@@ -34,3 +34,7 @@ def test_shares_are_percent() -> None:
 def test_an_invalid_share_is_reported(text: str) -> None:
     with pytest.raises(ValueError, match=r"expected a share .* found"):
         parse_share(text)
+
+
+def test_bit_rates_are_decimal() -> None:
+    assert [parse_bit_rate(text) for text in ("200mbit", "1Gbit", "2.5gbit")] == [200e6, 1e9, 2.5e9]

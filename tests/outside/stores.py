@@ -14,6 +14,7 @@ from mys3d.cli.bench import others
 from tests.clients.cache import conda
 
 PACKAGES = {"minio": "minio-server=2025.01.20.14.49.07", "garage": "garage=2.2.0", "seaweedfs": "seaweedfs=4.18"}
+REDIS = "redis-server=8.8.0"
 
 
 @dataclass(frozen=True)

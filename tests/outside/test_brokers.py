@@ -15,6 +15,7 @@ from mys3d.model.events import Message
 from mys3d.model.targets import Kind
 from tests.clients.cache import conda, debian
 from tests.outside.brokers import HOST, MESSAGES, TWICE, Site, refused
+from tests.outside.stores import REDIS
 
 # paho and kafka-python leave the socket of a failed handshake to the garbage collector.
 pytestmark = [pytest.mark.campaign, pytest.mark.filterwarnings("ignore:unclosed <ssl.SSLSocket")]
@@ -30,7 +31,7 @@ def site(tmp_path: Path) -> Iterator[Site]:
 def test_redis(site: Site) -> None:
     tls = (f"tls-port {site.tls}", "tls-cert-file cert.pem", "tls-key-file key.pem", "tls-auth-clients no")
     site.write("conf", f"bind {HOST}", f"port {site.plain}", "user ann on >hush ~* +@all", *tls)
-    site.run(f"{conda('redis-server=8.8.0')}/redis-server conf", site.plain, site.tls)
+    site.run(f"{conda(REDIS)}/redis-server conf", site.plain, site.tls)
     site.publish_twice(Kind.REDIS, {"key": "list"})
     site.publish_twice(Kind.REDIS, {"key": "stream", "type": "stream"})
     refused(site.target(Kind.REDIS, {"key": "stream"}))

@@ -33,7 +33,7 @@ from botocore.config import Config
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
-from mys3d.cli.bench.others import is_ok
+from mys3d.cli.bench.launch import is_ok
 from tests.clients.cache import conda
 from tests.clients.mc import VERSION as MC_VERSION
 from tests.free_ports import free_port_run

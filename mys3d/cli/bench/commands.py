@@ -25,9 +25,20 @@ from mys3d.bench.sizes import size_text
 from mys3d.bench.target import Target
 from mys3d.bench.workload import software_of
 from mys3d.cli.bench.kill_node import kill_node_command
+from mys3d.cli.bench.network import network_command
 from mys3d.cli.bench.options import with_load, with_only, with_report, with_targets
 from mys3d.cli.bench.others import program_of, started
-from mys3d.cli.bench.targets import Sources, local_target, of_directory, refuse_duplicates, served, target_of, trust_of
+from mys3d.cli.bench.targets import (
+    Sources,
+    checkout_of,
+    checkout_target,
+    local_target,
+    of_directory,
+    refuse_duplicates,
+    served,
+    target_of,
+    trust_of,
+)
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.output import echo, echo_document, escape, rich_console, rich_text
@@ -41,7 +52,7 @@ _ERRORS_TOLD_MAX = 5
 def bench() -> None:
     """Measure this cluster, and other S3 stores beside it.
 
-    Without --target, --local, --beside or --serve it measures the running `mys3d dev` of the data directory.
+    Unless an option names a target, it measures the running `mys3d dev` of the data directory.
     """
 
 
@@ -51,6 +62,7 @@ class Wanted:
 
     targets: tuple[str, ...]
     local: bool
+    checkouts: tuple[str, ...]
     beside: tuple[str, ...]
     nodes: int
     serve: tuple[str, ...]
@@ -142,12 +154,14 @@ def _all_targets(wanted: Wanted) -> Iterator[list[Target]]:
     """The local cluster first, then those that run, then those that are started for this run."""
     trust = trust_of(wanted.ca, wanted.insecure)
     sources = Sources(wanted.keys, wanted.pids, wanted.region, os.environ, trust)
+    checkouts = [checkout_of(text) for text in wanted.checkouts]
     for name in wanted.beside:
         program_of(name)  # refuse before anything starts
     with ExitStack() as stack:
         targets: list[Target] = []
         if wanted.local:
             targets.append(stack.enter_context(local_target(wanted.nodes, wanted.bucket)))
+        targets += [stack.enter_context(checkout_target(*each, wanted.nodes, wanted.bucket)) for each in checkouts]
         targets += [target_of(text, sources, wanted.bucket) for text in wanted.targets]
         targets += [stack.enter_context(served(text, sources, wanted.bucket)) for text in wanted.serve]
         targets += [stack.enter_context(started(name, wanted.nodes, wanted.bucket)) for name in wanted.beside]
@@ -242,4 +256,5 @@ class Progress:
 for _name, _kind in KINDS.items():
     bench.add_command(measuring((_name,), _kind.about, (1, 32), 24.0))
 bench.add_command(kill_node_command)
+bench.add_command(network_command)
 bench.add_command(with_only(measuring(tuple(KINDS), "all of them, shorter, in one report", (16,), 12.0)), "suite")

@@ -81,6 +81,20 @@ SIZE: Final = Parsed("size", parse_size)
 SECONDS: Final = Parsed("time", parse_seconds)
 SHARE: Final = Parsed("share", parse_share)
 
+with_beside: Final = click.option(
+    "--beside",
+    multiple=True,
+    type=click.Choice(list(OTHERS)),
+    help="Start this store for this run, from its program on the PATH, with its durable settings.",
+)
+with_checkouts: Final = click.option(
+    "--checkout",
+    "checkouts",
+    multiple=True,
+    metavar="NAME=DIR",
+    help="Start a cluster from another checkout of mys3d for this run, with the same interpreter.",
+)
+
 _TARGETS: Final = (
     click.option(
         "--target",
@@ -90,13 +104,11 @@ _TARGETS: Final = (
         help="A store: http[s]://HOST:PORT (several with commas), a ready file or a data directory of `mys3d dev`.",
     ),
     click.option("--local", is_flag=True, help="A fresh cluster, for this run only, as target mys3d."),
+    with_checkouts,
+    with_beside,
     click.option(
-        "--beside",
-        multiple=True,
-        type=click.Choice(list(OTHERS)),
-        help="Start this store for this run, from its program on the PATH, with its durable settings.",
+        "--nodes", type=click.Choice([1, 3, 5]), default=3, show_default=True, help="Of --local, --checkout, --beside."
     ),
-    click.option("--nodes", type=click.Choice([1, 3]), default=3, show_default=True, help="Of --local and --beside."),
     click.option(
         "--serve",
         multiple=True,

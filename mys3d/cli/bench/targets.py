@@ -7,6 +7,7 @@ its log.
 """
 
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -35,12 +36,14 @@ from mys3d.cli.nodes import running_nodes
 LOOPBACK = ("127.0.0.1", "localhost", "[::1]")
 START_SECONDS: Final = 120.0
 STOP_SECONDS: Final = 30.0
+_NAME: Final = re.compile(r"\w[\w.-]{0,39}")  # it also names network namespaces
 _POLL_SECONDS: Final = 0.1
 _LOG_BYTES: Final = 2000
 _FIRST_PORT: Final = 20_000
 _STOP_PORT: Final = 32_000  # below what Linux gives to outgoing connections (ip_local_port_range)
 _PROGRAM: Final = (sys.executable, "-m", "mys3d")
 _GUARD: Final = (sys.executable, "-I", guard.__file__)  # by path: it runs in any directory and environment
+OWN_CHECKOUT: Final = Path(guard.__file__).parents[2]  # the directory that contains this package
 _ANY_KEYS: Final = Keys("bench", "bench-secret")  # a store of one's own, for the time of a run
 
 
@@ -122,12 +125,26 @@ def pair_of(text: str, option: str, form: str) -> tuple[str, str]:
     return name, value
 
 
-def refuse_duplicates(targets: Sequence[Target], sources: Sources) -> None:
-    """Refuse two targets of one name, and what was given for none."""
-    names = [target.name for target in targets]
+def checkout_of(text: str) -> tuple[str, Path]:
+    """`NAME=DIR` -> the name of a target, and the checkout of mys3d that it runs."""
+    name, directory = pair_of(text, "--checkout", "NAME=DIR")
+    if _NAME.fullmatch(name) is None:
+        raise Failure(f"--checkout: expected a name of letters, digits, . and -, found {name}", "", Exit.USAGE)
+    if not Path(directory, "mys3d", "__main__.py").is_file():
+        raise Failure(f"--checkout {name}: {directory} is not a checkout of mys3d", "", Exit.USAGE)
+    return name, Path(directory).resolve()
+
+
+def refuse_same_names(names: Sequence[str]) -> None:
     for name in names:
         if names.count(name) > 1:
             raise Failure(f"two targets are called {name}", "names tell them apart in the report", Exit.USAGE)
+
+
+def refuse_duplicates(targets: Sequence[Target], sources: Sources) -> None:
+    """Refuse two targets of one name, and what was given for none."""
+    names = [target.name for target in targets]
+    refuse_same_names(names)
     for name in sorted(sources.named() - set(names)):
         raise Failure(f"there is no target {name}", f"targets: {', '.join(names)}", Exit.USAGE)
     if sources.trust != SYSTEM and all(target.tls is None for target in targets):
@@ -187,6 +204,13 @@ def local_target(nodes: int, bucket: str, program: Sequence[str] = _PROGRAM) -> 
     """A fresh cluster as the target `mys3d`."""
     with fresh_cluster(nodes, program) as cluster:
         yield replace(read_ready_file("mys3d", cluster.ready_file, bucket), version=f"mys3d {__version__}")
+
+
+@contextmanager
+def checkout_target(name: str, checkout: Path, nodes: int, bucket: str) -> Iterator[Target]:
+    """A fresh cluster that runs the code of another checkout with this interpreter."""
+    with local_target(nodes, bucket, ("env", f"PYTHONPATH={checkout}", sys.executable, "-P", "-m", "mys3d")) as target:
+        yield replace(target, name=name, version=f"mys3d in {checkout}")
 
 
 @contextmanager
@@ -264,9 +288,9 @@ def wait_until(process: subprocess.Popen[bytes], log: Path, name: str, is_up: Ca
         time.sleep(_POLL_SECONDS)
 
 
-def answers(port: int) -> bool:
+def answers(port: int, host: str = HOST) -> bool:
     try:
-        socket.create_connection((HOST, port), timeout=1.0).close()
+        socket.create_connection((host, port), timeout=1.0).close()
     except OSError:
         return False
     return True
