@@ -15,7 +15,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from random import Random
 
-from tests.campaigns.sandbox import NotHere, run
+from mys3d.bench.network import run_tool
+from tests.campaigns.sandbox import NotHere
 from tests.released.software import eventually
 
 SHUTDOWN = 0x8004587D  # EXT4_IOC_SHUTDOWN
@@ -40,7 +41,7 @@ class LoopDisk:
         self.image.unlink(missing_ok=True)
         with self.image.open("wb") as file:
             file.truncate(self.size_bytes)
-        run("mkfs.ext4", "-q", str(self.image))
+        run_tool("mkfs.ext4", "-q", str(self.image))
         self.mount()
 
     def mount(self) -> None:
@@ -50,7 +51,7 @@ class LoopDisk:
         give back the same one: shut down, or with all that it had not written.
         """
         eventually(
-            lambda: not run("losetup", "-j", str(self.image)), RELEASE_SECONDS, f"{self.image} is released", 0.02
+            lambda: not run_tool("losetup", "-j", str(self.image)), RELEASE_SECONDS, f"{self.image} is released", 0.02
         )
         done = subprocess.run(
             ["mount", "-o", "loop", str(self.image), str(self.folder)], capture_output=True, text=True, check=False
@@ -76,7 +77,7 @@ class LoopDisk:
         return f" {self.folder} " in Path("/proc/thread-self/mountinfo").read_text()
 
     def unmount(self) -> None:
-        run("umount", str(self.folder))
+        run_tool("umount", str(self.folder))
 
     def try_unmount(self) -> bool:
         """False: a process still has a file of it open."""
@@ -84,7 +85,7 @@ class LoopDisk:
 
     def detach(self) -> None:
         """Unmount it lazily: its paths are gone, and open files continue to work."""
-        run("umount", "--lazy", str(self.folder))
+        run_tool("umount", "--lazy", str(self.folder))
 
     def erase(self) -> None:
         """Delete all files, as `rm -rf` does."""

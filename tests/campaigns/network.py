@@ -1,40 +1,27 @@
 """One network namespace for each node, joined by a bridge.        Floor: tests. Called by: campaigns. Needs a sandbox.
 
-Law: clients sit on the bridge and reach every node always; only the links between nodes are cut.
+Law: clients reach every node always; only the links between nodes are cut.
 """
 
-from tests.campaigns.sandbox import run
-
-PREFIX = "10.78.0"
-BRIDGE = f"{PREFIX}.254"
+from mys3d.bench.network import Limit, Switch, inside, run_tool
 
 
 class Network:
-    """Addresses PREFIX.1 to PREFIX.count, one in each of the namespaces n1 to n<count>."""
+    """The machines n1 to n<count>, and the client, on one switch."""
 
     def __init__(self, count: int) -> None:
         self.names = [f"n{number}" for number in range(1, count + 1)]
-        run("ip", "link", "add", "br0", "type", "bridge")
-        run("ip", "addr", "add", f"{BRIDGE}/24", "dev", "br0")
-        run("ip", "link", "set", "br0", "up")
+        self._switch = Switch()
+        self._switch.add_client()
         for name in self.names:
-            run("ip", "netns", "add", name)
-            run("ip", "link", "add", f"v-{name}", "type", "veth", "peer", "name", "eth0", "netns", name)
-            run("ip", "link", "set", f"v-{name}", "master", "br0", "up")
-            run("ip", "-n", name, "addr", "add", f"{self.address(name)}/24", "dev", "eth0")
-            run("ip", "-n", name, "link", "set", "eth0", "up")
-            run("ip", "-n", name, "link", "set", "lo", "up")
+            self._switch.add_machine(name)
 
     def address(self, name: str) -> str:
-        return f"{PREFIX}.{name.removeprefix('n')}"
-
-    def inside(self, name: str) -> list[str]:
-        """The words that run a program where the node lives."""
-        return ["ip", "netns", "exec", name]
+        return self._switch.addresses[name]
 
     def drop(self, source: str, target: str) -> None:
         """What `source` sends no longer arrives at `target`; the other direction goes on."""
-        run(*self.inside(target), "iptables", "-A", "INPUT", "-s", self.address(source), "-j", "DROP")
+        run_tool(*inside(target), "iptables", "-A", "INPUT", "-s", self.address(source), "-j", "DROP")
 
     def cut(self, one: str, other: str) -> None:
         self.drop(one, other)
@@ -47,12 +34,11 @@ class Network:
 
     def slow(self, name: str, kilobits_per_second: int) -> None:
         """Narrow what the node sends."""
-        words = ["rate", f"{kilobits_per_second}kbit", "burst", "32kbit", "latency", "400ms"]
-        run("tc", "-n", name, "qdisc", "add", "dev", "eth0", "root", "tbf", *words)
+        self._switch.ports[name].machine.limit(Limit(kilobits_per_second * 1000, 4096, 0.4))
 
     def widen(self, name: str) -> None:
-        run("tc", "-n", name, "qdisc", "del", "dev", "eth0", "root")
+        self._switch.ports[name].machine.remove_limit()
 
     def heal(self) -> None:
         for name in self.names:
-            run(*self.inside(name), "iptables", "-F", "INPUT")
+            run_tool(*inside(name), "iptables", "-F", "INPUT")

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tests.campaigns.sandbox import run
+from mys3d.bench.network import run_tool
 from tests.clients.cache import conda
 from tests.system.conftest import eventually
 
@@ -121,7 +121,7 @@ def recording_resolver(folder: Path) -> Iterator[set[str]]:
 
     settings = folder / "resolv.conf"
     settings.write_text("nameserver 127.0.0.1\nsearch .\n")
-    run("mount", "--bind", str(settings), "/etc/resolv.conf")  # the sandbox has its own mounts
+    run_tool("mount", "--bind", str(settings), "/etc/resolv.conf")  # the sandbox has its own mounts
     with socketserver.UDPServer(("127.0.0.1", 53), Handler) as server:
         thread = threading.Thread(target=server.serve_forever)
         thread.start()

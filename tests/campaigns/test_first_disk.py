@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from mys3d.bench.network import run_tool
 from tests.campaigns.client import Connection
 from tests.campaigns.cluster import BUCKET, KEYS, Cluster
 from tests.campaigns.machine import NOTICE_SECONDS, Machine, place_on
-from tests.campaigns.sandbox import run
 from tests.campaigns.workload import NOISE
 
 pytestmark = pytest.mark.slow
@@ -21,7 +21,7 @@ SIZES = (100, 70_000, 5 << 20)  # in the log, one blob, two blobs
 @pytest.fixture
 def machine(own_world: Path, tmp_path: Path) -> Iterator[Machine]:
     for number in (1, 2, 3):
-        run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=1g", "none", str(own_world / f"d{number}"))
+        run_tool("mount", "--mkdir", "-t", "tmpfs", "-o", "size=1g", "none", str(own_world / f"d{number}"))
     machine = Machine(Cluster([place_on("n1", own_world, 3, tmp_path)]), "n1", [])
     try:
         machine.start()
@@ -50,7 +50,7 @@ def ask(machine: Machine, method: str, prefix: str) -> None:
 def test_the_same_command_starts_a_node_whose_first_disk_is_missing(machine: Machine) -> None:
     ask(machine, "PUT", "before")
     machine.cluster.kill("n1")
-    run("umount", str(machine.place.data))
+    run_tool("umount", str(machine.place.data))
     machine.start()
     ask(machine, "GET", "before")
     ask(machine, "PUT", "after")

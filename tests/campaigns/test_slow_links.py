@@ -18,6 +18,7 @@ from random import Random
 
 import pytest
 
+from mys3d.bench.network import inside
 from tests.campaigns.client import Connection
 from tests.campaigns.cluster import BUCKET, KEYS, Cluster, Place
 from tests.campaigns.network import Network
@@ -115,11 +116,11 @@ class Site:
 def form(own_world: Path, tmp_path: Path, scale: float) -> Iterator[Callable[..., Site]]:
     """Form a cluster of which some nodes are distant. Their links are not limited yet."""
     file = own_world / "file"
-    size = file.write_bytes(Random(1).randbytes(int(FILE_BYTES * scale)))  # not later: it would hold up the relay
+    size = file.write_bytes(Random(1).randbytes(int(FILE_BYTES * scale)))
 
     def place_of(network: Network, name: str) -> Place:
         log = tmp_path / f"{name}.log"
-        return Place(name, network.address(name), S3_PORT, own_world / name, log, tuple(network.inside(name)))
+        return Place(name, network.address(name), S3_PORT, own_world / name, log, tuple(inside(name)))
 
     with ExitStack() as stack:
 
@@ -147,7 +148,7 @@ def test_an_upload_succeeds_when_all_links_are_slow(form: Callable[..., Site], m
     term = site.term()
     print(f"\nall at {megabits} Mbit/s: upload in {site.upload('n1'):.0f} s")
     print(f"all copies {site.heal('n1'):.0f} s later")
-    factor = sum(site.links.received[name].carried_bytes for name in ("n2", "n3")) / (2 * site.size)
+    factor = sum(site.links.received_bytes(name) for name in ("n2", "n3")) / (2 * site.size)
     print(f"the other nodes received {factor:.2f} times their copies")
     site.download("n3")
     site.conclude(term)
@@ -159,10 +160,10 @@ def test_one_slow_node_slows_no_upload_and_gets_each_byte_once(form: Callable[..
     site = form(3, ["n3"])
     site.links.limit(["n3"], megabits, QUEUE_SECONDS)
     term, seconds = site.term(), site.upload("n1")
-    share = site.links.received["n3"].carried_bytes / site.size
+    share = site.links.received_bytes("n3") / site.size
     print(f"\nn3 at {megabits} Mbit/s: upload in {seconds:.0f} s; n3 had received {share:.0%} by then")
     print(f"all copies {site.heal('n3'):.0f} s later")
-    factor = site.links.received["n3"].carried_bytes / site.size
+    factor = site.links.received_bytes("n3") / site.size
     print(f"n3 received {factor:.2f} times the missing bytes")
     site.conclude(term)
     assert share < 0.75, "the upload waited for the slow node"

@@ -6,6 +6,7 @@ Law: it lives inside a sandbox, so nothing of it outlives the campaign.
 from dataclasses import dataclass
 from pathlib import Path
 
+from mys3d.bench.network import inside
 from tests.campaigns.cluster import Cluster, Place
 from tests.campaigns.disks import LoopDisk
 from tests.campaigns.network import Network
@@ -33,7 +34,7 @@ def build(
             S3_PORT,
             disks[name].folder / "data",
             logs / f"{name}.log",
-            tuple(network.inside(name)),
+            tuple(inside(name)),
         )
         for name in network.names
     ]

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from tests.campaigns.sandbox import run
+from mys3d.bench.network import run_tool
 
 GATEWAY: Final = "10.77.0.1"  # of the bridge; the API server listens here
 _BRIDGE: Final = "pods"
@@ -23,9 +23,9 @@ _SYSTEM: Final = ("/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc")
 
 
 def create_bridge() -> None:
-    run("ip", "link", "add", _BRIDGE, "address", "02:00:00:00:00:01", "type", "bridge")
-    run("ip", "address", "add", f"{GATEWAY}/16", "dev", _BRIDGE)
-    run("ip", "link", "set", _BRIDGE, "up")
+    run_tool("ip", "link", "add", _BRIDGE, "address", "02:00:00:00:00:01", "type", "bridge")
+    run_tool("ip", "address", "add", f"{GATEWAY}/16", "dev", _BRIDGE)
+    run_tool("ip", "link", "set", _BRIDGE, "up")
 
 
 class Network:
@@ -33,16 +33,16 @@ class Network:
 
     def __init__(self, number: int) -> None:
         self.name, self.address = f"pod{number}", f"10.77.{1 + number // 250}.{1 + number % 250}"
-        run("ip", "netns", "add", self.name)
-        run("ip", "link", "add", self.name, "type", "veth", "peer", "name", "eth0", "netns", self.name)
-        run("ip", "link", "set", self.name, "master", _BRIDGE, "up")
-        run("ip", "-n", self.name, "address", "add", f"{self.address}/16", "dev", "eth0")
+        run_tool("ip", "netns", "add", self.name)
+        run_tool("ip", "link", "add", self.name, "type", "veth", "peer", "name", "eth0", "netns", self.name)
+        run_tool("ip", "link", "set", self.name, "master", _BRIDGE, "up")
+        run_tool("ip", "-n", self.name, "address", "add", f"{self.address}/16", "dev", "eth0")
         for link in ("lo", "eth0"):
-            run("ip", "-n", self.name, "link", "set", link, "up")
+            run_tool("ip", "-n", self.name, "link", "set", link, "up")
 
     def remove(self) -> None:
-        run("ip", "link", "delete", self.name)
-        run("ip", "netns", "delete", self.name)
+        run_tool("ip", "link", "delete", self.name)
+        run_tool("ip", "netns", "delete", self.name)
 
 
 @dataclass(frozen=True)
