@@ -288,8 +288,8 @@ def finisher() -> Callable[..., Callable[[StoredBody], PutObject]]:
     def make(grid: Grid, key: str = "cat.jpg") -> Callable[[StoredBody], PutObject]:
         def finish(stored: StoredBody) -> PutObject:
             return PutObject(
-                grid.bucket, ObjectKey(key), stored.size, stored.fingerprint.hex(), stored.body, Content("image/jpeg"), (),
-                stored.layout_epoch, stored.gc_epoch,
+                grid.bucket, ObjectKey(key), stored.size, stored.fingerprint.hex(), stored.body,
+                Content("image/jpeg"), (), stored.layout_epoch, stored.gc_epoch,
             )  # fmt: skip
 
         return finish
