@@ -5,16 +5,19 @@ It waits for all R; after the W-th copy a straggler (this node's own disk is one
 95th percentile), then its copy is left to repair: a home that applies the commit and lacks the blob fetches it, so no
 hint has to be stored. A node that is late several times in a row, or much slower than the quorum, is not waited for.
 It fails as soon as W can no longer be reached. Each copy has its own deadline, which a slow link does not use up.
+A large blob leaves this node once, and its homes forward it (chain.py); each still confirms its own copy.
 The one exception: where the settings allow it, the copy of the single writer is enough while the other machine is down.
 """
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import nullcontext
 from typing import Final
 
 import trio
 
 from mys3d import limits
+from mys3d.engine.chain import Transfer
 from mys3d.engine.get import read_blob
 from mys3d.engine.holdings import homes_holding, keep_touched
 from mys3d.engine.scheme import others, present_layout, present_scheme
@@ -26,6 +29,7 @@ from mys3d.model.members import Layout
 from mys3d.model.names import Epoch, GcEpoch, NodeId, Partition
 from mys3d.placement import write_quorum
 from mys3d.ports import Buffer, GatewayPorts, ObjectPorts, Ports
+from mys3d.ports.asking import is_within_reach
 from mys3d.registry import queries, single_machine
 
 _PERCENTILE_FACTOR: Final = 4
@@ -69,7 +73,7 @@ def single_writer(ports: ObjectPorts, homes: Sequence[NodeId]) -> NodeId | None:
 
 
 def _within_reach(ports: ObjectPorts, nodes: Iterable[NodeId]) -> list[NodeId]:
-    return [node for node in nodes if node == ports.node or ports.peers.reachable(node)]
+    return [node for node in nodes if is_within_reach(ports, node)]
 
 
 def disks_min(ports: ObjectPorts) -> int:
@@ -166,29 +170,40 @@ class _Pushes:
         self._ports: Final = ports
         self._homes: Final = homes
         self._blob: Final = (digest, tuple(data), touch)  # the caller may release its own list
-        self._open: Final[dict[NodeId, NodeId]] = {home: home for home in homes}  # home -> who takes its copy now
         self._scope: trio.CancelScope
         self._began_at: Final = trio.current_time()
         self._late_from = math.inf  # a copy that is durable after this has held up the write
         self._substitutes: Iterator[NodeId] | None = None  # None: none was needed yet
+        self._open: Final = {home: self._first_choice(home) for home in homes}  # home -> who takes its copy now
+        self._length: Final = sum(map(len, data))
+        self._transfer: Transfer | None = None  # None: each node gets a push of its own
+        if self._length >= limits.chain_bytes_min:
+            targets = [node for node in self._open.values() if node != ports.node and ports.peers.reachable(node)]
+            self._transfer = Transfer(ports, targets, *self._blob) if len(targets) > 1 else None
 
     async def run(self) -> None:
-        async with trio.open_nursery() as nursery:
-            self._scope = nursery.cancel_scope
-            for node in self._homes:
-                if node != self._ports.node:
-                    nursery.start_soon(self._copy, node)
-            if self._ports.node in self._homes:
-                await self._copy(self._ports.node)
+        with nullcontext() if self._transfer is None else self._transfer.running():
+            async with trio.open_nursery() as nursery:
+                self._scope = nursery.cancel_scope
+                for node in self._homes:
+                    if node != self._ports.node:
+                        nursery.start_soon(self._copy, node)
+                if self._ports.node in self._homes:
+                    await self._copy(self._ports.node)
         if len(self.durable) + len(self._open) >= self.quorum:  # else no node had its full time
             for node in self._open.values():
                 self._ports.pace.missed(node)
                 LATE.add(1)
 
+    def _first_choice(self, home: NodeId) -> NodeId:
+        """A home that is full or out of reach is tried only when no other node can take its copy."""
+        if is_within_reach(self._ports, home) and not self._ports.pace.is_full(home):
+            return home
+        return self._next_substitute() or home
+
     async def _copy(self, home: NodeId) -> None:
         """Make one copy: on `home`, or on the next substitute for as long as one is left."""
-        is_full = self._ports.pace.is_full(home)  # tried only when no other node can take its copy
-        node: NodeId | None = (self._next_substitute() or home) if is_full else home
+        node: NodeId | None = self._open[home]
         while node is not None:
             self._open[home] = node
             if await self._push(node):
@@ -204,9 +219,10 @@ class _Pushes:
         try:
             if node == self._ports.node:
                 await _put_here(self._ports, *self._blob)
+            elif self._transfer is not None and node in self._transfer:
+                await self._transfer.send_to(node)
             elif self._ports.peers.reachable(node):
                 await self._ports.peers.push(node, *self._blob)
-                self._ports.pace.requested_bytes += sum(map(len, self._blob[1]))
             else:
                 self.failures.append(f"{node} is not reachable")
                 return False
@@ -214,8 +230,10 @@ class _Pushes:
             self.failures.append(f"{node}: {error}")
             self._ports.pace.refused(node)
             if node == self._ports.node:  # an older copy may have been found damaged meanwhile
-                self._ports.repairs.want(BlobRef(self._blob[0], sum(map(len, self._blob[1]))))
+                self._ports.repairs.want(BlobRef(self._blob[0], self._length))
             return False
+        if node != self._ports.node:
+            self._ports.pace.requested_bytes += self._length
         now = trio.current_time()
         if now > self._late_from:
             self._ports.pace.missed(node)
@@ -249,8 +267,7 @@ class _Pushes:
         if self._substitutes is None:
             self._substitutes = iter(self._others())
         for node in self._substitutes:
-            is_near = node == self._ports.node or self._ports.peers.reachable(node)
-            if is_near and not self._ports.pace.is_full(node):
+            if is_within_reach(self._ports, node) and not self._ports.pace.is_full(node):
                 return node
         return None
 

@@ -5,6 +5,7 @@ Law: nothing in mys3d is unbounded. Every queue, page, retry, body and wait uses
 
 # ruff: noqa: F403, F405 # every limit is `limits.name`
 from mys3d.limits.alerts import *
+from mys3d.limits.chains import *
 from mys3d.limits.cluster import *
 from mys3d.limits.gateways import *
 from mys3d.limits.identities import *

@@ -1,9 +1,9 @@
 """Settings of the bulk lanes, and the seals that authenticate frames of a plain one.        Floor: driver.
 
 Law: a frame is accepted only if the other side made it for this connection, order and direction; any other frame ends
-the connection. The seal of a PUSH covers everything but the blob. The blob's digest is covered, and no node stores a
-blob before its bytes were compared with the digest (duties/service.py). Layout (docs/formats/peers.md): the payload of
-every frame begins with 16 bytes of keyed BLAKE3.
+the connection. The seal of a PUSH or SEGMENT covers everything but the blob. The blob's digest is covered, and no node
+stores a blob before its bytes were compared with the digest (duties/service.py). Layout (docs/formats/peers.md): the
+payload of every frame begins with 16 bytes of keyed BLAKE3.
 """
 
 import hmac
@@ -16,7 +16,7 @@ from blake3 import blake3
 
 from mys3d.buffers import Buffers
 from mys3d.peers.frames import HEAD, Frame, Kind, head
-from mys3d.peers.messages import PUSH_HEAD
+from mys3d.peers.messages import PUSH_HEAD, segment_head_bytes
 from mys3d.ports import Buffer, Entropy
 
 SECRET_BYTES: Final = 32
@@ -47,7 +47,7 @@ class Seal:
         """Return the frame without its seal. Raises ValueError if the seal is wrong."""
         whole = memoryview(frame.payload)
         found, payload = whole[:SEAL_BYTES], whole[SEAL_BYTES:]
-        covered = payload[: PUSH_HEAD.size] if frame.kind == Kind.PUSH else payload
+        covered = payload[: _head_bytes(frame.kind, payload)]
         expected = self._next(frame.kind, frame.request, len(payload), [covered])
         if not hmac.compare_digest(found, expected):
             raise ValueError(f"frame {self.count} of a plain lane was not sealed by the other side")
@@ -80,10 +80,18 @@ def keys_of(dialler: bytes, listener: bytes, context: str) -> tuple[bytes, bytes
 
 
 def _covered(kind: int, payload: Sequence[Buffer]) -> Sequence[Buffer]:
-    if kind != Kind.PUSH:
+    size = _head_bytes(kind, payload[0]) if payload else None
+    if size is None:
         return payload
-    assert len(payload[0]) == PUSH_HEAD.size, "the first piece of a push is its fixed part"
+    assert len(payload[0]) == size, "the first piece of a push is its head"
     return payload[:1]
+
+
+def _head_bytes(kind: int, payload: Buffer) -> int | None:
+    """What comes before the bytes of a blob that its receiver verifies. None: the frame has none. Raises ValueError."""
+    if kind == Kind.SEGMENT:
+        return segment_head_bytes(payload)
+    return PUSH_HEAD.size if kind == Kind.PUSH else None
 
 
 @dataclass(frozen=True, slots=True)

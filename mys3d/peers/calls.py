@@ -25,8 +25,10 @@ from mys3d.peers.frames import Frame, Kind
 from mys3d.ports import Buffer
 
 T = TypeVar("T")
+_PUSHES: Final = (Kind.PUSH, Kind.SEGMENT)
 _REQUESTS: Final = 1 << 32  # ids wrap around; far fewer calls begin while one waits
-_Held = OrderedDict[int, Sequence[Buffer]]  # frames by their request, the oldest first
+_Frames = Sequence[Sequence[Buffer]]  # each is a head and the pieces of its payload
+_Held = OrderedDict[int, tuple[_Frames, int]]  # pushes and their sizes by their request, the oldest first
 
 
 @dataclass(slots=True, eq=False)
@@ -58,15 +60,21 @@ class Calls:
         self._newest_answered = -math.inf  # when the youngest call that has its answer began
         connection.on_written = self._release
 
-    async def call(self, kind: Kind, seconds: float, parse: Callable[[Buffer], T], *pieces: Buffer) -> T:
-        """Send a request and return its answer, parsed. Raises Unavailable, and what the other side raised."""
+    async def call(self, kind: Kind, seconds: float, parse: Callable[[Buffer], T], *payloads: Sequence[Buffer]) -> T:
+        """Send a request and return its answer, parsed. Raises Unavailable, and what the other side raised.
+
+        Each payload becomes one frame. The frames of a push are held back and released together.
+        """
+        assert payloads, "a request has at least one frame"
         request = self._last = (self._last + 1) % _REQUESTS
-        size, now = sum(map(len, pieces)), trio.current_time()
-        head = frames.head(kind, request, size)
-        call = _Call(trio.lowlevel.current_task(), seconds, now, now + seconds)
-        if kind == Kind.PUSH and (self._small or self._large or not self._has_room(size)):
-            (self._small if size <= limits.peer_batch_bytes else self._large)[request] = (head, *pieces)
-        elif not self._send(call, (head, *pieces), size if kind == Kind.PUSH else 0):
+        size, now, outgoing = 0, trio.current_time(), []
+        for pieces in payloads:
+            size += (length := sum(map(len, pieces)))
+            outgoing.append((frames.head(kind, request, length), *pieces))
+        call, is_push = _Call(trio.lowlevel.current_task(), seconds, now, now + seconds), kind in _PUSHES
+        if is_push and (self._small or self._large or not self._has_room(size, self._pushed_bytes)):
+            (self._small if size <= limits.peer_batch_bytes else self._large)[request] = outgoing, size
+        elif not self._send(call, outgoing, size if is_push else 0):
             raise Unavailable(f"node {self._node} does not keep up: too much waits to be sent")
         self._pending[request] = call
 
@@ -85,6 +93,13 @@ class Calls:
         if call.frame.kind == Kind.FAILED:
             raise self._read(messages.error_of, call.frame)
         return self._read(parse, call.frame)
+
+    def forward(self, segment: messages.Segment, data: Buffer) -> bool:
+        """Queue a segment that gets no answer. False: the link is too busy to begin its blob, or the queue is full."""
+        if segment.offset == 0 and not self._has_room(segment.length, 0):
+            return False
+        head = messages.segment_head(segment)
+        return self._connection.send(frames.head(Kind.SEGMENT, 0, len(head) + len(data)), head, data)
 
     def answer(self, frame: Frame) -> None:
         """Wake the tasks that wait for this frame. Raises ValueError if its acknowledgements are malformed."""
@@ -121,17 +136,18 @@ class Calls:
         for request in list(self._pending):
             self._fail(request, f"node {self._node}: {why}")
 
-    def _has_room(self, size: int) -> bool:
+    def _has_room(self, size: int, unanswered_bytes: int) -> bool:
         """True when the queue is no longer than what the link took in the last second. The frame of a cancelled push
         stays in the queue, and counts until it is sent."""
         queued = self._connection.queued_bytes
-        if max(self._pushed_bytes, queued) + size > limits.peer_pushed_bytes_max:
+        if max(unanswered_bytes, queued) + size > limits.peer_pushed_bytes_max:
             return False
         return queued <= limits.peer_batch_bytes or queued <= self._connection.channel.flow.recent_bytes
 
-    def _send(self, call: _Call, frame: Sequence[Buffer], pushed_bytes: int) -> bool:
-        if not self._connection.send(*frame):
-            return False
+    def _send(self, call: _Call, outgoing: _Frames, pushed_bytes: int) -> bool:
+        for frame in outgoing:
+            if not self._connection.send(*frame):
+                return False
         call.end, call.pushed_bytes = self._connection.written_bytes + self._connection.queued_bytes, pushed_bytes
         self._pushed_bytes += pushed_bytes
         return True
@@ -140,9 +156,8 @@ class Calls:
         """Queue pushes that were held back, while there is room. Small and large ones get equal shares of the link."""
         while self._small or self._large:
             held = self._small if self._small and (self._credit_bytes > 0 or not self._large) else self._large
-            request, frame = next(iter(held.items()))
-            size = sum(map(len, frame[1:]))
-            if not self._has_room(size) or not self._send(self._pending[request], frame, size):
+            request, (outgoing, size) = next(iter(held.items()))
+            if not self._has_room(size, self._pushed_bytes) or not self._send(self._pending[request], outgoing, size):
                 return
             del held[request]
             self._credit_bytes = size if held is self._large else self._credit_bytes - size

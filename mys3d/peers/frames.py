@@ -41,6 +41,8 @@ class Kind(enum.IntEnum):
     AUDIT = 41
     EXAMINE = 42
     ASK = 43
+    SEGMENT = 44
+    RECEIPT = 45
     SNAPSHOT = 48
     PIECE = 49
     PIECED = 50

@@ -5,7 +5,7 @@ queue is lost. Reconnects back off with jitter, up to a limit. One sweeper check
 is not silent while a ping is still on its way to it, behind other frames that are being delivered.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from random import Random
 from typing import Final, TypeVar
@@ -16,11 +16,12 @@ import trio
 from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.model.names import NodeId
-from mys3d.peers import frames
+from mys3d.peers import frames, messages
 from mys3d.peers.calls import Calls
 from mys3d.peers.connection import Connection
 from mys3d.peers.frames import Frame, Kind
 from mys3d.peers.handshake import TurnedAway
+from mys3d.peers.messages import Segment
 from mys3d.ports import Buffer
 
 T = TypeVar("T")
@@ -66,16 +67,23 @@ class Lane:
         """Dial now instead of at the end of the back-off, because the peer is up."""
         self._nudge.set()
 
-    def send(self, frame: bytes) -> bool:
-        """Queue a Raft frame. False: not connected, or the queue is full."""
+    def send(self, frame: bytes, kind: Kind = Kind.RAFT) -> bool:
+        """Queue a frame that gets no answer. False: not connected, or the queue is full."""
         session = self._session
-        return session is not None and session.connection.send(frames.head(Kind.RAFT, 0, len(frame)), frame)
+        return session is not None and session.connection.send(frames.head(kind, 0, len(frame)), frame)
+
+    def forward(self, segment: Segment, data: Buffer) -> bool:
+        """See `relay.Outlet`."""
+        return self._session is not None and self._session.calls.forward(segment, data)
 
     async def call(self, kind: Kind, seconds: float, parse: Callable[[Buffer], T], *pieces: Buffer) -> T:
         """Send a request and return the parsed answer. Raises Unavailable, and what the other side raised."""
-        if self._session is None:
-            raise Unavailable(f"node {self._node} is not reachable")
-        return await self._session.calls.call(kind, seconds, parse, *pieces)
+        return await self._calls().call(kind, seconds, parse, pieces)
+
+    async def push_segments(self, segments: Sequence[tuple[Segment, Sequence[Buffer]]]) -> None:
+        """Send all segments of a blob as one request. Raises as `call`."""
+        payloads = ((messages.segment_head(segment), *pieces) for segment, pieces in segments)
+        await self._calls().call(Kind.SEGMENT, limits.push_deadline_seconds, len, *payloads)
 
     async def run(self) -> None:
         """Connect, serve, reconnect; never returns."""
@@ -126,6 +134,11 @@ class Lane:
     def hang_up(self) -> None:
         if self._session is not None:
             self._session.connection.close()
+
+    def _calls(self) -> Calls:
+        if self._session is None:
+            raise Unavailable(f"node {self._node} is not reachable")
+        return self._session.calls
 
     async def _connect(self) -> Connection | None:
         """Dial once. None: it failed. The peer may be down, or may not know us yet."""

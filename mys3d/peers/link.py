@@ -72,6 +72,7 @@ class PeerLink:
     ) -> None:
         self.places: Final = places
         self.is_disowned = False  # at the last attempt the peer said that this node is not a member
+        self.has_chains = False  # according to the peer's last greeting
         self._node: Final = node
         self._listener: Final = listener
         self._scope: Final = trio.CancelScope()
@@ -84,17 +85,20 @@ class PeerLink:
         async def dial_control() -> Connection:
             place, self.is_disowned = places.first, False
             try:
-                return (await handshake.dial(me, node, place, messages.CONTROL, trust, bulk.buffers))[0]
+                connection, welcome = await handshake.dial(me, node, place, messages.CONTROL, trust, bulk.buffers)
             except handshake.TurnedAway as refusal:  # the node is at this address
                 self.is_disowned = refusal.reason == Reason.NO_SUCH_MEMBER
                 raise
             except BaseException:  # also at its deadline
                 places.give_up(place)
                 raise
+            self.has_chains = welcome.has_chains
+            return connection
 
         async def dial_bulk() -> Connection:
             place, secret = places.first, b"" if bulk.keeps_tls else bulk.new_secret()
             connection, welcome = await handshake.dial(me, node, place, messages.BULK, trust, bulk.buffers, secret)
+            self.has_chains = welcome.has_chains
             self._is_plain_wanted = welcome.has_plain and bulk.has_plain
             if self._is_plain_wanted:
                 self._was_plain_wanted.set()

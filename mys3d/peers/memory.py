@@ -9,6 +9,7 @@ that time does not count for deadlines.
 import math
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field
 from typing import Final, Generic, NamedTuple, TypeVar
 
@@ -22,9 +23,13 @@ from mys3d.model.copies import Copy
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch, LogIndex, NodeId
 from mys3d.model.scrub import ScrubAction, ScrubReport
+from mys3d.peers.messages import Segment
+from mys3d.peers.relay import Relay
 from mys3d.ports import Buffer, Bytes, NodeStatus, PeerService, SnapshotOffer, WireListener
+from mys3d.ports.chains import Receipt, Route
 
 T = TypeVar("T")
+_BACKLOG_SECONDS_MAX: Final = 1.0  # a link that is busy for longer begins to forward no blob
 
 
 @dataclass(slots=True)
@@ -40,10 +45,15 @@ class _Link:
     generation: int = 0  # frames of an earlier generation were lost with their connection
     arrives_at: float = 0.0  # when the last frame sent arrives
     frames: deque[bytes] = field(default_factory=deque)  # under way, in order
+    segments: deque[tuple[Segment, Buffer, "_Answer[None]"]] = field(default_factory=deque)  # the same
 
     def lose(self) -> None:
         self.generation += 1
         self.frames.clear()
+        while self.segments:
+            answer = self.segments.pop()[2]
+            answer.error = Unavailable("the connection broke")
+            answer.done.set()
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,12 +84,19 @@ class MemoryNetwork:
         self._nursery: Final = nursery
         self._nodes: Final[dict[NodeId, Attached]] = {}
         self._links: Final[dict[tuple[NodeId, NodeId], _Link]] = {}
+        self._relays: Final[dict[NodeId, Relay]] = {}
+        self.without_chains: Final[set[NodeId]] = set()  # the nodes that behave like release 0.2
 
     def attach(self, node: NodeId, service: PeerService, listener: WireListener) -> "MemoryPeers":
         """Bring a node up and notify the others. Returns its ports.Peers and ports.Wire."""
         assert node not in self._nodes, f"node {node} is already up"
         self._change(lambda: self._nodes.__setitem__(node, Attached(service, listener)))
         return MemoryPeers(self, node)
+
+    def relay(self, node: NodeId) -> Relay:
+        if node not in self._relays:
+            self._relays[node] = Relay(node, MemoryPeers(self, node), 0)
+        return self._relays[node]
 
     def detach(self, node: NodeId) -> None:
         """Take a node down like a crash: frames and calls under way from and to it are lost."""
@@ -122,7 +139,7 @@ class MemoryNetwork:
             return
         async with link.turn:
             await trio.sleep_until(link.free_at)
-            link.free_at = trio.current_time() + size / link.bytes_per_second
+            link.free_at = max(link.free_at, trio.current_time()) + size / link.bytes_per_second
             link.carried_bytes += size
             link.pushed = None if pushed is None else pushed.digest
             try:
@@ -131,6 +148,54 @@ class MemoryNetwork:
                 if pushed is not None:
                     self._nursery.start_soon(self._land, source, target, link.free_at, pushed)
                 raise
+
+    async def push_segments(self, source: NodeId, target: NodeId, segments: Sequence[tuple[Segment, Buffer]]) -> None:
+        """As `carry` and `call` for the segments of one blob."""
+        link = self._link(source, target)
+        async with link.turn:
+            await trio.sleep_until(link.free_at)
+            if not self.is_open(source, target):
+                raise Unavailable(f"node {target} is not reachable from {source}")
+            answers = [self._queue_segment(source, target, *segment) for segment in segments]
+        with trio.move_on_at(link.free_at + limits.push_deadline_seconds):
+            await answers[-1].done.wait()
+            await self._travel(target, source)
+            if answers[-1].error is not None:
+                raise answers[-1].error
+            return
+        raise Unavailable(f"node {target} did not answer in time")
+
+    def forward(self, source: NodeId, target: NodeId, segment: Segment, data: Buffer) -> bool:
+        is_busy = self._link(source, target).free_at > trio.current_time() + _BACKLOG_SECONDS_MAX
+        if not self.is_open(source, target) or target in self.without_chains or (is_busy and segment.offset == 0):
+            return False
+        self._queue_segment(source, target, segment, data)
+        return True
+
+    def confirm(self, source: NodeId, target: NodeId, receipt: Receipt) -> None:
+        async def deliver() -> None:
+            with suppress(Unavailable):  # receipts may be lost
+                await self._travel(source, target)
+                self.relay(target).on_receipt(source, receipt)
+
+        self._nursery.start_soon(deliver)
+
+    def _queue_segment(self, source: NodeId, target: NodeId, segment: Segment, data: Buffer) -> _Answer[None]:
+        link, answer = self._link(source, target), _Answer[None]()
+        link.free_at = max(link.free_at, trio.current_time()) + len(data) / link.bytes_per_second
+        link.carried_bytes += len(data)
+        link.segments.append((segment, data, answer))
+        self._nursery.start_soon(self._land_segment, link, link.generation, target, link.free_at + link.delay_seconds)
+        return answer
+
+    async def _land_segment(self, link: _Link, generation: int, target: NodeId, at: float) -> None:
+        await trio.sleep_until(at)
+        if link.generation == generation:
+            segment, data, answer = link.segments.popleft()
+            relay = self.relay(target)
+            blob = relay.receive(segment, data)
+            if blob is not None:
+                await self._serve(self._nodes[target], lambda other: relay.store(other.service, segment, blob), answer)
 
     def incoming(self, node: NodeId) -> frozenset[Digest]:
         now = trio.current_time()
@@ -239,7 +304,24 @@ class MemoryPeers:
         await self._call(node, limits.push_deadline_seconds, lambda service: service.on_push(digest, sent, touch))
 
     def incoming(self) -> frozenset[Digest]:
-        return self._network.incoming(self._node)
+        return self._network.incoming(self._node).union(self._network.relay(self._node).incoming())
+
+    def supports_chains(self, node: NodeId) -> bool:
+        return self.reachable(node) and node not in self._network.without_chains
+
+    def expect(self, digest: Digest, listener: Callable[[Receipt], None]) -> AbstractContextManager[int]:
+        return self._network.relay(self._node).expect(digest, listener)
+
+    async def push_chain(self, route: Route, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
+        parts = self._network.relay(self._node).split(route, digest, data, touch)
+        segments = [(segment, b"".join(pieces)) for segment, pieces in parts]
+        await self._network.push_segments(self._node, route.nodes[0], segments)
+
+    def forward(self, node: NodeId, segment: Segment, data: Buffer) -> bool:
+        return self._network.forward(self._node, node, segment, data)
+
+    def confirm(self, node: NodeId, receipt: Receipt) -> None:
+        self._network.confirm(self._node, node, receipt)
 
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> Bytes | None:
         deadline = limits.fetch_deadline_seconds

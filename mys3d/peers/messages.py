@@ -29,6 +29,7 @@ PLAIN: Final = "plain"  # bulk without encryption, between nodes that are both c
 
 PUSH_HEAD: Final = struct.Struct(f">{DIGEST_BYTES}sQ")  # digest, touch; the blob follows
 FETCH: Final = struct.Struct(f">{DIGEST_BYTES}sII")  # digest, start, stop
+SEGMENT_HEAD: Final = struct.Struct(">H")  # bytes of the Segment that follows; then come those of the blob
 _REQUEST: Final = struct.Struct(">I")
 
 
@@ -53,6 +54,7 @@ class Welcome(msgspec.Struct, frozen=True, omit_defaults=True):
     incarnation: bytes
     has_plain: bool = False  # it accepts a plain lane; earlier releases have none
     secret: bytes = b""  # see Hello; earlier releases send none on a bulk lane, which then stays in TLS
+    has_chains: bool = False  # it accepts SEGMENT and RECEIPT; 0.1 and 0.2 do not
 
 
 class Refused(msgspec.Struct, frozen=True):
@@ -97,6 +99,19 @@ class Have(msgspec.Struct, frozen=True, array_like=True):
     touch: GcEpoch
 
 
+class Segment(msgspec.Struct, frozen=True, array_like=True):
+    """Describes the next bytes of a blob that travels along a chain of nodes."""
+
+    origin: NodeId  # gets the receipts
+    transfer: int
+    head: NodeId  # the node to which the origin sent it
+    followers: tuple[NodeId, ...]  # that come after the receiver
+    digest: Digest
+    touch: GcEpoch
+    length: int  # of the whole blob
+    offset: int
+
+
 class Piece(msgspec.Struct, frozen=True, array_like=True):
     """Bytes [start, stop) of a file of a snapshot."""
 
@@ -135,6 +150,30 @@ def parse_push(payload: Buffer) -> tuple[Digest, GcEpoch, memoryview]:
         raise ValueError(f"a push of {len(payload)} bytes holds no blob")
     digest, touch = PUSH_HEAD.unpack_from(payload)
     return Digest(digest), GcEpoch(touch), memoryview(payload)[PUSH_HEAD.size :]
+
+
+def segment_head(segment: Segment) -> bytes:
+    encoded = encode(segment)
+    return SEGMENT_HEAD.pack(len(encoded)) + encoded
+
+
+def segment_head_bytes(payload: Buffer) -> int:
+    """How much of a SEGMENT payload comes before the blob's bytes. Raises ValueError."""
+    if len(payload) < SEGMENT_HEAD.size:
+        raise ValueError(f"a segment of {len(payload)} bytes has no head")
+    size: int = SEGMENT_HEAD.unpack_from(payload)[0]
+    return SEGMENT_HEAD.size + size
+
+
+def parse_segment(payload: Buffer) -> tuple[Segment, memoryview]:
+    """Raises ValueError."""
+    whole, size = memoryview(payload), segment_head_bytes(payload)
+    segment, data = decode(whole[SEGMENT_HEAD.size : size], Segment), whole[size:]
+    if not 0 <= segment.offset < segment.offset + len(data) <= segment.length <= limits.blob_bytes_max:
+        raise ValueError(f"{len(data)} bytes at {segment.offset} are not part of a blob of {segment.length} bytes")
+    if len(segment.digest) != DIGEST_BYTES or len(segment.followers) >= limits.replicas_max:
+        raise ValueError("a segment has a malformed digest, or more followers than a blob has homes")
+    return segment, data
 
 
 def parse_fetch(payload: Buffer) -> tuple[Digest, int, int]:

@@ -5,7 +5,8 @@ own. It connects to members, and to seeds that were not removed. A removed node 
 for them, but its own requests are refused.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from functools import partial
 from random import Random
 from typing import Final
@@ -28,10 +29,12 @@ from mys3d.peers.bulk import Bulk
 from mys3d.peers.frames import Kind
 from mys3d.peers.identity import Identity
 from mys3d.peers.link import PeerLink, Whereabouts
-from mys3d.peers.messages import Have, Piece, Refused
-from mys3d.peers.server import Server
+from mys3d.peers.messages import Have, Piece, Refused, Segment
+from mys3d.peers.relay import Relay
+from mys3d.peers.server import Handlers, Server
 from mys3d.peers.trust import Trust
 from mys3d.ports import Buffer, Bytes, Clock, Entropy, NodeStatus, PeerService, SnapshotOffer, WireListener
+from mys3d.ports.chains import Receipt, Route
 
 log = structlog.get_logger("mys3d.peers")
 
@@ -55,7 +58,9 @@ class PeerNetwork:
         self._dice: Final = Random(entropy.token(16))
         self._trust: Final = Trust(me)
         self._bulk: Final = bulk
-        self._server: Final = Server(me, self._trust, service, listener, clock, self._refusal, self._on_seen, bulk)
+        self._relay: Final = Relay(me.node, self, self._dice.getrandbits(62))
+        handlers = Handlers(service, listener, self._relay)
+        self._server: Final = Server(me, self._trust, handlers, clock, self._refusal, self._on_seen, bulk)
         self._seeds: Final = {node: address for node, address in me.seeds.items() if node != me.node}
         self._addresses: dict[NodeId, str] = dict(self._seeds)
         self._removed: frozenset[NodeId] = frozenset()
@@ -161,7 +166,17 @@ class PeerNetwork:
         await lane.call(Kind.PUSH, limits.push_deadline_seconds, len, messages.push_head(digest, touch), *data)
 
     def incoming(self) -> frozenset[Digest]:
-        return self._server.incoming()
+        return self._server.incoming().union(self._relay.incoming())
+
+    def supports_chains(self, node: NodeId) -> bool:
+        return self.reachable(node) and self._links[node].has_chains
+
+    def expect(self, digest: Digest, listener: Callable[[Receipt], None]) -> AbstractContextManager[int]:
+        return self._relay.expect(digest, listener)
+
+    async def push_chain(self, route: Route, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
+        lane = self._link(route.nodes[0]).lane_for(sum(map(len, data)))
+        await lane.push_segments(self._relay.split(route, digest, data, touch))
 
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> Bytes | None:
         request = messages.FETCH.pack(digest, start, stop)
@@ -201,6 +216,16 @@ class PeerNetwork:
 
     async def ask(self, node: NodeId, question: bytes) -> bytes:
         return await self._link(node).control.call(Kind.ASK, limits.ask_seconds, bytes, question)
+
+    # --- relay.Outlet
+
+    def forward(self, node: NodeId, segment: Segment, data: Buffer) -> bool:
+        return self.supports_chains(node) and self._links[node].lane_for(segment.length).forward(segment, data)
+
+    def confirm(self, node: NodeId, receipt: Receipt) -> None:
+        link = self._links.get(node)
+        if link is not None and link.has_chains:
+            link.control.send(messages.encode(receipt), Kind.RECEIPT)
 
     # --- inside
 
@@ -255,3 +280,4 @@ class PeerNetwork:
             for link in self._links.values():
                 link.sweep(now, is_ping_due)
             self._server.sweep(now)
+            self._relay.sweep(now)

@@ -9,7 +9,8 @@ not read. Pushes that become durable together are acknowledged in one frame.
 """
 
 from collections.abc import Awaitable, Callable, Iterator
-from typing import Final
+from functools import partial
+from typing import Final, NamedTuple
 
 import structlog
 import trio
@@ -28,28 +29,37 @@ from mys3d.peers.connection import Connection
 from mys3d.peers.frames import Frame, Kind
 from mys3d.peers.identity import Identity
 from mys3d.peers.messages import Have, Hello, Piece, Refused, Welcome
+from mys3d.peers.relay import Relay
 from mys3d.peers.trust import Trust
 from mys3d.places import Places, Visitor, origin_of
 from mys3d.ports import Buffer, Clock, PeerService, WireListener
+from mys3d.ports.chains import Receipt
 
 _Answer = tuple[Kind, bytes, Buffer]  # the payload in two pieces
 log = structlog.get_logger("mys3d.peers")
 
 
+class Handlers(NamedTuple):
+    """The parts of this node that receive from its peers."""
+
+    service: PeerService
+    listener: WireListener
+    relay: Relay
+
+
 class Serving:
     """One authenticated connection of `peer`, served by node `me`."""
 
-    def __init__(
-        self, me: NodeId, peer: NodeId, connection: Connection, service: PeerService, listener: WireListener
-    ) -> None:
+    def __init__(self, me: NodeId, peer: NodeId, connection: Connection, handlers: Handlers) -> None:
         self._me: Final = me
         self._peer: Final = peer
         self._connection: Final = connection
-        self._service: Final = service
-        self._listener: Final = listener
+        self._service: Final = handlers.service
+        self._listener: Final = handlers.listener
+        self._relay: Final = handlers.relay
         self._is_plain = False
         self._durable: list[int] = []  # pushes to acknowledge with the next frame
-        self._storing: Final[dict[int, Digest]] = {}  # pushes that have arrived, by their request
+        self._storing: Final[list[Digest]] = []  # pushes that have arrived
         self._received_at = trio.current_time()
         self._served_bytes = 0
         self._served_count = 0
@@ -72,7 +82,7 @@ class Serving:
 
     def incoming(self) -> Iterator[Digest]:
         """The blobs that are being stored, and the one that is arriving, unless its sender has fallen silent."""
-        yield from self._storing.values()
+        yield from self._storing
         frame = self._connection.begun
         is_moving = trio.current_time() - self._received_at < limits.peer_silence_seconds
         if is_moving and frame is not None and frame.kind == Kind.PUSH and len(frame.payload) >= DIGEST_BYTES:
@@ -88,19 +98,27 @@ class Serving:
 
     async def _handle(self, frame: Frame, nursery: trio.Nursery) -> None:
         kind, request, _ = frame
-        if self._is_plain and kind not in (Kind.PUSH, Kind.FETCH):
+        if self._is_plain and kind not in (Kind.PUSH, Kind.SEGMENT, Kind.FETCH):
             raise ValueError(f"a frame of kind {kind} does not belong on a plain lane")
         if kind == Kind.PING:
             self._reply(request, (Kind.PONG, b"", b""))
-            return
-        cost = _cost(frame)
-        await self._make_room(cost)
-        self._served_bytes += cost
-        self._served_count += 1
-        if kind == Kind.PUSH:
-            nursery.start_soon(self._push, frame)
-            return
-        nursery.start_soon(self._call, frame, self._handler(kind))
+        elif kind == Kind.RECEIPT:
+            self._relay.on_receipt(self._peer, messages.decode(frame.payload, Receipt))
+        elif kind == Kind.SEGMENT:
+            segment, data = messages.parse_segment(frame.payload)
+            pieces = self._relay.receive(segment, data)
+            if pieces is not None:
+                await self._make_room(segment.length)
+                store, is_head = partial(self._relay.store, self._service, segment, pieces), segment.head == self._me
+                nursery.start_soon(self._store, request if is_head else None, segment.digest, store, segment.length)
+        elif kind == Kind.PUSH:
+            digest, touch, blob = messages.parse_push(frame.payload)
+            await self._make_room(len(blob))
+            store = partial(self._service.on_push, digest, [blob], touch)
+            nursery.start_soon(self._store, request, digest, store, len(blob))
+        else:
+            await self._make_room(_cost(frame))
+            nursery.start_soon(self._call, frame, self._handler(kind))
 
     def _handler(self, kind: int) -> Callable[[Frame], Awaitable[_Answer]]:
         match kind:
@@ -126,27 +144,33 @@ class Serving:
                 raise ValueError(f"a member sent a frame of unknown kind {kind}")
 
     async def _make_room(self, cost: int) -> None:
-        """Wait until there is room to serve a call of this cost, so that its answer will fit into the queue."""
+        """Wait until there is room for a call of this cost and for its answer, and take it until `_done`."""
         while True:
             await self._connection.drained(limits.peer_unsent_bytes_max)
             is_light = self._served_bytes + cost <= limits.peer_served_bytes_max
             if is_light and self._served_count < limits.peer_served_count_max:
+                self._served_bytes += cost
+                self._served_count += 1
                 return
             await self._room.park()
 
-    async def _push(self, frame: Frame) -> None:
-        digest, touch, blob = messages.parse_push(frame.payload)
-        self._storing[frame.request] = digest
+    async def _store(
+        self, request: int | None, digest: Digest, store: Callable[[], Awaitable[None]], cost: int
+    ) -> None:
+        """`request` is None for a forwarded blob, whose origin gets a receipt instead of an answer."""
+        self._storing.append(digest)
         try:
-            await self._service.on_push(digest, [blob], touch)
+            await store()
         except (Unavailable, Rejected, Damaged) as error:
-            self._reply(frame.request, self._failed(error))
+            if request is not None:
+                self._reply(request, self._failed(error))
         else:
-            self._durable.append(frame.request)
-            if len(self._durable) == 1:
-                trio.lowlevel.current_trio_token().run_sync_soon(self._acknowledge)
-        self._storing.pop(frame.request, None)
-        self._done(frame)
+            if request is not None:
+                self._durable.append(request)
+                if len(self._durable) == 1:
+                    trio.lowlevel.current_trio_token().run_sync_soon(self._acknowledge)
+        self._storing.remove(digest)
+        self._done(cost)
 
     def _acknowledge(self) -> None:
         """Runs once after the current turn of the loop, in which a whole batch of pushes becomes durable."""
@@ -160,7 +184,7 @@ class Serving:
         except (Unavailable, Rejected, Damaged) as error:
             answer = self._failed(error)
         self._reply(frame.request, answer)
-        self._done(frame)
+        self._done(_cost(frame))
 
     async def _fetch(self, frame: Frame) -> _Answer:
         digest, start, stop = messages.parse_fetch(frame.payload)
@@ -208,8 +232,8 @@ class Serving:
         if not self._connection.send(frames.head(kind, request, len(first) + len(second)), *pieces):
             self._connection.close()
 
-    def _done(self, frame: Frame) -> None:
-        self._served_bytes -= _cost(frame)
+    def _done(self, cost: int) -> None:
+        self._served_bytes -= cost
         self._served_count -= 1
         self._room.unpark_all()
 
@@ -233,8 +257,7 @@ class Server:
         self,
         me: Identity,
         trust: Trust,
-        service: PeerService,
-        listener: WireListener,
+        handlers: Handlers,
         clock: Clock,
         refusal: Callable[[NodeId], Refused | None],
         on_seen: Callable[[NodeId, str], None],
@@ -242,8 +265,7 @@ class Server:
     ) -> None:
         self._me: Final = me
         self._trust: Final = trust
-        self._service: Final = service
-        self._listener: Final = listener
+        self._handlers: Final = handlers
         self._clock: Final = clock
         self._refusal: Final = refusal
         self._on_seen: Final = on_seen
@@ -309,7 +331,7 @@ class Server:
             request = await join.receive(tls, self._trust, self._clock)
         visitor.is_busy, visitor.yields_from = True, trio.current_time() + limits.standstill_seconds
         with trio.fail_after(limits.join_deadline_seconds):
-            await join.answer(tls, request, self._me, self._trust, self._service, self._clock)
+            await join.answer(tls, request, self._me, self._trust, self._handlers.service, self._clock)
 
     async def _member(self, connection: Connection, hello: Hello) -> None:
         node = hello.node
@@ -319,7 +341,7 @@ class Server:
             raise ValueError(f"members already have {len(self._members)} connections to this node")
         if former is not None:
             former.close()  # the peer has reconnected: frames left in the old connection are obsolete
-        serving = self._members[known] = Serving(self._me.node, node, connection, self._service, self._listener)
+        serving = self._members[known] = Serving(self._me.node, node, connection, self._handlers)
         self._on_seen(node, hello.address)
         try:
             await serving.run(is_plain=hello.lane == messages.PLAIN)
@@ -345,7 +367,7 @@ class Server:
         has_records = hello.lane == messages.BULK and bool(hello.secret) and not self._bulk.keeps_tls
         secret = self._bulk.new_secret() if is_plain or has_records else b""
         me = self._me
-        welcome = Welcome(messages.FORMAT, me.cluster_id, me.node, me.incarnation, self._bulk.has_plain, secret)
+        welcome = Welcome(messages.FORMAT, me.cluster_id, me.node, me.incarnation, self._bulk.has_plain, secret, True)
         await tls.send(frames.encode(Kind.WELCOME, 0, messages.encode(welcome)))
         if is_plain:
             connection = await handshake.accepted(tls, secret, hello.secret)

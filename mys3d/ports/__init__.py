@@ -13,6 +13,7 @@ from typing import Final, NamedTuple, Protocol, TypeVar
 
 import msgspec
 
+from mys3d.chains import ChainHistory
 from mys3d.errors import Unavailable
 from mys3d.meters import Garbage, Pace, Work
 from mys3d.model.audit import Answer, Question
@@ -28,6 +29,7 @@ from mys3d.policy.decide import ANONYMOUS, Verdict
 from mys3d.policy.facts import Principal
 from mys3d.policy.work import Budget
 from mys3d.ports.backups import Backups, NoBackups
+from mys3d.ports.chains import ChainPeers
 from mys3d.ports.disks import Disks as Disks
 from mys3d.ports.disks import Misplaced as Misplaced
 from mys3d.ports.disks import NewDisk as NewDisk
@@ -251,7 +253,7 @@ class ObjectPeers(Protocol):
         ...
 
 
-class Peers(ObjectPeers, Protocol):
+class Peers(ObjectPeers, ChainPeers, Protocol):
     async def push(self, node: NodeId, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
         """Return once the blob is durable on `node`. If this is cancelled, a blob that has begun to leave still
         arrives, and one that waits for the link is not sent."""
@@ -543,6 +545,7 @@ class Ports:
     repairs: Repairs = field(default_factory=NoRepairs)
     carrier: Carrier = field(default_factory=NoCarrier)
     pace: Pace = field(default_factory=Pace)
+    chains: ChainHistory = field(default_factory=ChainHistory)
     garbage: Garbage = field(default_factory=Garbage)
     disks: Disks = field(default_factory=NoDisks)
     copies: DiskCopies = field(default_factory=DiskCopies)

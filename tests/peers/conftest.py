@@ -20,6 +20,8 @@ from mys3d.model.scrub import ScrubReport, ScrubState
 from mys3d.peers import identity, pki
 from mys3d.peers.bulk import Bulk
 from mys3d.peers.network import PeerNetwork
+from mys3d.peers.relay import Relay
+from mys3d.peers.server import Handlers
 from mys3d.ports import DiskUsage, JoinAdmission, NodeStatus, RaftStatus, SnapshotFile, SnapshotOffer
 from tests.free_ports import free_port_run
 from tests.world import FakeClock, FakeEntropy
@@ -220,7 +222,13 @@ class Cluster:
         return one, other
 
 
+def handlers(service, listener):
+    """For a connection that carries no segments."""
+    return Handlers(service, listener, Relay(service.node, None, 0))
+
+
 class Builders:
+    handlers = staticmethod(handlers)
     Cluster, Buffers, Bulk = Cluster, Buffers, Bulk
     NOW = NOW
     Service, Listener, until = Service, Listener, staticmethod(until)

@@ -82,7 +82,7 @@ class SlowLink:
         self.connection = Connection(self.near, limits.bulk_frame_bytes_max)
         self.lane = Lane(room.B, "bulk", self._dial, self.changes.append, Random(1))
         far = Connection(self.far, limits.bulk_frame_bytes_max)
-        self.serving = Serving(room.B, room.A, far, self.service, self.listener)
+        self.serving = Serving(room.B, room.A, far, room.handlers(self.service, self.listener))
 
     async def start(self, nursery, has_pings=False):
         nursery.start_soon(self.near.carry, self.far)

@@ -37,7 +37,7 @@ async def world(room):
 
 async def ask(calls, outcomes, name, seconds=1.0):
     try:
-        outcomes[name] = await calls.call(Kind.PUSH, seconds, bytes, b"request")
+        outcomes[name] = await calls.call(Kind.PUSH, seconds, bytes, [b"request"])
     except Unavailable as error:
         outcomes[name] = error
 
@@ -96,7 +96,7 @@ async def test_a_failed_call_keeps_no_reference_to_its_pieces(world, nursery):
 
     async def push():
         with pytest.raises(Unavailable):
-            await calls.call(Kind.PUSH, 1.0, bytes, memoryview(sent))
+            await calls.call(Kind.PUSH, 1.0, bytes, [memoryview(sent)])
 
     gc.disable()
     try:
@@ -111,7 +111,7 @@ async def test_a_failed_call_keeps_no_reference_to_its_pieces(world, nursery):
 
 async def test_a_full_queue_is_unavailable(room):
     with pytest.raises(Unavailable, match="does not keep up"):
-        await Calls(room.B, Sent(is_full=True)).call(Kind.PUSH, 1.0, bytes)
+        await Calls(room.B, Sent(is_full=True)).call(Kind.PUSH, 1.0, bytes, [])
 
 
 @pytest.mark.parametrize("frame", [Frame(Kind.REPLY, 1, b"\xc1"), Frame(Kind.FAILED, 1, b"\xc1")])
@@ -121,7 +121,7 @@ async def test_an_answer_that_cannot_be_read_is_unavailable(world, nursery, fram
 
         async def ask():
             with pytest.raises(Unavailable, match="cannot read"):
-                await calls.call(Kind.STATUS, 1.0, messages.parse_status)
+                await calls.call(Kind.STATUS, 1.0, messages.parse_status, [])
 
         inner.start_soon(ask)
         await trio.testing.wait_all_tasks_blocked()

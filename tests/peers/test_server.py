@@ -44,7 +44,7 @@ class Tap:
 @pytest.fixture
 def world(room, nursery):
     tap, service, listener = Tap(), room.Service(room.B), room.Listener()
-    serving = Serving(room.B, room.A, Connection(tap, limits.bulk_frame_bytes_max), service, listener)
+    serving = Serving(room.B, room.A, Connection(tap, limits.bulk_frame_bytes_max), room.handlers(service, listener))
     nursery.start_soon(serving.run)
     return tap, service, listener
 
@@ -148,7 +148,7 @@ async def test_a_peer_that_does_not_read_its_answers_is_not_read(world, room, nu
 )
 async def test_an_unexpected_frame_ends_the_connection(room, wire):
     tap = Tap()
-    serving = Serving(room.B, room.A, Connection(tap, 1000), room.Service(room.B), room.Listener())
+    serving = Serving(room.B, room.A, Connection(tap, 1000), room.handlers(room.Service(room.B), room.Listener()))
     tap.feed.send_nowait(wire)
     with trio.fail_after(5), pytest.raises(ExceptionGroup) as raised:
         await serving.run()

@@ -52,6 +52,11 @@ from tests.simulation.threads import HERE
 LIMITS = {  # small bodies go through every path of large ones
     "partitions_count": partitions.COUNT,
     "blob_bytes_max": 16 * limits.KIB,
+    "chain_bytes_min": 1 * limits.KIB,
+    "chain_segment_bytes_min": 4 * limits.KIB,
+    "chain_segment_bytes_max": 8 * limits.KIB,
+    "chain_bytes_per_second": 16 * limits.KIB,
+    "chain_arriving_bytes_max": 64 * limits.KIB,
     "inline_blobs_max": 3,
     "extent_blobs_max": 4,
     "volume_bytes_min": 128 * limits.KIB,

@@ -14,7 +14,9 @@ import math
 import zlib
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field
+from functools import partial
 from hashlib import blake2b
 from random import Random
 from typing import TypeVar
@@ -29,7 +31,10 @@ from mys3d.model.copies import Copy
 from mys3d.model.digest import Digest, digest_of
 from mys3d.model.names import GcEpoch, LogIndex, NodeId
 from mys3d.model.scrub import ScrubAction, ScrubReport
+from mys3d.peers.messages import Segment
+from mys3d.peers.relay import Relay
 from mys3d.ports import Buffer, NodeStatus, PeerService, SnapshotOffer, WireListener
+from mys3d.ports.chains import Receipt, Route
 from tests.simulation.threads import HERE, Host
 
 T = TypeVar("T")
@@ -38,6 +43,7 @@ DELAY_SECONDS = 0.001  # mean of one way
 REDIAL_SECONDS = 0.05  # mean time until a broken connection is made again
 BREAK_CHANCE = 0.0005  # that a connection breaks under one frame or call
 BLOB_SCALE = 256  # a simulated blob of 16 KiB stands for one of 4 MiB, and takes as long on a line
+BACKLOG_SECONDS_MAX = 1.0  # a connection with more segments than its line carries in this time begins no further blob
 CALLS = (Unavailable, Damaged, Rejected)
 
 
@@ -64,6 +70,7 @@ class Endpoint:
     listener: WireListener
     nursery: trio.Nursery
     host: Host | None
+    relay: Relay | None = None
 
 
 @dataclass(slots=True)
@@ -101,6 +108,7 @@ class Connection:
     free_at: float = 0.0  # when the last frame sent will have arrived
     frames: deque[bytes] = field(default_factory=deque)  # under way, in order
     calls: dict[trio.CancelScope, None] = field(default_factory=dict)  # in the order in which they began
+    segments: deque[tuple[Segment, Buffer]] = field(default_factory=deque)  # being forwarded, in order
 
 
 @dataclass(slots=True)
@@ -197,6 +205,40 @@ class Network:
         connection.frames.append(frame)
         self._nursery.start_soon(self._deliver, source, target, connection.generation, connection.free_at)
         return True
+
+    def forward(self, source: NodeId, target: NodeId, segment: Segment, data: Buffer) -> bool:
+        connection = self._connection(source, target)
+        backlog = sum(len(queued) for _, queued in connection.segments) * BLOB_SCALE
+        is_busy = backlog / self._bytes_per_second(source, target) > BACKLOG_SECONDS_MAX
+        if not connection.is_up or (is_busy and segment.offset == 0):
+            return False
+        connection.segments.append((segment, data))
+        if len(connection.segments) == 1:
+            self._nursery.start_soon(self._carry_segments, source, target, connection.segments)
+        return True
+
+    async def _carry_segments(self, source: NodeId, target: NodeId, segments: deque[tuple[Segment, Buffer]]) -> None:
+        """Segments that are lost with their connection are lost silently, as in the product."""
+
+        async def receive(other: Endpoint) -> None:
+            blob = other.relay.receive(*segments[0])
+            if blob is not None:
+                other.nursery.start_soon(other.relay.store, other.service, segments[0][0], blob)
+
+        while segments and segments is self._connection(source, target).segments:
+            with suppress(Unavailable):
+                await self.call(source, target, math.inf, True, receive, len(segments[0][1]))
+            segments.popleft()
+
+    def confirm(self, source: NodeId, target: NodeId, receipt: Receipt) -> None:
+        async def receive(other: Endpoint) -> None:
+            other.relay.on_receipt(source, receipt)
+
+        async def send() -> None:
+            with suppress(Unavailable):
+                await self.call(source, target, math.inf, False, receive)
+
+        self._nursery.start_soon(send)
 
     async def call(
         self,
@@ -317,6 +359,7 @@ class Network:
         connection.is_up = False
         connection.generation += 1
         connection.frames.clear()
+        connection.segments = deque()
         for scope in list(connection.calls):
             scope.cancel()
         if source in self._up:
@@ -341,12 +384,19 @@ class Network:
         return way
 
 
+async def _receive_segment(segment: Segment, data: Buffer, head: Endpoint) -> None:
+    blob = head.relay.receive(segment, data)
+    if blob is not None:
+        await head.relay.store(head.service, segment, blob)
+
+
 class Link:
     """The network as one node sees it: ports.Peers and ports.Wire."""
 
     def __init__(self, network: Network, node: NodeId) -> None:
         self._network = network
         self._node = node
+        self.relay = Relay(node, self, int(trio.current_time() * 1e9))
 
     def reachable(self, node: NodeId) -> bool:
         return self._network.is_linked(self._node, node)
@@ -371,7 +421,26 @@ class Link:
         )
 
     def incoming(self) -> frozenset[Digest]:
-        return frozenset()
+        return frozenset(self.relay.incoming())
+
+    def supports_chains(self, node: NodeId) -> bool:
+        return self.reachable(node)
+
+    def expect(self, digest: Digest, listener: Callable[[Receipt], None]) -> AbstractContextManager[int]:
+        return self.relay.expect(digest, listener)
+
+    async def push_chain(self, route: Route, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
+        """Unlike in the product, a push that is cancelled may end after any segment."""
+        for segment, pieces in self.relay.split(route, digest, data, touch):
+            sent = b"".join(pieces)
+            request = partial(_receive_segment, segment, sent)
+            await self._call(route.nodes[0], limits.push_deadline_seconds, True, request, len(sent))
+
+    def forward(self, node: NodeId, segment: Segment, data: Buffer) -> bool:
+        return self._network.forward(self._node, node, segment, data)
+
+    def confirm(self, node: NodeId, receipt: Receipt) -> None:
+        self._network.confirm(self._node, node, receipt)
 
     async def fetch(self, node: NodeId, digest: Digest, start: int, stop: int) -> bytes | None:
         seconds = limits.fetch_deadline_seconds

@@ -75,7 +75,7 @@ class SimulatedPeers(Link):
     async def run(self, *, task_status: trio.TaskStatus[int] = trio.TASK_STATUS_IGNORED) -> None:
         host = self._host
         async with trio.open_nursery() as nursery:
-            host.network.start(host.id, Endpoint(*self._inside, nursery, host))
+            host.network.start(host.id, Endpoint(*self._inside, nursery, host, self.relay))
             task_status.started(0)
             try:
                 await host.crashed.wait()

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.system.conftest import eventually
 
 from mys3d.bench.measure import family_of
 from mys3d.cli.bench.targets import OWN_CHECKOUT
+from tests.system.conftest import eventually
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 
