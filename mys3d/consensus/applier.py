@@ -6,7 +6,7 @@ before. A write that raises Unavailable (stalled, disk full) is retried, and no 
 that is damaged, or whose rows do not decode, ends the applier: a fault of the driver is not an outcome."""
 
 import heapq
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Final, Protocol
@@ -20,13 +20,14 @@ from mys3d.consensus.membership import Voters
 from mys3d.consensus.messages import Entry
 from mys3d.consensus.raft import Raft
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
+from mys3d.consensus.subscribers import Subscribers
 from mys3d.errors import Unavailable
 from mys3d.model.names import LogIndex, NodeId, OperationId, Term
 from mys3d.ports import AppliedEntry, Clock
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command, CompareRows, Proposal
 from mys3d.registry.outcomes import Effects, Outcome
-from mys3d.registry.transaction import Reader, Rows, Transaction
+from mys3d.registry.transaction import Overlay, Reader, Rows, Transaction
 
 stall_seconds: Final = 0.005  # between two attempts to write to a stalled store, doubled up to ...
 stall_seconds_max: Final = 0.1
@@ -34,6 +35,7 @@ stall_seconds_max: Final = 0.1
 log = structlog.get_logger("mys3d.consensus")
 
 Writes = Sequence[tuple[bytes, bytes | None]]
+Payload = Proposal | bytes  # of an entry, decoded if that was possible
 Settled = Callable[[bytes, Outcome], None]  # (proposal bytes, outcome)
 
 
@@ -50,18 +52,12 @@ class Store(Protocol):
     def write(self, writes: Writes) -> None: ...
 
 
-class OverlayLike(Transaction, Protocol):
-    def learn(self, rows: Mapping[bytes, bytes | None]) -> None: ...
-
-    def writes(self) -> Writes: ...
-
-
 @dataclass(frozen=True, slots=True)
 class Machine:
     """The functions of the registry that the consensus calls. `machine.py` has those of the product."""
 
-    overlay: Callable[[Reader], OverlayLike]
-    apply_command: Callable[[Transaction, LogIndex, Term, bytes, Effects], tuple[Command | None, Outcome]]
+    overlay: Callable[[Reader], Overlay]
+    apply_command: Callable[[Overlay, LogIndex, Term, Payload, Effects], tuple[Command | None, Outcome]]
     apply_noop: Callable[[Transaction, LogIndex, Term], None]
     apply_membership: Callable[[Transaction, LogIndex, Term, NodeId, bool, bytes], None]
     applied: Callable[[Reader], tuple[LogIndex, Term]]
@@ -70,7 +66,7 @@ class Machine:
     encode: Callable[[Proposal], bytes]
     outcome: Callable[[Reader, OperationId], Outcome | None]
     obstacle: Callable[[Reader, Command], str]  # why a command must not be proposed to these members; empty: it may
-    rows_of: Callable[[LogIndex, bytes], Sequence[bytes]]  # which rows a payload will look up: a hint
+    prepare: Callable[[bytes], tuple[Payload, Sequence[bytes]]]  # also which rows it will look up: a hint
 
 
 def voters_in(machine: Machine, reader: Reader) -> Voters:
@@ -87,7 +83,7 @@ class Applier:
     machine: Machine
     clock: Clock
     settled: Settled
-    listeners: list[Callable[[Sequence[AppliedEntry]], None]] = field(default_factory=list)
+    subscribers: Subscribers = field(default_factory=Subscribers)
     distrust: Callable[[str, Reader], bool] = lambda why, rows: False  # True: another copy of the rows is read now
     slice_seconds: float = limits.apply_slice_seconds
     longest_slice: float = 0.0
@@ -153,8 +149,8 @@ class Applier:
         applied: list[AppliedEntry] = []
         outcomes: list[tuple[bytes, Outcome]] = []
         last = self.raft.last_applied
-        for entry in self._ready(started, rows, overlay):
-            self._apply(overlay, entry, applied, outcomes)
+        for entry, payload in self._ready(started, rows, overlay):
+            self._apply(overlay, entry, payload, applied, outcomes)
             last = entry[1]
             if applied and applied[-1].index == last and isinstance(applied[-1].command, CompareRows):
                 break  # its listener must see the rows as they are after this entry
@@ -167,33 +163,36 @@ class Applier:
         self.longest_slice = max(self.longest_slice, self.clock.monotonic() - started)
         return count
 
-    def _ready(self, started: float, rows: Rows, overlay: OverlayLike) -> Iterator[Entry]:
-        """The entries of one slice, a few at a time. One call reads the rows that these few will look up."""
+    def _ready(self, started: float, rows: Rows, overlay: Overlay) -> Iterator[tuple[Entry, Payload]]:
+        """The entries of one slice with their payloads, a few at a time. One call reads the rows that they need."""
         start, stop = self.raft.last_applied + 1, self.raft.ready_index() + 1
         while start < stop:
-            entries = self.raft.log.between(start, min(start + limits.entries_ahead, stop))
-            keys = self._rows_of(entries)
+            ready: list[tuple[Entry, Payload]] = []
+            keys: list[bytes] = []
+            for entry in self.raft.log.between(start, min(start + limits.entries_ahead, stop)):
+                command = entry[0]
+                payload, wanted = self.machine.prepare(command[1:]) if command[0] == membership.REGULAR else (b"", ())
+                ready.append((entry, payload))
+                keys += wanted
             if keys:
                 overlay.learn(dict(zip(keys, rows.get_many(keys), strict=True)))
-            yield from entries
+            yield from ready
             start += limits.entries_ahead
             if self.clock.monotonic() - started >= self.slice_seconds:
                 return
 
-    def _rows_of(self, entries: Sequence[Entry]) -> list[bytes]:
-        keys: list[bytes] = []
-        for command, index, _ in entries:
-            if command[0] == membership.REGULAR:
-                keys += self.machine.rows_of(LogIndex(index), command[1:])
-        return keys
-
     def _apply(
-        self, overlay: OverlayLike, entry: Entry, applied: list[AppliedEntry], outcomes: list[tuple[bytes, Outcome]]
+        self,
+        overlay: Overlay,
+        entry: Entry,
+        payload: Payload,
+        applied: list[AppliedEntry],
+        outcomes: list[tuple[bytes, Outcome]],
     ) -> None:
         command, index, term = entry[0], LogIndex(entry[1]), Term(entry[2])
         kind = command[0]
         if kind == membership.REGULAR:
-            payload, effects = command[1:], Effects()
+            effects = Effects()
             decoded, outcome = self.machine.apply_command(overlay, index, term, payload, effects)
             outcomes.append((command, outcome))
             if decoded is not None:
@@ -212,7 +211,5 @@ class Applier:
     def _notify(self, applied: list[AppliedEntry], outcomes: list[tuple[bytes, Outcome]]) -> None:
         for command, outcome in outcomes:
             self.settled(command, outcome)
-        if applied:
-            for listener in self.listeners:
-                listener(applied)
+        self.subscribers.notify(applied)
         self.wake_waiting()

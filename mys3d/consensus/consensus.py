@@ -41,7 +41,7 @@ from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.ports import SPENT, AppliedEntry, Clock, Entropy, RaftStatus, SnapshotOffer, Wire
 from mys3d.ports.requesters import requester_of
 from mys3d.registry.codec import RowDamaged
-from mys3d.registry.commands import Command
+from mys3d.registry.commands import Command, CompareRows, CondemnRows
 from mys3d.registry.outcomes import Applied
 from mys3d.registry.transaction import Reader
 
@@ -114,7 +114,7 @@ class Consensus:
         self.installer = Installer(self.raft, store, machine, self.applier, self.proposer)
         self._threads = trio.CapacityLimiter(scan_threads_max)
         self.comparing = Comparing(node, lambda kept: kept.enter_context(store.snapshot()), self._stand_down)
-        self.applier.listeners.append(self.comparing.on_applied)
+        self.applier.subscribers.add(self.comparing.on_applied, (CompareRows, CondemnRows))
         self._seen_leader = (0, "")
         self._damage: StoreDamaged | None = None
         self._damaged = trio.Event()
@@ -243,8 +243,10 @@ class Consensus:
             is_stalled=raft.is_stalled,
         )
 
-    def subscribe(self, listener: Callable[[Sequence[AppliedEntry]], None]) -> None:
-        self.applier.listeners.append(listener)
+    def subscribe(
+        self, listener: Callable[[Sequence[AppliedEntry]], None], kinds: Iterable[type[Command]] | None = None
+    ) -> None:
+        self.applier.subscribers.add(listener, kinds)
 
     def on_replaced(self, listener: Callable[[], None]) -> None:
         self.installer.on_replaced.append(listener)

@@ -20,5 +20,5 @@ MACHINE: Final = Machine(
     encode=commands.encode_proposal,
     outcome=queries.outcome,
     obstacle=levels.obstacle,
-    rows_of=apply.rows_of,
+    prepare=apply.prepare,
 )

@@ -4,13 +4,14 @@ Law: a node applies the log in order with the product's own rules; when a test i
 exactly the errors that ports.Registry names.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, TypeVar
 
 import trio
 
 from mys3d import limits
+from mys3d.consensus.subscribers import Subscribers
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.changes import Requester
 from mys3d.model.names import Instant, LogIndex, NodeId, OperationId, Term
@@ -134,7 +135,7 @@ class MemoryRegistry:
     applied_index: LogIndex = field(default_factory=lambda: LogIndex(0))
     damage: Unavailable | None = None  # why it stood down; None: it did not
     _outcomes: list[Outcome | None] = field(default_factory=list)
-    _listeners: list[Callable[[Sequence[AppliedEntry]], None]] = field(default_factory=list)
+    _subscribers: Subscribers = field(default_factory=Subscribers)
     _compared: list[Compared] = field(default_factory=list)
     _moved: trio.Event = field(default_factory=trio.Event)
 
@@ -211,8 +212,10 @@ class MemoryRegistry:
         own = self.cluster.incarnations.get(self.node)
         return self.node in voters(self.rows) and own not in (None, incarnations(self.rows).get(self.node))
 
-    def subscribe(self, listener: Callable[[Sequence[AppliedEntry]], None]) -> None:
-        self._listeners.append(listener)
+    def subscribe(
+        self, listener: Callable[[Sequence[AppliedEntry]], None], kinds: Iterable[type[Command]] | None = None
+    ) -> None:
+        self._subscribers.add(listener, kinds)
 
     def on_replaced(self, listener: Callable[[], None]) -> None:
         """Nothing is ever replaced here: a node applies the whole log."""
@@ -249,8 +252,7 @@ class MemoryRegistry:
         entries = [entry for entry in map(self._apply, self.cluster.log[self.applied_index :]) if entry is not None]
         self._moved.set()
         self._moved = trio.Event()
-        for listener in self._listeners if entries else ():
-            listener(entries)
+        self._subscribers.notify(entries)
 
     def _apply(self, entry: LogEntry) -> AppliedEntry | None:
         index = LogIndex(self.applied_index + 1)

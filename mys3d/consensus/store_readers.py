@@ -30,6 +30,7 @@ _KEPT: Final = frozenset(
         keys.HOMES,
         keys.LAYOUT,
         keys.NOW,
+        keys.OPEN_LIST,
         keys.POLICIES,
         keys.RIGHTS,
         keys.SETTINGS,

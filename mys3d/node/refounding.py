@@ -50,6 +50,7 @@ _ROWS_AT_ONCE: Final = 1_000
 _OWN: Final = (
     keys.APPLIED, keys.CLUSTER, keys.GC_HOLD, keys.HOMES, keys.KEYRING, keys.LAYOUT, keys.MEMBERS, keys.OUTCOMES,
     keys.OUTCOMES_AT, keys.SINGLE_COPIES, keys.SINGLE_MACHINE, keys.TOKENS, keys.VOTERS, keys.BACKUP_RUNS,
+    keys.OPEN_LIST,
 )  # fmt: skip
 
 Row = tuple[bytes, bytes]

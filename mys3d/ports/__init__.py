@@ -6,7 +6,7 @@ Law: code above this page sees only these Protocols; `node.py` alone decides whi
 Every method that waits has a deadline from `limits/` and fails with one of the five error kinds.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple, Protocol, TypeVar
@@ -122,8 +122,13 @@ class Registry(ObjectRegistry, Protocol):
 
     def status(self) -> RaftStatus: ...
 
-    def subscribe(self, listener: Callable[[Sequence[AppliedEntry]], None]) -> None:
-        """Call `listener` on the loop after each applied batch. It must not raise, block or await."""
+    def subscribe(
+        self, listener: Callable[[Sequence[AppliedEntry]], None], kinds: Iterable[type[Command]] | None = None
+    ) -> None:
+        """Call `listener` on the loop after each applied batch; with `kinds`, only if it has a command of one of them.
+
+        It must not raise, block or await.
+        """
         ...
 
     def on_replaced(self, listener: Callable[[], None]) -> None:

@@ -23,16 +23,16 @@ from mys3d.registry.commands import (
     decode_proposal,
 )
 from mys3d.registry.outcomes import Applied, Effects, Moment, Outcome
-from mys3d.registry.transaction import Overlay, Transaction
+from mys3d.registry.transaction import Attempt, Overlay, Transaction
 
 
 def apply_command(
-    tx: Transaction, index: LogIndex, term: Term, payload: bytes, effects: Effects | None = None
+    tx: Overlay, index: LogIndex, term: Term, payload: Proposal | bytes, effects: Effects | None = None
 ) -> tuple[Command | None, Outcome]:
     """Apply a proposal. The command is None when `payload` is none. `effects` is filled if it is applied now."""
     _begin(tx, index, term)
     try:
-        proposal = decode_proposal(payload)
+        proposal = payload if isinstance(payload, Proposal) else decode_proposal(payload)
     except ValueError as error:
         return None, Rejected(Reason.INVALID_COMMAND, str(error))
     fault = fault_of(proposal, index) or levels.fault_of_before(tx, proposal.command)
@@ -60,25 +60,21 @@ def apply_membership(
         members.pin(tx, node, incarnation)
 
 
-def rows_of(index: LogIndex, payload: bytes) -> Sequence[bytes]:
-    """The keys of rows that an entry will look up, whatever becomes of its command.
+def prepare(payload: bytes) -> tuple[Proposal | bytes, Sequence[bytes]]:
+    """Decode an entry for `apply_command`, and name the rows that it will look up. Invalid bytes stay as they are.
 
-    A hint, for reading many at once: an extra key costs one lookup, and so does a missing one.
+    The keys are a hint, for reading many at once: an extra key costs one lookup, and so does a missing one.
     """
     try:
         proposal = decode_proposal(payload)
-        found = [keys.outcome(proposal.operation), keys.outcomes_at(index), *_rows_of(proposal.command)]
-    except (ValueError, OverflowError):  # no proposal, or a number that has no place in a key
-        return ()
-    old = index - limits.operation_lifetime_entries
-    if old > 0:
-        found.append(keys.outcomes_at(LogIndex(old)))
-    return found
+        return proposal, [keys.outcome(proposal.operation), *_rows_of(proposal.command)]
+    except (ValueError, OverflowError):  # not a proposal, or a number that does not fit into a key
+        return payload, ()
 
 
 def _begin(tx: Transaction, index: LogIndex, term: Term) -> None:
     """Write the rows that every entry writes."""
-    entries.forget_old(tx, index)
+    entries.expire_outcomes(tx, index)
     entries.put_applied(tx, index, term)
 
 
@@ -93,20 +89,21 @@ def fault_of(proposal: Proposal, index: LogIndex) -> str:
     return proposal.command.fault()
 
 
-def _answer(tx: Transaction, index: LogIndex, proposal: Proposal, effects: Effects) -> Outcome:
+def _answer(tx: Overlay, index: LogIndex, proposal: Proposal, effects: Effects) -> Outcome:
     known = entries.outcome(tx, proposal.operation)
     if known is not None:
         return known
     if index > proposal.expires_at:
         return Rejected(Reason.EXPIRED, f"at {proposal.expires_at}, applied at {index}")
     at = Moment(index, _advance(tx, proposal.time), effects, proposal.requester)
-    attempt = Overlay(tx)
+    attempt = Attempt(tx)
     outcome = proposal.command.apply(attempt, at)
     if isinstance(outcome, Applied):
-        outcome = snapshot_rows.refusal_of_writes(attempt) or quotas.refusal_of_writes(tx, attempt) or outcome
+        outcome = snapshot_rows.refusal_of_writes(attempt) or quotas.refusal_of_writes(attempt) or outcome
     if isinstance(outcome, Applied):
-        attempt.merge_into(tx)
+        attempt.commit()
     else:
+        attempt.roll_back()
         for each in msgspec.structs.astuple(effects):
             each.clear()
     entries.remember(tx, index, proposal.operation, outcome)

@@ -50,6 +50,7 @@ _cluster: Final = decoder(Cluster).decode
 _gc_epoch: Final = lru_cache(maxsize=4)(decoder(GcEpochRow).decode)  # rows that are read again and again are decoded
 _settings: Final = lru_cache(maxsize=4)(decoder(ClusterSettings).decode)  # once, by their bytes
 _hold: Final = decoder(GcHoldRow).decode
+_DEFAULTS: Final = ClusterSettings()
 
 
 def cluster(reader: Reader) -> Cluster | None:
@@ -85,7 +86,7 @@ def put_gc_epoch(tx: Transaction, epoch: GcEpoch) -> None:
 
 def settings(reader: Reader) -> ClusterSettings:
     row = reader.get(keys.SETTINGS)
-    return ClusterSettings() if row is None else _settings(row)
+    return _DEFAULTS if row is None else _settings(row)
 
 
 def put_settings(tx: Transaction, record: ClusterSettings) -> None:

@@ -6,12 +6,10 @@ gives the same rows on every node. Encoded it is at most 128 KiB, and it touches
 disk: never rename or reuse one. What cannot be decoded is a ValueError, never half a command.
 """
 
-from functools import lru_cache
 from typing import Final
 
 import msgspec
 
-from mys3d import limits
 from mys3d.model.changes import Requester
 from mys3d.model.names import Instant, LogIndex, OperationId
 from mys3d.registry.accounts import PutAccountDocument
@@ -109,7 +107,6 @@ from mys3d.registry.users import (
     RenameUser,
 )
 
-_REMEMBERED_BYTES_MAX: Final = 4 * limits.KIB
 _WITHOUT_REQUESTER: Final = b"\x95"  # MessagePack: an array of five, which is all that releases 0.1 and 0.2 write
 
 Command = (
@@ -255,14 +252,7 @@ def encode_proposal(proposal: Proposal) -> bytes:
 
 
 def decode_proposal(payload: bytes) -> Proposal:
-    """Raises ValueError when `payload` is not a proposal of a format known here.
-
-    A small one is decoded twice in a row: when rows are read ahead for some entries, and when each is applied.
-    """
-    return _decoded(payload) if len(payload) > _REMEMBERED_BYTES_MAX else _remembered(payload)
-
-
-def _decoded(payload: bytes) -> Proposal:
+    """Raises ValueError when `payload` is not a proposal of a format known here."""
     try:
         proposal = _decoder.decode(payload)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -271,8 +261,6 @@ def _decoded(payload: bytes) -> Proposal:
         raise ValueError(f"proposal of format {proposal.format}, known is {FORMAT}")
     return proposal
 
-
-_remembered: Final = lru_cache(maxsize=limits.entries_ahead)(_decoded)
 
 __all__ = [
     "AbandonBody",

@@ -1,9 +1,12 @@
 """What is remembered of log entries: the last one, the clock, and what became of operations.    Floor: registry (pure).
 
 Law: an operation id is decided once. A proposal expires before its outcome is forgotten, so a late copy is refused as
-expired and never applied twice. Each entry forgets the outcomes of exactly one older entry.
+expired and never applied twice. Each outcome is on one expiry list, and a list is deleted with its outcomes when it is
+at least 200,000 entries old. Older software writes a list for each entry; from level 3 on, 32 entries share one.
+Source: docs/decisions/0083-fewer-rows-for-each-command.md.
 """
 
+import struct
 from collections.abc import Iterator
 from typing import Final
 
@@ -12,12 +15,15 @@ import msgspec
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import Instant, LogIndex, OperationId, Term
-from mys3d.registry import keys
-from mys3d.registry.codec import FORMAT, decoder, encode
+from mys3d.registry import keys, members
+from mys3d.registry.codec import FORMAT, RowDamaged, decoder, encode
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Reader, Transaction
 
 OPERATION_BYTES: Final = 16
+GROUP_ENTRIES: Final = 32  # that share an expiry list; part of the stored format
+# The open list is the expiry list of the current group. The ids follow this header, so appending decodes nothing.
+_HEADER: Final = struct.Struct(">BQ")  # format, index of the first group
 
 
 class AppliedRow(msgspec.Struct, frozen=True, array_like=True):
@@ -57,7 +63,7 @@ class OutcomeRow(msgspec.Struct, frozen=True, array_like=True):
 
 
 class OutcomesAtRow(msgspec.Struct, frozen=True, array_like=True):
-    """The operations whose outcomes were decided at one log index; dropped together when they are old."""
+    """An expiry list: the operations that were decided at one log index, or in the group of entries before it."""
 
     format: int
     operations: tuple[OperationId, ...]
@@ -96,35 +102,52 @@ def outcome(reader: Reader, operation: OperationId) -> Outcome | None:
     return None if row is None else _outcome(row).outcome()
 
 
-def put_outcome(tx: Transaction, operation: OperationId, result: Outcome) -> None:
-    tx.put(keys.outcome(operation), encode(OutcomeRow.of(result)))
-
-
 def outcomes_at(reader: Reader, index: LogIndex) -> tuple[OperationId, ...]:
     row = reader.get(keys.outcomes_at(index))
     return () if row is None else _outcomes_at(row).operations
 
 
-def put_outcomes_at(tx: Transaction, index: LogIndex, operations: tuple[OperationId, ...]) -> None:
-    tx.put(keys.outcomes_at(index), encode(OutcomesAtRow(FORMAT, operations)))
-
-
-def drop_outcomes_at(tx: Transaction, index: LogIndex) -> None:
-    for operation in outcomes_at(tx, index):
-        tx.delete(keys.outcome(operation))
-    tx.delete(keys.outcomes_at(index))
-
-
 def remember(tx: Transaction, index: LogIndex, operation: OperationId, outcome: Outcome) -> None:
-    put_outcome(tx, operation, outcome)
-    put_outcomes_at(tx, index, (*outcomes_at(tx, index), operation))
+    """Store an outcome, and add its operation to an expiry list."""
+    tx.put(keys.outcome(operation), encode(OutcomeRow.of(outcome)))
+    row = tx.get(keys.OPEN_LIST)
+    if row is None:
+        tx.put(keys.outcomes_at(index), encode(OutcomesAtRow(FORMAT, (*outcomes_at(tx, index), operation))))
+    else:
+        tx.put(keys.OPEN_LIST, row + operation)
 
 
-def forget_old(tx: Transaction, index: LogIndex) -> None:
-    """Drop the outcomes that were decided 200,000 entries before `index`."""
-    old = index - limits.operation_lifetime_entries
-    if old > 0:
-        drop_outcomes_at(tx, LogIndex(old))
+def expire_outcomes(tx: Transaction, index: LogIndex) -> None:
+    """Delete the expiry lists that are due at `index`. The first entry of a group also closes the open list."""
+    row = tx.get(keys.OPEN_LIST)
+    if row is None:
+        _delete_list(tx, index - limits.operation_lifetime_entries)
+        if index % GROUP_ENTRIES == 0 and members.lowest_level(tx) >= members.SHARED_EXPIRY:
+            tx.put(keys.OPEN_LIST, _HEADER.pack(FORMAT, index))
+    elif index % GROUP_ENTRIES == 0:
+        first_group, operations = _open_list(row)
+        last = index - limits.operation_lifetime_entries
+        for old in range(last - GROUP_ENTRIES + 1, last + 1):
+            if old < first_group or old % GROUP_ENTRIES == 0:
+                _delete_list(tx, old)
+        if operations:
+            tx.put(keys.outcomes_at(index), encode(OutcomesAtRow(FORMAT, operations)))
+            tx.put(keys.OPEN_LIST, row[: _HEADER.size])
+
+
+def _open_list(row: bytes) -> tuple[int, tuple[OperationId, ...]]:
+    """The index of the first group, and the operations of the current one. Raises RowDamaged."""
+    if len(row) % OPERATION_BYTES != _HEADER.size or row[0] != FORMAT:
+        raise RowDamaged(f"the open expiry list of {len(row)} bytes does not decode")
+    starts = range(_HEADER.size, len(row), OPERATION_BYTES)
+    return _HEADER.unpack_from(row)[1], tuple([OperationId(row[start : start + OPERATION_BYTES]) for start in starts])
+
+
+def _delete_list(tx: Transaction, index: int) -> None:
+    if index > 0 and (operations := outcomes_at(tx, LogIndex(index))):
+        for operation in operations:
+            tx.delete(keys.outcome(operation))
+        tx.delete(keys.outcomes_at(LogIndex(index)))
 
 
 class CancelOperation(msgspec.Struct, frozen=True, array_like=True, tag="cancel"):
@@ -145,10 +168,12 @@ class CancelOperation(msgspec.Struct, frozen=True, array_like=True, tag="cancel"
 def check_outcomes(reader: Reader) -> Iterator[str]:
     """Each outcome has its place in the queue of those to forget, and none is older than its life."""
     index, _ = applied(reader)
-    queued: dict[bytes, None] = {}
+    row = reader.get(keys.OPEN_LIST)
+    expired_at = index if row is None else index - index % GROUP_ENTRIES
+    queued = dict.fromkeys(map(keys.outcome, () if row is None else _open_list(row)[1]))
     for key, _ in reader.scan(*keys.stretch(keys.OUTCOMES_AT)):
         decided = LogIndex(int.from_bytes(key[1:], "big"))
-        if not index - limits.operation_lifetime_entries < decided <= index:
+        if not expired_at - limits.operation_lifetime_entries < decided <= index:
             yield f"outcomes of index {decided} are kept at index {index}"
         queued |= {keys.outcome(operation): None for operation in outcomes_at(reader, decided)}
     stored = {key: None for key, _ in reader.scan(*keys.stretch(keys.OUTCOMES))}

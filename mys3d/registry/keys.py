@@ -49,6 +49,7 @@ VOTERS: Final = b"v"
 VERSIONS: Final = b"w"
 OUTCOMES: Final = b"x"
 OUTCOMES_AT: Final = b"y"
+OPEN_LIST: Final = b"H"
 UNFINISHED: Final = b"U"
 USERS: Final = b"P"
 USER_NAMES: Final = b"N"
@@ -127,7 +128,7 @@ def carried(sequence: int) -> bytes:
 
 
 def live(bucket: BucketId, key: str) -> bytes:
-    return LIVE + bucket.to_bytes(8, "big") + escape(key) + _END
+    return LIVE + bucket.to_bytes(8, "big") + key.encode().replace(b"\x00", _NUL) + _END
 
 
 def name(bucket: BucketId, key: str) -> bytes:

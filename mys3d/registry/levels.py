@@ -15,7 +15,7 @@ from mys3d import limits
 from mys3d.model.access import is_minio_policy
 from mys3d.registry import members, rights
 from mys3d.registry.buckets import PutDocument
-from mys3d.registry.commands import ChangeKey, Command, CompleteUpload, CreateKey, PutPolicy, SetRights
+from mys3d.registry.commands import ChangeKey, Command, CompleteUpload, CreateKey, PutPolicy, RenameGroup, SetRights
 from mys3d.registry.documents import POLICY
 from mys3d.registry.transaction import Reader
 
@@ -226,6 +226,7 @@ _THIRD: Final[Mapping[str, int]] = {
 # Of all earlier levels. Release 0.1 has level 1, and release 0.2 level 2.
 FROZEN: Final[tuple[Mapping[str, int], ...]] = (_FIRST, _SECOND, _THIRD)
 LEVEL: Final = len(FROZEN)  # of this software
+_ONCE_REFUSED: Final = frozenset((CompleteUpload, PutPolicy, RenameGroup, SetRights))  # see `fault_of_before`
 _LOOKED_INTO_MAX: Final = 8  # records of a list that are looked into: longer ones are lists of blobs
 
 
@@ -257,6 +258,8 @@ def _is_large(command: Command) -> bool:
 
 def fault_of_before(reader: Reader, command: Command) -> str:
     """Why some member refuses a command though it knows each field; empty: none does. All have to decide alike."""
+    if type(command) not in _ONCE_REFUSED:
+        return ""
     if _is_large(command) and members.lowest_level(reader) < members.LARGE_OBJECTS:
         return f"an object of more than {limits.object_bytes_max_before} bytes, before all members know such"
     fault = rights.fault_of_former_names(command)

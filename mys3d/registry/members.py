@@ -49,6 +49,7 @@ MORE_DOCUMENTS: Final = (
 )
 BUCKET_TAG_CONDITIONS: Final = 3  # from this level on, policies can ask for the tags of a bucket
 IMPORTS: Final = 3  # from this level on, other stores can be imported
+SHARED_EXPIRY: Final = 3  # from this level on, the outcomes of several entries share one expiry list
 WITNESSES: Final = 3  # from this level on, a member may be a witness
 
 
@@ -60,7 +61,7 @@ class VotersRow(msgspec.Struct, frozen=True, array_like=True):
 decode_member: Final = lru_cache(maxsize=limits.members_max)(decoder(Member).decode)
 _ROWS: Final = keys.stretch(keys.MEMBERS)
 decode_token: Final = decoder(JoinToken).decode
-_voters: Final = decoder(VotersRow).decode
+_voters: Final = lru_cache(maxsize=4)(decoder(VotersRow).decode)
 
 
 def member(reader: Reader, node: NodeId) -> Member | None:

@@ -14,7 +14,7 @@ from mys3d.model.names import BucketId, UserId
 from mys3d.model.usage import Held, Quota
 from mys3d.registry import buckets, counters, faults, keys, users
 from mys3d.registry.outcomes import Applied, Moment, Outcome
-from mys3d.registry.transaction import Overlay, Reader, Transaction
+from mys3d.registry.transaction import Attempt, Reader, Transaction
 
 
 class LimitBucket(msgspec.Struct, frozen=True, array_like=True, tag="quotab"):
@@ -64,13 +64,16 @@ def _fault_of(quota: Quota | None) -> str:
     return "" if wrong is None else f"expected a limit from 1 to {faults.NUMBER_STOP - 1}, found {wrong}"
 
 
-def refusal_of_writes(before: Reader, attempt: Overlay) -> Rejected | None:
-    """Judge what a command has written on top of `before`."""
+def refusal_of_writes(attempt: Attempt) -> Rejected | None:
+    """Check the growth that a command has caused against the quotas."""
     for key, row in attempt.writes_to(keys.COUNTERS):
         if row is None:
             continue
         new = counters.decode_counters(row)
-        if new.quota is None and (new.owner is None or counters.of_user(before, new.owner).quota is None):
+        if new.quota is None and new.owner is None:
+            continue
+        before = attempt.before()
+        if new.quota is None and new.owner is not None and counters.of_user(before, new.owner).quota is None:
             continue
         bucket = BucketId(keys.body_id(key))
         old = counters.held(before, bucket) or new.held

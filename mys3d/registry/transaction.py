@@ -5,7 +5,7 @@ Implementations: consensus/store.py (RocksDB) and registry/memory.py (sorted dic
 """
 
 from bisect import bisect_left, insort
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Final, Protocol
 
@@ -42,6 +42,17 @@ class Transaction(Reader, Protocol):
         ...
 
 
+class _Cache(dict[bytes, bytes | None]):
+    """Every row that an overlay has read or written. A missing one is read once; a hit runs no Python code."""
+
+    __slots__ = ("read",)
+    read: Callable[[bytes], bytes | None]
+
+    def __missing__(self, key: bytes) -> bytes | None:
+        value = self[key] = self.read(key)
+        return value
+
+
 class Overlay:
     """A transaction over any reader: keeps writes in memory until someone takes them.
 
@@ -52,19 +63,14 @@ class Overlay:
         self._reader = reader
         self._writes: dict[bytes, bytes | None] = {}
         self._order: list[bytes] = []  # the first of the keys written, sorted when someone scans
-        self._read: dict[bytes, bytes | None] = {}
-
-    def get(self, key: bytes, /) -> bytes | None:
-        if key in self._writes:
-            return self._writes[key]
-        if key in self._read:
-            return self._read[key]
-        value = self._read[key] = self._reader.get(key)
-        return value
+        self._cache = _Cache()
+        self._cache.read = reader.get
+        self.get: Callable[[bytes], bytes | None] = self._cache.__getitem__
 
     def learn(self, rows: Mapping[bytes, bytes | None]) -> None:
-        """Rows of the reader that were read ahead."""
-        self._read.update(rows)
+        """Cache rows of the reader that were read ahead. Rows that were written here keep their new values."""
+        self._cache.update(rows)
+        self._cache.update(self._writes)
 
     def scan(self, start: bytes, stop: bytes, /, *, reverse: bool = False) -> Iterator[tuple[bytes, bytes]]:
         """Rows of the reader with the writes made before this call; later writes do not show."""
@@ -87,10 +93,10 @@ class Overlay:
         return self._order
 
     def put(self, key: bytes, value: bytes, /) -> None:
-        self._writes[key] = value
+        self._cache[key] = self._writes[key] = value
 
     def delete(self, key: bytes, /) -> None:
-        self._writes[key] = None
+        self._cache[key] = self._writes[key] = None
 
     def writes(self) -> list[tuple[bytes, bytes | None]]:
         """Every row written, None for a removed one, in the order of the first write to each."""
@@ -106,14 +112,53 @@ class Overlay:
 
     def merge_into(self, tx: Transaction) -> None:
         """Write everything into `tx`."""
-        if isinstance(tx, Overlay):
-            tx._writes.update(self._writes)
-            return
         for key, value in self._writes.items():
             if value is None:
                 tx.delete(key)
             else:
                 tx.put(key, value)
+
+
+class Attempt(Overlay):
+    """The writes of one command on top of an overlay. It ends with `commit` or `roll_back`.
+
+    It shares the cache of that overlay, so the commands of a batch read their common rows once. Until it ends, the
+    overlay must not be used, except through `before`.
+    """
+
+    def __init__(self, base: Overlay) -> None:
+        self._reader = self._base = base
+        self._writes = {}
+        self._order = []
+        self._cache = base._cache
+        self.get = base.get
+
+    def commit(self) -> None:
+        self._base._writes.update(self._writes)
+
+    def roll_back(self) -> None:
+        earlier = self._base._writes
+        for key in self._writes:
+            if key in earlier:
+                self._cache[key] = earlier[key]
+            else:
+                del self._cache[key]
+
+    def before(self) -> Reader:
+        """The rows without the writes of this attempt."""
+        return _Before(self._base)
+
+
+class _Before:
+    """Reads an overlay without its cache, which contains the writes of an open attempt."""
+
+    def __init__(self, overlay: Overlay) -> None:
+        self._overlay = overlay
+        self.scan = overlay.scan
+
+    def get(self, key: bytes, /) -> bytes | None:
+        writes = self._overlay._writes
+        return writes[key] if key in writes else self._overlay._reader.get(key)
 
 
 def _merge(

@@ -50,7 +50,7 @@ class Node:
     parts: Any  # of the console
 
     def rows(self) -> dict[bytes, bytes]:
-        bookkeeping = (keys.APPLIED, keys.NOW, keys.OUTCOMES, keys.OUTCOMES_AT)
+        bookkeeping = (keys.APPLIED, keys.NOW, keys.OUTCOMES, keys.OUTCOMES_AT, keys.OPEN_LIST)
         view = self.parts.services.ports.registry.view()
         return {key: row for key, row in view.scan(b"", b"\xff") if key[:1] not in bookkeeping}
 

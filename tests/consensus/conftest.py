@@ -111,7 +111,7 @@ MACHINE = Machine(
     encode=msgspec.msgpack.encode,
     outcome=outcome,
     obstacle=lambda reader, command: "",
-    rows_of=lambda index, payload: (),
+    prepare=lambda payload: (payload, ()),
 )
 
 

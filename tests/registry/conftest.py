@@ -29,7 +29,7 @@ from mys3d.model.names import (
 )
 from mys3d.model.objects import Content
 from mys3d.model.uploads import runs_of
-from mys3d.registry import codec, commands
+from mys3d.registry import codec, commands, keys
 from mys3d.registry.apply import apply_command, apply_membership, apply_noop
 from mys3d.registry.commands import (
     Command,
@@ -47,7 +47,9 @@ from mys3d.registry.commands import (
     PutObject,
     PutPart,
     StageExtent,
+    UpdateMember,
 )
+from mys3d.registry.levels import LEVEL
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.outcomes import Applied, BodyStaged, BucketMade, Outcome, UploadBegun
 from mys3d.registry.transaction import Overlay
@@ -120,6 +122,13 @@ class Machine:
 
     def initialised(self) -> "Machine":
         self.done(initialise("n1"))
+        return self
+
+    def upgraded(self) -> "Machine":
+        """Give the only member the present level, and go on until its outcomes share expiry lists."""
+        self.done(UpdateMember(NodeId("n1"), level=LEVEL))
+        while self.rows.get(keys.OPEN_LIST) is None:
+            self.noop()
         return self
 
     def bucket(self, name: str = "photos", owner: str = "root") -> BucketId:

@@ -2,18 +2,21 @@
 
 import msgspec
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import BucketName, Instant, LogIndex, OperationId, Term
+from mys3d.model.usage import Quota
 from mys3d.registry import apply, codec, commands, keys, queries
 from mys3d.registry.apply import apply_command
-from mys3d.registry.commands import CancelOperation, DeleteBucket, Proposal
+from mys3d.registry.commands import CancelOperation, DeleteBucket, LimitBucket, Proposal, UpdateMember
+from mys3d.registry.levels import LEVEL
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.outcomes import Applied, Carried, Effects
 from mys3d.registry.transaction import Overlay
+from tests.registry.conftest import Machine, Make
 
 OPERATION = OperationId(b"o" * 16)
 
@@ -143,6 +146,7 @@ SHARED = (
     keys.LAYOUT,
     keys.GC_EPOCH,
     keys.NOW,
+    keys.OPEN_LIST,
 )  # kept in memory
 
 
@@ -167,6 +171,7 @@ def payload_of(command, index=1):
 
 @pytest.mark.parametrize("kind", ["put", "delete", "delete_many", "overwrite"])
 def test_the_rows_that_an_entry_looks_up_were_read_ahead(machine, make, kind):
+    machine.upgraded()
     bucket = machine.bucket()
     machine.done(make.put(bucket, "old", "one"))
     commands = {
@@ -178,36 +183,82 @@ def test_the_rows_that_an_entry_looks_up_were_read_ahead(machine, make, kind):
     index = LogIndex(limits.operation_lifetime_entries + 7)
     payload = payload_of(commands[kind], index)
     rows = Counting(machine.rows.rows())
-    wanted = apply.rows_of(index, payload)
+    proposal, wanted = apply.prepare(payload)
     overlay = Overlay(rows)
     overlay.learn(dict(zip(wanted, rows.get_many(wanted), strict=True)))
-    apply_command(overlay, index, Term(1), payload)
+    apply_command(overlay, index, Term(1), proposal)
     single = [key for key in rows.looked_up if not key.startswith(SHARED)]
     replaced = [key for key in single if key.startswith(keys.REFERENCES)]  # of the blob that goes: named by a row
     assert len(replaced) == (kind == "overwrite")
     assert single == replaced
 
 
+def tables_written(machine, *batch):
+    """The table of each row that the store gets for a batch of commands, in the order of the keys."""
+    overlay = Overlay(machine.rows)
+    for command in batch:
+        machine.index += 1
+        proposal = Proposal(
+            codec.FORMAT, machine.index.to_bytes(16, "big"), machine.index, 2**41 + machine.index, command
+        )
+        _, outcome = apply_command(overlay, machine.index, Term(1), commands.encode_proposal(proposal))
+        assert isinstance(outcome, Applied)
+    machine.rows.commit(overlay.writes())
+    return "".join(sorted(chr(key[0]) for key, _ in overlay.writes()))
+
+
+def small_put(make, bucket, key):
+    return msgspec.structs.replace(make.put(bucket, key, key), data=key.encode())
+
+
+def test_a_small_put_adds_four_rows_to_its_batch_and_a_delete_three(machine, make):
+    bucket = machine.upgraded().bucket()
+    names = ["a", "b", "c"]
+    assert tables_written(machine, small_put(make, bucket, "alone")) == "78EHanorx"
+    assert tables_written(machine, make.delete(bucket, "alone")) == "EHanorx"
+    assert tables_written(machine, *(small_put(make, bucket, key) for key in names)) == "7888EHanooorrrxxx"
+    assert tables_written(machine, *(make.delete(bucket, key) for key in names)) == "EHanooorrrxxx"
+
+
+@settings(max_examples=10)
+@given(st.lists(st.integers(1, 40), min_size=1, max_size=6))
+def test_the_rows_do_not_depend_on_how_entries_are_batched(sizes):
+    make, machine = Make, Machine().initialised()
+    machine.done(UpdateMember("n1", level=LEVEL))
+    bucket = machine.bucket()
+    machine.done(LimitBucket(bucket, Quota(objects_max=2)))
+    batched, start = MemoryRows(machine.rows.rows()), machine.index
+    for number in range(sum(sizes)):  # the quota refuses some after they have written rows
+        machine.do(small_put(make, bucket, f"k{number % 4}") if number % 3 else make.delete(bucket, f"k{number % 5}"))
+    for size in sizes:
+        overlay = Overlay(batched)
+        for index in range(start + 1, start + size + 1):
+            machine.log[index - 1](overlay, index)
+        batched.commit(overlay.writes())
+        start += size
+    assert batched.rows() == machine.rows.rows()
+
+
 def test_a_proposal_with_a_number_out_of_range_names_no_rows(make):
     command = msgspec.structs.replace(make.put(2, "k", "one"), bucket=-1)
-    assert apply.rows_of(LogIndex(1), payload_of(command)) == ()
+    assert apply.prepare(payload_of(command)) == (payload_of(command), ())
 
 
 def test_commands_of_the_cluster_look_up_their_outcome(make):
-    found = apply.rows_of(LogIndex(1), payload_of(make.initialise("n1")))
-    assert [key[:1] for key in found] == [keys.OUTCOMES, keys.OUTCOMES_AT]
+    _, found = apply.prepare(payload_of(make.initialise("n1")))
+    assert [key[:1] for key in found] == [keys.OUTCOMES]
 
 
 def test_a_part_looks_up_its_blobs(machine, make):
     bucket = machine.bucket()
     upload = machine.upload(bucket)
-    found = apply.rows_of(LogIndex(1), payload_of(make.part(bucket, "k", upload, 1, "one")))
-    assert [key[:1] for key in found] == [keys.OUTCOMES, keys.OUTCOMES_AT, keys.REFERENCES]
+    _, found = apply.prepare(payload_of(make.part(bucket, "k", upload, 1, "one")))
+    assert [key[:1] for key in found] == [keys.OUTCOMES, keys.REFERENCES]
 
 
 @given(st.binary(max_size=200))
 def test_any_bytes_name_some_rows_or_none(payload):
-    assert all(isinstance(key, bytes) for key in apply.rows_of(LogIndex(5), payload))
+    assert all(isinstance(key, bytes) for key in apply.prepare(payload)[1])
 
 
 def effects_of(machine, command, operation=None):

@@ -38,15 +38,6 @@ def test_a_proposal_is_read_back(make):
         assert commands.decode_proposal(commands.encode_proposal(sent)) == sent
 
 
-def test_a_large_proposal_is_not_cached(make):
-    sent = proposal(make, make.put(2, "k", *[f"{number:04}" for number in range(300)]))
-    payload = commands.encode_proposal(sent)
-    assert len(payload) > 4096
-    assert commands.decode_proposal(payload) is not commands.decode_proposal(payload)
-    small = commands.encode_proposal(proposal(make, make.delete(2, "k")))
-    assert commands.decode_proposal(small) is commands.decode_proposal(small)
-
-
 @pytest.mark.parametrize("payload", [b"", b"\xc0", b"junk", b"\x91" * 10_000, b"\x95\x01\xc4\x00\x00\x00\x91\xa3xxx"])
 def test_a_malformed_proposal_is_a_value_error(payload):
     with pytest.raises(ValueError, match="not a proposal"):

@@ -19,7 +19,7 @@ def emptied(machine, make):
 
 
 def state(machine):
-    of_log = (keys.APPLIED, keys.NOW, keys.OUTCOMES, keys.OUTCOMES_AT)
+    of_log = (keys.APPLIED, keys.NOW, keys.OUTCOMES, keys.OUTCOMES_AT, keys.OPEN_LIST)
     assert invariants.violations(machine.rows) == []
     return [row for row in machine.rows.rows() if not row[0].startswith(of_log)]
 

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from mys3d.registry import transaction
 from mys3d.registry.memory import MemoryRows
-from mys3d.registry.transaction import Overlay
+from mys3d.registry.transaction import Attempt, Overlay
 
 row_keys = st.binary(min_size=1, max_size=2)
 rows = st.dictionaries(row_keys, st.binary(max_size=2), max_size=8)
@@ -62,6 +62,22 @@ def test_an_overlay_over_an_overlay_merges_into_it(base, first, second):
     assert lower.writes() == before
     upper.merge_into(lower)
     assert list(lower.scan(b"", b"\xff\xff\xff")) == sorted(model.items())
+
+
+@given(rows, writes, writes, st.booleans())
+def test_an_attempt_is_committed_or_rolled_back_as_a_whole(base, first, second, is_committed):
+    overlay, before = written(base, first)
+    attempt, after, names = Attempt(overlay), dict(before), [*base, *(key for key, _ in first + second)]
+
+    def check(reader, model):
+        assert list(reader.scan(b"", b"\xff\xff\xff")) == sorted(model.items())
+        assert [reader.get(key) for key in names] == [model.get(key) for key in names]
+
+    write(attempt, after, second)
+    check(attempt, after)
+    check(attempt.before(), before)
+    attempt.commit() if is_committed else attempt.roll_back()
+    check(overlay, after if is_committed else before)
 
 
 def test_writing_while_a_scan_is_open_does_not_change_the_scan():
