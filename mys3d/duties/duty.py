@@ -6,7 +6,6 @@ continue it, and only damage to the node itself ends a duty.
 
 import math
 from collections.abc import Awaitable, Callable, Iterable
-from operator import attrgetter
 from typing import Final
 
 import structlog
@@ -20,8 +19,6 @@ from mys3d.registry import queries
 from mys3d.registry.commands import Command
 
 NEVER: Final = math.inf  # the interval of a duty that only an event wakes
-
-_kind_of: Final = attrgetter("command.__class__")
 
 log = structlog.get_logger("mys3d.duties")
 
@@ -112,8 +109,7 @@ class Duty:
 
 def on_commands(registry: Registry, kinds: Iterable[type[Command]], listener: Callable[[], None]) -> None:
     """Call `listener` after each applied batch that has a command of one of these kinds."""
-    wanted = frozenset(kinds)
-    registry.subscribe(lambda entries: None if wanted.isdisjoint(map(_kind_of, entries)) else listener())
+    registry.subscribe(lambda _: listener(), kinds)
 
 
 def is_witness(ports: Ports) -> bool:

@@ -4,16 +4,16 @@ Law: the registry decides again whether a snapshot is due, so a new leader takes
 hour and after a change, and not at all while no bucket has a schedule.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from functools import partial
 from typing import Final
 
 from mys3d import limits
-from mys3d.duties.duty import NEVER, Duty
+from mys3d.duties.duty import NEVER, Duty, on_commands
 from mys3d.model.names import BucketId, Instant
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.snapshot_schedules import HOUR_MS, Schedule
-from mys3d.ports import AppliedEntry, Ports
+from mys3d.ports import Ports
 from mys3d.registry import buckets
 from mys3d.registry.commands import SetSnapshotSchedule, TakeScheduledSnapshot, UndoBucket
 from mys3d.registry.snapshots import SCHEDULE
@@ -28,7 +28,7 @@ SCHEDULE_FAILS: Final = Template(
     "It is retried every minute. Wait if deleted snapshots are still being removed. Otherwise delete a snapshot of "
     "this bucket.",
 )
-_CHANGES: Final = frozenset((SetSnapshotSchedule, UndoBucket))  # after which a bucket may have a new schedule
+_CHANGES: Final = (SetSnapshotSchedule, UndoBucket)  # after which a bucket may have a new schedule
 
 
 class SnapshotSchedules:
@@ -40,7 +40,7 @@ class SnapshotSchedules:
         self._has_schedules = False  # at the last look
         self._finished_hour: int | None = None
         self.duty: Final = Duty(ports, "snapshot-schedules", self.take_due, self._rest_seconds, leader_only=True)
-        ports.registry.subscribe(self._on_applied)
+        on_commands(ports.registry, _CHANGES, self._note_change)
         ports.registry.on_replaced(self._note_change)
 
     async def take_due(self) -> None:
@@ -69,10 +69,6 @@ class SnapshotSchedules:
         if not (self._is_changed or self._has_schedules):
             return NEVER
         return min(limits.snapshot_schedule_tick_seconds, (HOUR_MS - self._ports.clock.now() % HOUR_MS) / 1000)
-
-    def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
-        if any(type(entry.command) in _CHANGES for entry in entries):
-            self._note_change()
 
     def _note_change(self) -> None:
         self._is_changed = True

@@ -218,7 +218,7 @@ FINDERS: Final[Mapping[Kind, Callable[[Reader, Any, Instant], Iterator[Problem]]
     Kind.SNAPSHOT_FAILS: schedule_warnings,
     Kind.ACCESS_KEY_EXPIRES: _of_key,
 }
-_COMMANDS: Final = frozenset((ChangeKey, NoteKeyUses, PutDocument, RecordCopies, SetReplication, TakeScheduledSnapshot))
+_COMMANDS: Final = (ChangeKey, NoteKeyUses, PutDocument, RecordCopies, SetReplication, TakeScheduledSnapshot)
 
 
 class Watchlist:
@@ -231,7 +231,7 @@ class Watchlist:
         self.duty: Final = Duty(
             ports, "watchlist", self.look, lambda: self._scan_at - trio.current_time(), pace_seconds=1.0
         )
-        ports.registry.subscribe(self._on_applied)
+        ports.registry.subscribe(self._on_applied, _COMMANDS)
         ports.registry.on_replaced(self._scan_soon)
 
     def _scan_soon(self) -> None:
