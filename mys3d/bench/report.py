@@ -40,7 +40,8 @@ HEADS: Final = (
     "MiB",
     "errors",
 )
-_LEFT: Final = ("operation", "target")
+PART_HEADS: Final = ("operation", "size", "conc", "target", "part", "requests", "p50 ms", "p90 ms", "p99 ms")
+_LEFT: Final = ("operation", "target", "part")
 BOUND_NOTE: Final = (
     f"\\* more than {BOUND_SHARE:.0%} of what the generator reaches with a server that does nothing: "
     "the target may do more."
@@ -142,8 +143,21 @@ def _cpu_model() -> str:
 
 
 def as_markdown(rows: Sequence[Measured]) -> str:
-    """The whole table and what its marks mean."""
-    return "\n".join([*markdown_table(HEADS, _LEFT, map(cells, rows)), "", *notes(rows)]) + "\n"
+    """The whole table, what its marks mean, and the parts of mixed loads."""
+    lines = [*markdown_table(HEADS, _LEFT, map(cells, rows)), "", *notes(rows)]
+    if parts := part_rows(rows):
+        lines += ["", *markdown_table(PART_HEADS, _LEFT, parts)]
+    return "\n".join(lines) + "\n"
+
+
+def part_rows(rows: Sequence[Measured]) -> list[list[str]]:
+    """The latency of each kind of request in loads that have several, in the order of PART_HEADS."""
+    return [
+        [*cells(measured)[:4], kind, f"{times.count:,}", *(f"{times.percentile(share):.2f}" for share in (50, 90, 99))]
+        for measured in rows
+        for kind, times in measured.row.latencies.items()
+        if kind != measured.row.operation
+    ]
 
 
 def markdown_table(heads: Sequence[str], left: Container[str], rows: Iterable[Sequence[str]]) -> list[str]:
@@ -294,6 +308,8 @@ def _page(document: Document, charts: Mapping[str, bytes]) -> str:
     paragraphs = [paragraph_of(plain(note)) for note in notes(document.rows) if note]
     rows = [[plain(cell) for cell in cells(measured)] for measured in document.rows]
     sections.append(section_of("All figures", table_of(HEADS, rows), *paragraphs))
+    if parts := part_rows(document.rows):
+        sections.append(section_of("Latency of each kind of request", table_of(PART_HEADS, parts)))
     sections += [section_of(name, picture_of(png, f"charts of {name}")) for name, png in charts.items()]
     sections.append(section_of("Method", paragraph_of(_METHOD), facts_of(document.settings)))
     return page_of(f"mys3d bench: {', '.join(names)}", sections, encode(document))

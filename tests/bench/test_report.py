@@ -9,6 +9,7 @@ import pytest
 
 from mys3d.bench import report
 from mys3d.bench.figures import Ceiling, measured_of
+from mys3d.bench.measure import histogram_of
 from mys3d.bench.report import as_markdown
 from mys3d.bench.sign import Keys
 from mys3d.bench.target import Target
@@ -42,6 +43,17 @@ def test_another_file_is_refused_by_name(tmp_path: Path, text: str) -> None:
     (tmp_path / "old.json").write_text(text)
     with pytest.raises(ValueError, match=r"old\.json is not a result of mys3d bench"):
         report.read(tmp_path / "old.json")
+
+
+def test_each_part_of_a_mixed_load_has_its_percentiles() -> None:
+    times = {"get": [0.0001] * 3, "put": [0.0002]}
+    latencies = {kind: histogram_of(values) for kind, values in (times | {"mixed": [0.0001]}).items()}
+    rows = measured_of([row_of(operation="mixed", slices=[slice_of(latencies=latencies)])])
+    assert as_markdown(rows).splitlines()[-2:] == [
+        "| mixed | 4K | 8 | mys3d | get | 3 | 0.10 | 0.10 | 0.10 |",
+        "| mixed | 4K | 8 | mys3d | put | 1 | 0.20 | 0.20 | 0.20 |",
+    ]
+    assert "| part |" not in as_markdown(two_targets())
 
 
 def test_the_table_has_one_line_for_each_row_and_intervals() -> None:

@@ -36,6 +36,16 @@ def place(store: TinyStore, name: str = "tiny") -> list[str]:
 
 
 @pytest.mark.slow
+def test_another_checkout_runs_its_own_code(tmp_path: Path, mys3d: Any) -> None:
+    (tmp_path / "old" / "mys3d").mkdir(parents=True)
+    (tmp_path / "old" / "mys3d" / "__init__.py").touch()
+    (tmp_path / "old" / "mys3d" / "__main__.py").write_text("print('the old code')")
+    result = mys3d("bench", "put", "--checkout", "old=old", *QUICK)
+    assert result.exit_code == 4
+    assert "the old code" in result.stderr
+
+
+@pytest.mark.slow
 def test_two_targets_are_measured_in_one_run(store: TinyStore, tmp_path: Path, mys3d: Any) -> None:
     with tiny_store() as other:
         words = [*place(store, "one"), *place(other, "two"), *QUICK, "--out", str(tmp_path / "out")]
