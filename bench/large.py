@@ -2,9 +2,10 @@
 
 python -m bench.large --target tls=. --target plain=.,plain --sizes 64M,1G --streams 1,8 --rounds 3
 
-Each target is a cluster of three nodes of its own, made anew for every round from a checkout: NAME=CHECKOUT, and
-`,plain` where its peers are to send bulk unencrypted. Rounds go through the targets forth and back, so that what else
-the machine does meets all of them alike. CPU is the kernel's account of every node, user and system, from before the
+Each target is a cluster of three nodes of its own, made anew for every round from a checkout: NAME=CHECKOUT, with
+`,plain` where its peers are to send bulk unencrypted, and `@PYTHON` for the interpreter of another environment. Rounds
+go through the targets forth and back, so that what else the machine does meets all of them alike.
+CPU is the kernel's account of every node, user and system, from before the
 first byte until a moment after the last answer; `net` is without what the nodes spend on doing nothing for so long.
 """
 
@@ -88,8 +89,10 @@ def stop_all(sides: list[Side]) -> None:
 
 
 def start(text: str, folder: Path, nodes_count: int = NODES_COUNT, **settings: str) -> Side:
-    """Start the cluster that NAME=CHECKOUT[,plain] describes. Raises SystemExit."""
+    """Start the cluster that NAME=CHECKOUT[,plain][@PYTHON] describes. Raises SystemExit."""
     name, _, rest = text.partition("=")
+    rest, _, python = rest.partition("@")
+    python = os.path.abspath(python or sys.executable)
     checkout, _, bulk = rest.partition(",")
     ready = folder / f"{name}.json"
     environ = {key: value for key, value in os.environ.items() if not key.startswith(("MYS3D_", "S3_"))}
@@ -102,7 +105,7 @@ def start(text: str, folder: Path, nodes_count: int = NODES_COUNT, **settings: s
     words += ["--data", str(folder / name), "--ready-file", str(ready)]
     with (folder / f"{name}.log").open("wb") as log:
         process = subprocess.Popen(
-            [sys.executable, "-P", guard.__file__, "60", sys.executable, "-m", "mys3d", *words],
+            [sys.executable, "-P", guard.__file__, "60", python, "-m", "mys3d", *words],
             cwd=Path(checkout).resolve(),
             env=environ | settings,
             stdin=subprocess.PIPE,  # the cluster ends with us; an earlier release has no option for that
@@ -218,7 +221,7 @@ def line(cell: Cell, name: str, samples: Sequence[Sample]) -> str:
 
 def parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser("python -m bench.large", description=__doc__)
-    parser.add_argument("--target", action="append", required=True, help="NAME=CHECKOUT[,plain]")
+    parser.add_argument("--target", action="append", required=True, help="NAME=CHECKOUT[,plain][@PYTHON]")
     parser.add_argument("--operations", default="put,get")
     parser.add_argument("--sizes", default="64M")
     parser.add_argument("--streams", default="1,8")

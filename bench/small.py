@@ -70,7 +70,7 @@ def paired(sides: Sequence[str], costs: Sequence[Sequence[float]]) -> str:
 
 def parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser("python -m bench.small", description=__doc__)
-    parser.add_argument("--target", action="append", required=True, help="NAME=CHECKOUT")
+    parser.add_argument("--target", action="append", required=True, help="NAME=CHECKOUT[@PYTHON]")
     parser.add_argument("--operations", default="head,get,put,list,delete")
     parser.add_argument("--nodes", type=int, default=1)
     parser.add_argument("--concurrency", type=int, default=8)
