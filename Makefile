@@ -1,6 +1,7 @@
 # The two commands of the README are `make run` and `make test`. Each sets itself up.
 # The text after ## on the line of a target is its line in `make help`.
-PYTHON ?= $(shell for p in python3.11 python3.12 python3.13 python3; do command -v $$p >/dev/null 2>&1 && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && { echo $$p; break; }; done)
+# The interpreters that `make setup` tries, the fastest first. PYTHON=/path/to/python chooses one for a new .venv.
+PYTHONS := python3.14 python3.13 python3.11 python3.12 python3
 BIN := .venv/bin
 
 .PHONY: run test check setup kill-rounds wiped-node lost-node broken-uploads disk-full corrupt simulate simulate-disks mutants fuzz-raft gc-model gc-race rot-registry lock
@@ -8,7 +9,7 @@ BIN := .venv/bin
 setup: .venv/.ready ## Create .venv with the locked dependencies
 
 .venv/.ready: requirements.lock pyproject.toml docker/setup.sh
-	@sh docker/setup.sh "$(PYTHON)"
+	@sh docker/setup.sh $(if $(PYTHON),"$(PYTHON)",$(PYTHONS))
 
 .PHONY: help
 help: ## List all targets
@@ -35,11 +36,13 @@ test-slow: setup browser ## Run the slow tests, which `make test` leaves out
 	@$(in_workers) -m "slow and not campaign" $(ARGS)
 
 # The ends of the ranges in pyproject.toml, each in an environment of its own. ARGS go to pytest.
-.PHONY: test-oldest test-newest
+.PHONY: test-oldest test-newest test-pythons
 test-oldest: setup ## Run the tests with the oldest dependencies that pyproject.toml allows
 	@$(BIN)/python -m tests.versions oldest $(ARGS)
 test-newest: setup ## Run the tests with the newest dependencies, installed beside the current boto3[crt]
 	@$(BIN)/python -m tests.versions newest $(ARGS)
+test-pythons: setup browser ## Run the tests on Python 3.11 and on 3.14, which come from conda-forge if they are missing
+	@$(BIN)/python -m tests.versions pythons $(ARGS)
 
 .PHONY: browser
 browser: ## Install Chromium for the tests of the console, where root can

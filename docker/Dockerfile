@@ -1,6 +1,6 @@
 # Build from the top of the repository: docker build -f docker/Dockerfile -t mys3d .
 # Needs Docker 25 or later, for HEALTHCHECK --start-interval. For older ones see docs/operations.md#containers.
-FROM python:3.11-slim-bookworm AS build
+FROM python:3.14-slim-bookworm AS build
 WORKDIR /build
 RUN python -m venv /opt/mys3d
 COPY docker/requirements.lock ./
@@ -9,7 +9,7 @@ COPY pyproject.toml README.md LICENSE ./
 COPY mys3d ./mys3d
 RUN /opt/mys3d/bin/pip install --no-cache-dir --no-deps --no-build-isolation .
 
-FROM python:3.11-slim-bookworm AS node
+FROM python:3.14-slim-bookworm AS node
 # curl is for health checks of compose files.
 RUN command -v curl >/dev/null \
     || { apt-get update && apt-get install -y --no-install-recommends curl && rm -rf /var/lib/apt/lists/*; }

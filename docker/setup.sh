@@ -1,45 +1,93 @@
 #!/bin/sh
-# Makes .venv with everything pinned by hash. Called by make; a second run is a matter of a second.
-# usage: sh docker/setup.sh PYTHON
+# Makes .venv, or the directory in VENV, with everything pinned by hash. Called by make; a second run takes a second.
+# usage: sh docker/setup.sh PYTHON...
+# It takes the first interpreter that runs, can make a virtual environment, and has wheels of all dependencies. If none
+# has, the missing ones are built from source. An environment that exists keeps its interpreter.
 set -eu
 cd "$(dirname "$0")/.."
 
 say() { printf 'mys3d: %s\n' "$*" >&2; }
 fail() { say "$@"; exit 1; }
 
-python=${1:-}
-venv=.venv
+venv=${VENV:-.venv}
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore PIP_NO_INPUT=1 PIP_REQUIRE_VIRTUALENV=0
 
-[ -n "$python" ] || fail "Python 3.11 or newer is needed and was not found. On Debian or Ubuntu:
-  sudo apt install python3 python3-venv"
+# Prints the real path of an interpreter. Fails for one that is too old, and for a shim of pyenv that is not activated.
+resolve() {
+    "$1" -c 'import os, sys; sys.exit(1) if sys.version_info < (3, 11) else print(os.path.realpath(sys.executable))' 2>/dev/null
+}
 
-is_usable() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; }
-is_usable "$python" || fail "$python is not Python 3.11 or newer"
+# Prints each usable interpreter once. A name is looked up in every directory of the PATH, since a shim may hide it.
+interpreters() {
+    for name in "$@"; do
+        case $name in
+            */*) resolve "$name" || true ;;
+            *) printf '%s\n' "$PATH" | tr : '\n' | while read -r folder; do resolve "$folder/$name" || true; done ;;
+        esac
+    done | awk '!seen[$0]++'
+}
 
-if ! is_usable "$venv/bin/python"; then
-    say "setting up $venv, once: about a minute"
+create() {
     rm -rf "$venv"
-    if "$python" -c 'import ensurepip, venv' 2>/dev/null; then
-        "$python" -m venv "$venv"
-    elif "$python" -c 'import venv, pip' 2>/dev/null; then
-        "$python" -m venv --without-pip "$venv"    # stock Debian with python3-pip: its pip can install into our venv
+    if "$1" -c 'import ensurepip, venv' 2>/dev/null; then
+        "$1" -m venv "$venv"
+    elif "$1" -c 'import venv, pip' 2>/dev/null; then
+        "$1" -m venv --without-pip "$venv"    # stock Debian with python3-pip: its pip can install into our venv
     else
-        version=$("$python" -c 'import sys; print("%d.%d" % sys.version_info[:2])')
-        fail "this Python cannot make a virtual environment with pip in it. On Debian or Ubuntu:
-  sudo apt install python$version-venv
-then run make again."
+        return 1
     fi
-fi
+}
 
 # pip of the environment itself, else the pip of the Python that made it.
-if "$venv/bin/python" -c 'import pip' 2>/dev/null; then
-    pip() { "$venv/bin/python" -m pip "$@"; }
-else
-    pip() { "$python" -m pip --python "$venv/bin/python" "$@"; }
-fi
+pip() {
+    if "$venv/bin/python" -c 'import pip' 2>/dev/null; then
+        "$venv/bin/python" -m pip "$@"
+    else
+        "$(resolve "$venv/bin/python")" -m pip --python "$venv/bin/python" "$@"
+    fi
+}
 
 # The lock names everything. Without --no-deps, pip looks for a newer urllib3[socks] and then misses its hash.
-pip install --quiet --quiet --no-deps --require-hashes -r requirements.lock
-pip install --quiet --no-deps --no-build-isolation --editable .
-touch "$venv/.ready"
+install() { pip install --quiet --quiet --no-deps --require-hashes -r requirements.lock "$@"; }
+
+finish() {
+    pip install --quiet --no-deps --no-build-isolation --editable .
+    touch "$venv/.ready"
+    exit
+}
+
+if resolve "$venv/bin/python" >/dev/null; then
+    install || fail "the dependencies cannot be installed into $venv. To start again with any interpreter: rm -rf $venv"
+    finish
+fi
+
+pythons=$(interpreters "$@")
+[ -n "$pythons" ] || fail "Python 3.11 or newer is needed and was not found (tried: $*). On Debian or Ubuntu:
+  sudo apt install python3 python3-venv"
+
+say "setting up $venv, once: about a minute"
+compiler=    # the first interpreter that can make an environment
+IFS='
+'
+for python in $pythons; do
+    create "$python" || { say "skipping $python: it cannot make a virtual environment with pip"; continue; }
+    # PySyncObj is pure Python, and is published only as source.
+    if install --only-binary :all: --no-binary pysyncobj; then
+        say "using $("$python" -V), $python"
+        finish
+    fi
+    say "skipping $python: the dependencies cannot be installed from wheels"
+    compiler=${compiler:-$python}
+done
+
+if [ -z "$compiler" ]; then
+    rm -rf "$venv"
+    version=$("$python" -c 'import sys; print("%d.%d" % sys.version_info[:2])')
+    fail "no Python was found that can make a virtual environment with pip in it. On Debian or Ubuntu:
+  sudo apt install python$version-venv
+then run make again."
+fi
+say "trying $compiler again, and building what has no wheel"
+create "$compiler" && install && finish
+rm -rf "$venv"
+fail "the dependencies cannot be installed. They need a package index, and have wheels for Python 3.11 to 3.14."

@@ -1,11 +1,12 @@
-"""Runs the tests with the oldest or the newest dependencies that pyproject.toml allows.
+"""Runs the tests with the oldest or the newest dependencies that pyproject.toml allows, or on both ends of its Pythons.
 
-    python -m tests.versions oldest|newest [PYTEST ARGUMENTS]
+    python -m tests.versions oldest|newest|pythons [PYTEST ARGUMENTS]
 
-The environment is .versions/oldest or .versions/newest. Left out are the tests that need the locked AWS CLI, boto3 or
-a browser, because those decide which botocore is installed.
+The environments are in .versions. `oldest` and `newest` leave out the tests that need the locked AWS CLI, boto3 or a
+browser, because those decide which botocore is installed. `pythons` runs all tests, with the locked dependencies.
 """
 
+import os
 import subprocess
 import sys
 import tomllib
@@ -13,6 +14,8 @@ from itertools import chain
 from pathlib import Path
 
 from packaging.requirements import Requirement
+
+from tests.clients.cache import NotInstallable, conda
 
 ROOT = Path(__file__).resolve().parent.parent
 TEST_TOOLS = ("hypothesis", "promql-parser", "pytest", "pytest-trio", "pytest-xdist", "pyyaml")
@@ -42,6 +45,36 @@ def requirements(end: str) -> list[str]:
     return [*product, f"boto3=={oldest['botocore']}", *(f"{name}=={version}" for name, version in oldest.items())]
 
 
+def pythons() -> list[str]:
+    """The oldest and the newest version of Python that the project supports."""
+    classifiers = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["classifiers"]
+    versions = [each.rpartition(" ")[2] for each in classifiers if each.startswith("Programming Language")]
+    return [versions[0], versions[-1]]
+
+
+def environment_of(version: str) -> Path:
+    """Set up the locked dependencies for a version of Python: that on the PATH, else that of conda-forge."""
+    home = ROOT / ".versions" / version
+    setup, variables = ["sh", ROOT / "docker" / "setup.sh"], os.environ | {"VENV": str(home)}
+    if subprocess.run([*setup, f"python{version}"], env=variables, check=False).returncode:
+        print(f"trying Python {version} from conda-forge", flush=True)
+        try:
+            subprocess.run([*setup, conda(f"python={version}") / "python"], env=variables, check=True)
+        except NotInstallable as reason:
+            sys.exit(f"Python {version} is needed on the PATH: {reason}")
+    return home
+
+
+def run_on_pythons(*arguments: str) -> int:
+    codes = {}
+    for version, home in {version: environment_of(version) for version in pythons()}.items():
+        command = [home / "bin" / "python", "-m", "pytest", "-n", "auto", "--no-loadscope-reorder", *arguments]
+        codes[version] = subprocess.run(command, cwd=ROOT, check=False).returncode
+    for version, code in codes.items():
+        print(f"Python {version}: {'failed' if code else 'passed'}")
+    return int(any(codes.values()))
+
+
 def main(end: str, *arguments: str) -> int:
     home = ROOT / ".versions" / end
     python = home / "bin" / "python"
@@ -55,6 +88,8 @@ def main(end: str, *arguments: str) -> int:
 
 
 if __name__ == "__main__":
+    if sys.argv[1:2] == ["pythons"]:
+        sys.exit(run_on_pythons(*sys.argv[2:]))
     if sys.argv[1:2] not in (["oldest"], ["newest"]):
         sys.exit(__doc__)
     sys.exit(main(*sys.argv[1:]))

@@ -2,7 +2,7 @@
 # Builds the image of docker/Dockerfile with buildah, as root, and needs no running engine.
 # usage: sh tests/image/build.sh NAME [OPTIONS OF buildah build]...
 #
-# The base image is pulled. Where that is not possible, `sh tests/image/base.sh` makes one from Debian's packages.
+# The base image is pulled. Where that is not possible, `sh tests/image/base.sh` makes a stand-in.
 # A build that needs settings of this machine gets them as options: -v /etc/pip.conf:/etc/pip.conf:ro
 set -eu
 cd "$(dirname "$0")/../.."
