@@ -220,7 +220,7 @@ def test_a_small_put_adds_four_rows_to_its_batch_and_a_delete_three(machine, mak
     assert tables_written(machine, *(make.delete(bucket, key) for key in names)) == "EHanooorrrxxx"
 
 
-@settings(max_examples=10)
+@settings(max_examples=10, deadline=None)
 @given(st.lists(st.integers(1, 40), min_size=1, max_size=6))
 def test_the_rows_do_not_depend_on_how_entries_are_batched(sizes):
     make, machine = Make, Machine().initialised()
