@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from mys3d.model.buckets import BucketConfiguration, Versioning
 from mys3d.model.usage import Quota
-from mys3d.registry import commands, keys, levels
+from mys3d.registry import commands, entries, keys, levels
 from mys3d.registry.outcomes import Outcome
 from tests.backup.registries import ANN
 from tests.registry import conftest as make
@@ -54,6 +54,8 @@ def test_buckets_and_counters_keep_the_bytes_of_the_release(release: Software) -
         if name != "plain":
             machine.done(make.delete(bucket, "key"))
     machine.done(commands.DeleteBucket(bucket, "deleted"))
+    while machine.index <= 2 * entries.GROUP_ENTRIES:  # outcomes do not share expiry lists yet
+        machine.do(make.delete(bucket, "key"))
     assert "upgrade" in levels.obstacle(machine.rows, commands.CreateSnapshot(bucket, "monday"))
 
     program = [sys.executable, "-c", REPLAY]
