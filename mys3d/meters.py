@@ -219,7 +219,7 @@ class Pace:
         self._speeds[peer] = size / max(seconds, _PACE_FLOOR_SECONDS), valid_until
 
     def bytes_per_second(self, peer: str, now: float) -> float | None:
-        """What one fetch from it got lately, with its wait behind others. None: that is not known."""
+        """What it sent for all fetches together during the last large one. None: that is not known."""
         speed, valid_until = self._speeds.get(peer, (None, now))
         return speed if now < valid_until else None
 

@@ -175,6 +175,7 @@ def make_grid(nursery: trio.Nursery) -> Callable[..., Awaitable[Grid]]:
         grid = Grid(MemoryNetwork(nursery), MemoryCluster(FakeClock()))
         for number in range(count):
             add_node(grid, number)
+            await nursery.start(grid[number].ports.downloads.run)
         registry = grid[0].ports.registry
         await registry.propose(
             InitialiseCluster(b"c" * 16, node_id(0), "n1", b"i" * 16, addresses(0), "z", 10**12, "us-east-1", LEVEL)

@@ -135,8 +135,9 @@ class Upload(msgspec.Struct, frozen=True):
 
     def _streamed(self, span: range) -> Streamed:
         async def pieces() -> AsyncGenerator[Buffer, None]:
-            async for piece in self.source.read(span.start, span.stop):
-                yield piece
+            async with aclosing(self.source.read(span.start, span.stop)) as stream:
+                async for piece in stream:
+                    yield piece
 
         return Streamed(len(span), pieces)
 

@@ -4,12 +4,13 @@ Law: blobs that lie completely in the range are referenced, and only the partial
 Only verified bytes are hashed.
 """
 
+from contextlib import closing
 from dataclasses import dataclass
 from typing import Final
 
 from mys3d import limits
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.get import Stretch, cut_body, read_blob
+from mys3d.engine.get import Download, Stream, Stretch, cut_body, read_blob
 from mys3d.engine.hashing import BodyHashes
 from mys3d.engine.intake import DurableBlobs
 from mys3d.engine.put import StoredBody
@@ -79,19 +80,17 @@ class _Copying:
         """Return durable blobs of these bytes, and the lowest epochs under which each is."""
         pushed: list[tuple[Epoch, GcEpoch]] = []
         blobs: list[BlobRef] = []
-        for stretch in stretches:
-            is_whole = (stretch.start, stretch.stop) == (0, stretch.blob.length)
-            if is_whole and self._hashes is None:
-                blobs.append(stretch.blob)
-                continue
-            await self._budget.take(stretch.blob.length)
-            try:
-                data = memoryview(await read_blob(self._ports, stretch.blob))[stretch.start : stretch.stop]
-                if self._hashes is not None:
-                    await self._hashes.update([data], len(data))
-                blobs.append(stretch.blob if is_whole else await self._push(bytes(data), pushed))
-            finally:
-                self._budget.give(stretch.blob.length)
+        with closing(Download(self._ports)) as download:
+            streams = [download.read_stretch(each) if self._hashes and each.is_whole else None for each in stretches]
+            for stretch, stream in zip(stretches, streams, strict=True):
+                if stretch.is_whole and stream is None:
+                    blobs.append(stretch.blob)
+                    continue
+                await self._budget.take(stretch.blob.length)
+                try:
+                    blobs.append(await self._copy(stretch, stream, pushed))
+                finally:
+                    self._budget.give(stretch.blob.length)
         whole = [stretch.blob for stretch, blob in zip(stretches, blobs, strict=True) if stretch.blob == blob]
         epochs = [*pushed, await reaffirm(self._ports, whole)]
         return DurableBlobs(tuple(blobs), min(epoch for epoch, _ in epochs), min(epoch for _, epoch in epochs))
@@ -99,6 +98,17 @@ class _Copying:
     def hashed(self) -> tuple[bytes, dict[str, bytes]]:
         assert self._hashes is not None, "nothing was hashed"
         return self._hashes.fingerprint(), self._hashes.wanted()
+
+    async def _copy(self, stretch: Stretch, stream: Stream | None, pushed: list[tuple[Epoch, GcEpoch]]) -> BlobRef:
+        """Hash a whole blob from its `stream`, or store a part of one as a new blob."""
+        if stream is not None and self._hashes is not None:
+            async for piece in stream:
+                await self._hashes.update([piece], len(piece))
+            return stretch.blob
+        data = memoryview(await read_blob(self._ports, stretch.blob))[stretch.start : stretch.stop]
+        if self._hashes is not None:
+            await self._hashes.update([data], len(data))
+        return await self._push(bytes(data), pushed)
 
     async def _push(self, data: bytes, pushed: list[tuple[Epoch, GcEpoch]]) -> BlobRef:
         layout, touch = present_layout(self._ports), queries.gc_epoch(self._ports.registry.view())

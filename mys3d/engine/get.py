@@ -2,11 +2,14 @@
 
 Law: no unverified byte leaves this room: a holder verifies the ranges it reads, and a blob that is fetched whole is
 verified here again before its first byte is passed on. A stream that cannot continue raises; it is never silently
-truncated. Over a slow link a blob is fetched in ranges, so that the client gets bytes every few seconds.
+truncated. Over a slow link a blob is passed on in ranges, so that the client gets bytes every few seconds. Blobs that
+are not here are fetched ahead (engine/read_ahead.py), and from several holders (engine/stripes.py).
 """
 
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from time import perf_counter
 from typing import Concatenate, Final, ParamSpec, Protocol, TypeVar
 
@@ -14,14 +17,16 @@ import trio
 
 from mys3d import limits
 from mys3d.engine.holdings import keep_unnamed
+from mys3d.engine.read_ahead import ClientPace, ReadAhead
 from mys3d.engine.scheme import RemoteBlob
+from mys3d.engine.stripes import StripedFetch
 from mys3d.engine.survey import verdict
 from mys3d.errors import Damaged, NoGoodCopy, Unavailable
 from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from mys3d.model.uploads import Part, PartTable
-from mys3d.ports import SPENT, Bytes, ObjectPorts, RegistryView
+from mys3d.ports import SPENT, Bytes, GatewayPorts, ObjectPorts, RegistryView
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.transaction import Reader
@@ -37,16 +42,26 @@ class HasRegistry(Protocol):
     def registry(self) -> RegistryView: ...
 
 
-def read_body(ports: ObjectPorts, body: Body, start: int, stop: int) -> AsyncIterator[Bytes]:
+class Stream(Protocol):
+    """Pieces of bytes. It may be dropped half read; closing it ends its fetches at once instead of within seconds."""
+
+    def __aiter__(self) -> "Stream": ...
+
+    async def __anext__(self) -> Bytes: ...
+
+    async def aclose(self) -> None: ...
+
+
+def read_body(ports: ObjectPorts, body: Body, start: int, stop: int) -> Stream:
     """Yield bytes [start, stop) of `body` in pieces of 256 KiB, or up to 1 MiB while they are taken fast.
 
     Raises Unavailable when a blob has no reachable holder: before the first piece nothing was sent, later the
     connection has to break. The names of a staged body are read an extent at a time, of parts a part at a time: a
     download of a removed body continues until the names are reaped (`limits.reap_grace_ms` later), and then fails at
     the next extent or part. Blobs whose names are known here are kept for as long as the download takes: see
-    `_Stream._keep`.
+    `Download._keep`.
     """
-    return _Stream(ports, cut_body(ports, body, start, stop))
+    return Download(ports).read(body, start, stop)
 
 
 async def read_blob(ports: ObjectPorts, blob: BlobRef) -> Bytes:
@@ -62,6 +77,10 @@ class Stretch:
     blob: BlobRef
     start: int
     stop: int
+
+    @property
+    def is_whole(self) -> bool:
+        return self.stop - self.start == self.blob.length
 
 
 def stretches(blobs: Sequence[BlobRef], start: int, stop: int) -> list[Stretch]:
@@ -128,87 +147,166 @@ def _row(
     return row
 
 
-class _Pace:
-    """How much to read at once: the data stays in memory until the client has received it."""
+@dataclass(slots=True)
+class _Unread:
+    """The bytes [start, stop) of a blob that a download has yet to read."""
 
-    def __init__(self) -> None:
-        self._length = 0  # of the last piece that was returned; 0: none yet
-        self._at = 0.0
-
-    def size(self) -> int:
-        """Call it when the last piece was sent."""
-        seconds = trio.current_time() - self._at
-        keeps_up = self._length >= seconds * limits.keeping_up_bytes_per_second
-        return limits.read_piece_bytes_max if self._length and keeps_up else limits.read_piece_bytes
-
-    def handed_on(self, length: int) -> None:
-        self._length, self._at = length, trio.current_time()
+    blob: BlobRef
+    start: int
+    stop: int
+    remote: RemoteBlob | None = None  # None: the local copy is tried first
+    ahead: tuple[ReadAhead, StripedFetch] | None = None  # None: it is not being fetched ahead
 
 
-class _Stream:
-    """Pieces of some ranges, in order. Not a generator, so that it may be dropped half read."""
+class Download:
+    """The stored bytes that one reader needs, as a queue of ranges. It fetches ahead across their boundaries.
 
-    def __init__(self, ports: ObjectPorts, cut: Iterator[list[Stretch]]) -> None:
+    Each range is read to its end, in the order in which they were added.
+    """
+
+    def __init__(self, ports: ObjectPorts) -> None:
+        self.wants_more = False  # its window reaches beyond the ranges that were added
         self._ports: Final = ports
-        self._cut: Final = cut
-        self._left: list[Stretch] = []  # last first
-        self._whole = memoryview(b"")  # a blob that was fetched whole and is being returned
-        self._remote: RemoteBlob | None = None  # None: the local copy of the current blob is still good
-        self._present: BlobRef | None = None  # the blob that is being read; None: none yet
-        self._pace: Final = _Pace()
+        self._cuts: Final[deque[Iterator[list[Stretch]]]] = deque()  # whose rows were not read yet
+        self._cut_error: Unavailable | None = None  # raised when everything before it was read
+        self._unread: Final[deque[_Unread]] = deque()
+        self._examined_count = 0  # the first of `_unread` that are here, or are being fetched ahead
+        self._fetched: Final[deque[Bytes]] = deque()  # verified bytes that come before all of `_unread`
+        self._added_bytes = 0
+        self._position = 0  # bytes that were returned
+        self._client: Final = ClientPace()
+        self._ahead: ReadAhead | None = None
+        self._present: _Unread | None = None  # None: nothing was read yet
         self._epoch: GcEpoch | None = None  # of garbage collection, when it was last looked at; None: not yet
 
-    def __aiter__(self) -> "_Stream":
-        return self
+    def read(self, body: Body, start: int, stop: int) -> Stream:
+        """Add bytes [start, stop) of a body. See `read_body`."""
+        return self._add(cut_body(self._ports, body, start, stop), max(stop - start, 0))
 
-    async def __anext__(self) -> Bytes:
-        size = self._pace.size()
+    def read_stretch(self, stretch: Stretch) -> Stream:
+        return self._add(iter([[stretch]]), stretch.stop - stretch.start)
+
+    def close(self) -> None:
+        if self._ahead is not None:
+            self._ahead.stop()
+
+    async def next_piece(self, start: int, stop: int) -> Bytes:
+        """The next bytes of the range that was added at these positions."""
+        assert self._position >= start, f"a range at {start} is read before the one at {self._position}"
+        if self._position >= stop:
+            raise StopAsyncIteration
+        size = self._client.next_size()
+        if self._position and self._ports.downloads.nursery is not None:
+            await self._look_ahead(self._ports.downloads.nursery)
         piece = await self._next(size)
-        self._pace.handed_on(len(piece))
+        self._position += len(piece)
+        self._client.handed_on(len(piece))
         return piece
 
-    async def _next(self, size: int) -> Bytes:
-        if self._whole:
-            piece, self._whole = self._whole[:size], self._whole[size:]
-            return piece
-        if not self._left:
-            self._left = next(self._cut, [])[::-1]
-        if not self._left:
-            raise StopAsyncIteration
-        if len(self._left) > 1 and self._left[-1].blob is not self._present:
-            await self._keep()
-        stretch = self._left.pop()
-        self._present = stretch.blob
-        stop = min(stretch.stop, stretch.start + size)
-        if self._remote is None:
-            local = await read_local(self._ports, stretch.blob, stretch.start, stop)
-            if local is not None:
-                self._go_on(stretch, stop)
-                return local
-            self._remote = RemoteBlob(self._ports, stretch.blob)
-        is_whole = (stretch.start, stretch.stop) == (0, stretch.blob.length)
-        if is_whole and stretch.stop > limits.read_piece_bytes_max and self._remote.affordable_bytes() is None:
-            await self._fetch(self._remote, stretch.blob, 0, limits.read_piece_bytes)  # to learn the speed
-        affordable = self._remote.affordable_bytes() or limits.read_piece_bytes_max
-        if is_whole and stretch.stop <= affordable:
-            self._whole = memoryview(await self._fetch(self._remote, stretch.blob, 0, stretch.blob.length))
-            self._remote = None
-            return await self._next(size)
-        stop = min(stop, stretch.start + affordable)
-        fetched = await self._fetch(self._remote, stretch.blob, stretch.start, stop)
-        self._go_on(stretch, stop)
-        return fetched
+    def _add(self, cut: Iterator[list[Stretch]], length: int) -> Stream:
+        self._cuts.append(cut)
+        self.wants_more = False
+        self._added_bytes += length
+        return _Range(self, self._added_bytes - length, self._added_bytes)
 
-    async def _fetch(self, remote: RemoteBlob, blob: BlobRef, start: int, stop: int) -> Bytes:
-        """Raises Rejected when the bytes are lost for good: otherwise the client would retry for ever."""
+    def _read_names(self) -> bool:
+        """Append the next blobs to `_unread`. False: there are none, or their row cannot be read."""
+        while self._cuts and self._cut_error is None:
+            try:
+                self._unread.extend(_Unread(each.blob, each.start, each.stop) for each in next(self._cuts[0]))
+                return True
+            except StopIteration:
+                self._cuts.popleft()
+            except Unavailable as error:
+                self._cut_error = error
+        return False
+
+    async def _next(self, size: int) -> Bytes:
+        if not self._fetched:
+            if not self._unread and not self._read_names():
+                raise self._cut_error or Damaged(b"", found="a body whose last bytes are missing")
+            unread = self._unread[0]
+            if unread is not self._present and len(self._unread) > 1:
+                await self._keep()
+            self._present = unread
+            pieces = await self._read(unread, size)
+            unread.start += sum(map(len, pieces))
+            if unread.start == unread.stop:
+                self._release(self._unread.popleft())
+                self._examined_count = max(self._examined_count - 1, 0)
+            self._fetched.extend(pieces)
+        piece = self._fetched.popleft()
+        if len(piece) <= size:
+            return piece
+        self._fetched.appendleft(memoryview(piece)[size:])
+        return memoryview(piece)[:size]
+
+    async def _read(self, unread: _Unread, size: int) -> list[Bytes]:
+        """Return the first bytes of `unread`. Raises Rejected when they are lost for good: otherwise the client would
+        retry for ever."""
+        if unread.ahead is not None and (pieces := await self._take(unread, unread.ahead[1])):
+            return pieces
+        stop = min(unread.stop, unread.start + size)
+        if unread.remote is None:
+            local = await read_local(self._ports, unread.blob, unread.start, stop)
+            if local is not None:
+                return [local]
+            unread.remote = RemoteBlob(self._ports, unread.blob)
+            self._examined_count = 0
         began = perf_counter()
-        self._ports.pace.requested_bytes += stop - start
         try:
-            return await remote.read(start, stop)
+            is_whole = unread.stop - unread.start == unread.blob.length
+            return await _fetch(unread.remote, unread.start, unread.stop if is_whole else stop)
         except NoGoodCopy as error:
-            raise await verdict(self._ports, blob, error) from error
+            raise await verdict(self._ports, unread.blob, error) from error
         finally:
             SPENT.get().blobs += perf_counter() - began
+
+    async def _take(self, unread: _Unread, fetch: StripedFetch) -> list[Bytes]:
+        """Empty: the fetch has failed or was discarded. That may be long ago, so every holder is asked again."""
+        began = perf_counter()
+        try:
+            return await fetch.take()
+        except Unavailable:
+            self._release(unread)
+            self._examined_count = 0
+            return []
+        finally:
+            SPENT.get().blobs += perf_counter() - began
+
+    def _release(self, unread: _Unread) -> None:
+        if unread.ahead is not None:
+            (ahead, fetch), unread.ahead = unread.ahead, None
+            ahead.release(fetch)
+
+    async def _look_ahead(self, nursery: trio.Nursery) -> None:
+        """Start to fetch the blobs within the client's window that are not here."""
+        window = self._client.window_bytes()
+        examined = islice(self._unread, self._examined_count)
+        distance = sum(map(len, self._fetched)) + sum(each.stop - each.start for each in examined)
+        while distance < window and self._examined_count < limits.read_ahead_blobs_max:
+            if self._examined_count == len(self._unread) and not self._read_names():
+                self.wants_more = self._cut_error is None
+                return
+            unread = self._unread[self._examined_count]
+            is_provided = unread.ahead is not None or (unread is self._present and unread.remote is None)
+            if not (is_provided or await is_here(self._ports, unread.blob) or self._fetch_ahead(unread, nursery)):
+                return
+            self._examined_count += 1
+            distance += unread.stop - unread.start
+
+    def _fetch_ahead(self, unread: _Unread, nursery: trio.Nursery) -> bool:
+        """False: there is no room for it."""
+        downloads = self._ports.downloads
+        if not downloads.admits(unread.stop - unread.start, is_established=self._client.is_established):
+            return False
+        fetch = StripedFetch(unread.remote or RemoteBlob(self._ports, unread.blob), unread.start, unread.stop)
+        if self._ahead is None or self._ahead.is_stopped:
+            self._ahead = ReadAhead(downloads, nursery, self._client)
+        self._ahead.add(fetch)
+        unread.remote, unread.ahead = None, (self._ahead, fetch)
+        self._ports.repairs.want(unread.blob)
+        return True
 
     async def _keep(self) -> None:
         """Once an epoch, touch the blobs that are still to be sent and that nothing names any more.
@@ -219,14 +317,42 @@ class _Stream:
         epoch = queries.gc_epoch(self._ports.registry.view())
         before, self._epoch = self._epoch, epoch
         if before not in (None, epoch):
-            await keep_unnamed(self._ports, [stretch.blob for stretch in self._left])
+            await keep_unnamed(self._ports, [each.blob for each in self._unread])
 
-    def _go_on(self, stretch: Stretch, start: int) -> None:
-        """Put the rest of a range back; the next blob is tried from its local copy first again."""
-        if start < stretch.stop:
-            self._left.append(Stretch(stretch.blob, start, stretch.stop))
-        else:
-            self._remote = None
+
+class _Range:
+    """One range of a download. Not a generator, so that it may be dropped half read."""
+
+    def __init__(self, download: Download, start: int, stop: int) -> None:
+        self._download: Final = download
+        self._start: Final = start
+        self._stop: Final = stop
+
+    def __aiter__(self) -> "_Range":
+        return self
+
+    def __anext__(self) -> Coroutine[None, None, Bytes]:
+        return self._download.next_piece(self._start, self._stop)
+
+    async def aclose(self) -> None:
+        self._download.close()
+
+
+async def _fetch(remote: RemoteBlob, start: int, stop: int) -> list[Bytes]:
+    """Return bytes [start, stop), or the first of them if the link is slow. A few need no task. Raises Unavailable."""
+    size = stop - start
+    if size <= limits.read_piece_bytes or (
+        size <= limits.read_piece_bytes_max and remote.expected_seconds(size) <= limits.fetch_piece_seconds
+    ):
+        return [await remote.read(start, stop)]
+    return await StripedFetch(remote, start, stop).fetch()
+
+
+async def is_here(ports: ObjectPorts, blob: BlobRef) -> bool:
+    """True when this node holds a blob. A hint only: its copy may turn out to be damaged."""
+    if isinstance(ports, GatewayPorts):
+        return await ports.delegate.is_here(blob.digest)
+    return ports.blobs.holds(blob.digest) or ports.carrier.find(blob.digest) is not None
 
 
 async def read_here(ports: ObjectPorts, digest: Digest, start: int, stop: int) -> Bytes | None:

@@ -7,6 +7,7 @@ the partition, so that a reader looks for a substitute copy where the writer put
 Source: docs/decisions/0068-one-storage-scheme-and-effects-of-entries.md.
 """
 
+import math
 from collections.abc import Awaitable, Callable, Set
 from typing import Final, NamedTuple
 
@@ -103,72 +104,169 @@ def others(members: tuple[Member, ...], homes: tuple[NodeId, ...], partition: Pa
 
 
 def holders(ports: ObjectPorts, partition: Partition) -> tuple[NodeId, ...]:
-    """Every other node that may hold a blob of `partition`, most likely first: slow homes after the others, known
-    unreachable nodes last."""
-    homes, members = present_layout(ports).readable(partition), queries.members(ports.registry.view())
-    former = [each.id for each in members if not (each.id in homes or each.is_storage() or each.is_witness)]
-    order = [*sorted(homes, key=lambda home: _is_slow(ports, home)), *others(members, homes, partition), *former]
-    return tuple(
-        sorted((node for node in order if node != ports.node), key=lambda node: not ports.peers.reachable(node))
-    )
+    """Every other node that may hold a blob of `partition`, in the order in which they are asked."""
+    candidates = _Candidates(ports, partition)
+    return tuple(sorted(candidates.left, key=candidates.rank))
 
 
-def _is_slow(ports: ObjectPorts, node: NodeId) -> bool:
-    speed = ports.pace.bytes_per_second(node, trio.current_time())
-    return speed is not None and speed * limits.fetch_piece_seconds < limits.blob_bytes_max
+class _Candidates:
+    """The other nodes that may hold a blob of one partition, and have not failed to send it."""
+
+    def __init__(self, ports: ObjectPorts, partition: Partition) -> None:
+        homes, members = present_layout(ports).readable(partition), queries.members(ports.registry.view())
+        former = [each.id for each in members if not (each.id in homes or each.is_storage() or each.is_witness)]
+        zone = next((each.zone for each in members if each.id == ports.node), None)
+        self.homes: Final = homes
+        self.left: Final = [
+            node for node in (*homes, *others(members, homes, partition), *former) if node != ports.node
+        ]
+        self._ports: Final = ports
+        self._nearby: Final = {each.id for each in members if each.zone == zone}
+
+    def rank(self, node: NodeId) -> tuple[bool, bool, bool, bool]:
+        """The lowest is asked first: reachable nodes, of these the homes, the fast ones, those in this node's zone."""
+        is_away = not self._ports.peers.reachable(node)
+        if node not in self.homes:
+            return is_away, True, False, False
+        speed = self._ports.pace.bytes_per_second(node, trio.current_time())
+        return is_away, False, speed is not None and speed < _slow_bytes_per_second(), node not in self._nearby
+
+    def quickest(self, size: int, nodes: list[NodeId]) -> NodeId:
+        """Of the homes with the lowest rank, the one that would send `size` bytes soonest, or has to be measured."""
+        ranks = {node: self.rank(node) for node in nodes}
+        best = min(ranks.values())
+        equals = [node for node in nodes if ranks[node] == best]
+        if equals[0] not in self.homes:
+            return equals[0]
+        backlogs = self._ports.downloads.backlogs
+        idle = next((node for node in equals if not backlogs[node].pending_bytes and not self.is_measured(node)), None)
+        return idle or min(equals, key=lambda node: self.expected_seconds(node, size))
+
+    def is_measured(self, node: NodeId) -> bool:
+        return self._ports.pace.bytes_per_second(node, trio.current_time()) is not None
+
+    def speed(self, node: NodeId) -> float:
+        """In bytes a second. A holder that was not measured counts as just fast enough for whole blobs."""
+        speed = self._ports.pace.bytes_per_second(node, trio.current_time())
+        return _slow_bytes_per_second() if speed is None else max(speed, 1.0)
+
+    def expected_seconds(self, node: NodeId, size: int) -> float:
+        return (self._ports.downloads.backlogs[node].pending_bytes + size) / self.speed(node)
+
+    def patience_seconds(self, node: NodeId, size: int, nodes: list[NodeId]) -> float:
+        """How long `node` may stall before another home among `nodes` is asked. inf: there is none."""
+        homes = [each for each in nodes if each != node and each in self.homes and self._ports.peers.reachable(each)]
+        if not homes:
+            return math.inf
+        backlog = self._ports.downloads.backlogs[node]
+        elsewhere = max(map(self.speed, homes))
+        speed = self.speed(node) if self.is_measured(node) else elsewhere
+        usual = max((backlog.patient_bytes + size) / speed, backlog.answer_seconds)
+        return max(limits.fetch_patience_seconds_min, usual * limits.fetch_patience_factor, size / elsewhere)
+
+
+def _slow_bytes_per_second() -> float:
+    return limits.blob_bytes_max / limits.fetch_piece_seconds
 
 
 class RemoteBlob:
-    """One blob read from other nodes. Remembers the failures, so that no holder is tried twice."""
+    """One blob read from other nodes, by any number of tasks. A holder that has failed is not tried again.
 
-    def __init__(self, ports: ObjectPorts, blob: BlobRef) -> None:
+    A holder that stalls is abandoned for another home, and asked again if that one fails. `is_background`: no client
+    waits for the bytes, so nothing is abandoned.
+    """
+
+    def __init__(self, ports: ObjectPorts, blob: BlobRef, *, is_background: bool = False) -> None:
+        self.blob: Final = blob
         self._ports: Final = ports
-        self._blob: Final = blob
-        self._left: Final = list(holders(ports, partition_of(blob.digest)))
+        self._is_background: Final = is_background
+        self._candidates: Final = _Candidates(ports, partition_of(blob.digest))
+        self._failures: Final[dict[NodeId, str]] = {}
         self._have_all_answered = True
 
-    def affordable_bytes(self) -> int | None:
-        """How much the next holder sends within `limits.fetch_piece_seconds`. None: that is not known."""
-        speed = self._ports.pace.bytes_per_second(self._left[0], trio.current_time()) if self._left else None
-        if speed is None:
-            return None
-        return max(int(speed * limits.fetch_piece_seconds / limits.read_piece_bytes), 1) * limits.read_piece_bytes
+    def stripe_bytes(self) -> int:
+        """How much to request at once from the quickest holder."""
+        small, left = limits.read_piece_bytes, self._candidates.left
+        speed = self._candidates.speed(self._candidates.quickest(small, left)) if left else 0.0
+        return min(max(int(speed * limits.stripe_seconds / small), 1) * small, limits.read_piece_bytes_max)
+
+    def expected_seconds(self, size: int) -> float:
+        """Until the quickest holder would have sent `size` more bytes."""
+        left = self._candidates.left
+        return self._candidates.expected_seconds(self._candidates.quickest(size, left), size) if left else 0.0
+
+    def has_room(self, size: int, in_flight_count: int) -> bool:
+        """True when a download with so many unanswered stripes may request one more. A longer queue than the link
+        needs would delay other requests, and let later stripes overtake the one that the client waits for."""
+        if not in_flight_count or not self._candidates.left:
+            return True
+        node = self._candidates.quickest(size, self._candidates.left)
+        backlog, seconds = self._ports.downloads.backlogs[node], self._candidates.expected_seconds(node, size)
+        if not self._candidates.is_measured(node):  # the first stripe shows how fast this node's own port is
+            return not backlog.pending_bytes and any(map(self._candidates.is_measured, self._candidates.left))
+        if in_flight_count == 1 and seconds <= limits.second_stripe_seconds_max:
+            return True
+        is_short = seconds <= 2 * backlog.shortest_seconds + limits.stripes_queue_seconds
+        return is_short and in_flight_count < limits.stripes_in_flight_max
 
     async def read(self, start: int, stop: int) -> Bytes:
         """Return verified bytes [start, stop) from the first holder that has them. Raises Unavailable."""
-        failures: list[str] = []
-        while self._left:
-            node = self._left[0]
+        return await self._read(start, stop, lambda nodes: min(nodes, key=self._candidates.rank))
+
+    async def read_from_quickest(self, start: int, stop: int) -> Bytes:
+        """As `read`, but concurrent calls spread over the holders by their speeds."""
+        return await self._read(start, stop, lambda nodes: self._candidates.quickest(stop - start, nodes))
+
+    async def _read(self, start: int, stop: int, choose: Callable[[list[NodeId]], NodeId]) -> Bytes:
+        stalled: set[NodeId] = set()
+        while left := self._candidates.left:
+            fresh = [node for node in left if node not in stalled]
+            has_choice = any(node in self._candidates.homes and self._ports.peers.reachable(node) for node in fresh)
+            node = choose(fresh if has_choice else left)
+            patience = math.inf if self._is_background else self._candidates.patience_seconds(node, stop - start, fresh)
             try:
-                data = await self._fetch(node, start, stop)
+                data = await self._fetch(node, start, stop, patience)
                 if data is not None and await self._is_sound(data, start, stop):
                     return data
-                failures.append(f"{node} does not hold it" if data is None else f"{node} sent other bytes")
+                self._failures[node] = f"{node} does not hold it" if data is None else f"{node} sent other bytes"
+            except trio.TooSlowError:
+                stalled.add(node)
+                continue
             except (Unavailable, Damaged) as error:
-                failures.append(f"{node}: {error}")
+                self._failures[node] = f"{node}: {error}"
                 self._have_all_answered &= isinstance(error, Damaged)
-            self._left.pop(0)
+            if node in left:
+                left.remove(node)
         kind = NoGoodCopy if self._have_all_answered else Unavailable
-        raise kind(
-            f"blob {self._blob.digest.hex()}: no holder answered with it: {'; '.join(failures) or 'no holder left'}"
-        )
+        failures = "; ".join(self._failures.values()) or "no holder left"
+        raise kind(f"blob {self.blob.digest.hex()}: no holder answered with it: {failures}")
 
-    async def _fetch(self, node: NodeId, start: int, stop: int) -> Bytes | None:
-        """Notes the speed of `node`, also when it kept us waiting in vain."""
-        began, data = trio.current_time(), None
+    async def _fetch(self, node: NodeId, start: int, stop: int, patience_seconds: float) -> Bytes | None:
+        """Notes the speed of `node`, also when it kept us waiting in vain. Raises TooSlowError when it stalls."""
+        pace, backlog, scope = self._ports.pace, self._ports.downloads.backlogs[node], trio.CancelScope()
+        began, answered_before, size = trio.current_time(), backlog.answered_bytes, 0
+        backlog.enter(scope, stop - start, patience_seconds)
         try:
-            data = await self._ports.peers.fetch(node, self._blob.digest, start, stop)
-            return data
+            with scope:
+                data = await self._ports.peers.fetch(node, self.blob.digest, start, stop)
+                backlog.answered(size := len(data or b""), began)
+                pace.requested_bytes += 0 if self._is_background else size
+                return data
+            raise trio.TooSlowError
         finally:
-            now = trio.current_time()
-            if len(data or b"") >= limits.read_piece_bytes or now - began > limits.fetch_piece_seconds:
-                self._ports.pace.fetched(node, len(data or b""), now - began, now + limits.speed_lifetime_seconds)
+            now, lifetime = trio.current_time(), limits.speed_lifetime_seconds
+            is_telling = size >= limits.read_piece_bytes or now - began > limits.fetch_piece_seconds
+            if backlog.leave(scope, stop - start, patience_seconds):
+                penalty = limits.fetch_penalty_seconds * 4 ** min(backlog.stalls_count - 1, 8)
+                pace.fetched(node, 0, now - began, now + min(penalty, lifetime))
+            elif is_telling and not scope.cancelled_caught:
+                pace.fetched(node, backlog.answered_bytes - answered_before, now - began, now + lifetime)
 
     async def _is_sound(self, data: Bytes, start: int, stop: int) -> bool:
         """A whole blob must match its digest; a range was verified by its holder and must have the right length."""
         if len(data) != stop - start:
             return False
-        return (start, stop) != (0, self._blob.length) or await names(self._blob.digest, [data])
+        return (start, stop) != (0, self.blob.length) or await names(self.blob.digest, [data])
 
 
 async def rebuild(
@@ -183,7 +281,7 @@ async def rebuild(
     `pieces` keeps the progress of an attempt that fails. `admit` waits, and returns how many of the remaining bytes to
     fetch now; `fetched` learns how many seconds they took.
     """
-    remote, start = RemoteBlob(ports, blob), sum(map(len, pieces))
+    remote, start = RemoteBlob(ports, blob, is_background=True), sum(map(len, pieces))
     while start < blob.length:
         size = await admit(blob.length - start)
         began = trio.current_time()
@@ -194,4 +292,4 @@ async def rebuild(
     if len(whole) == 1 or await names(blob.digest, whole):
         return whole
     # A holder sent other bytes: only a whole blob shows which one.
-    return [await RemoteBlob(ports, blob).read(0, blob.length)]
+    return [await RemoteBlob(ports, blob, is_background=True).read(0, blob.length)]

@@ -19,6 +19,7 @@ gateway_late_ticks: Final = 4  # without a report: then it gets no more connecti
 gateway_silent_ticks_max: Final = 120  # then it is killed; ticks, so that a paused machine kills none
 gateway_connections_max: Final = 512  # of one; all together have at most half of the node's
 gateway_budget_bytes: Final = 48 * MIB  # body buffers of one
+gateway_read_ahead_bytes: Final = 32 * MIB  # that the downloads of one fetch ahead
 gateway_yielded_bytes: Final = 32 * MIB  # of the node's own body buffers, unused while any runs
 gateway_memory_bytes: Final = 160 * MIB  # planned for each under a cgroup's memory limit, beside ...
 gateway_node_memory_bytes: Final = 340 * MIB  # ... this for the node

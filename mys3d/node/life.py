@@ -282,6 +282,7 @@ class Node:
             await drivers.start(self.consensus.run)
             drivers.start_soon(self.blobs.maintain)
             drivers.start_soon(self.audit.run)
+            drivers.start_soon(self.ports.downloads.run)
             drivers.start_soon(run_duties, self.duties)
             drivers.start_soon(self.history.run)
             async with trio.open_nursery() as front:

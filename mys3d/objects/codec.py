@@ -32,7 +32,11 @@ class Codec:
         return BodyHashes(wanted)
 
     def decode(self, read: ReadStored, body: Body, row: Version | Part, start: int, stop: int) -> AsyncIterator[Bytes]:
-        """Bytes [start, stop) of a body, which has no parts unless the codec is plain."""
+        """Bytes [start, stop) of a body, which has no parts unless the codec is plain.
+
+        The streams of `read` are read to their ends, in the order in which they were made. What is made now can be
+        fetched ahead; nothing is made after the first piece was returned.
+        """
         return read(body, start, stop)
 
     def of(self, row: Version | Part) -> "Codec":

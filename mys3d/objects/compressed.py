@@ -207,6 +207,13 @@ class _Decompressing:
         self._left = max(0, stop - start)
         self._offsets = memoryview(b"")  # where each remaining frame begins, and where the last one ends
         self._stored: _Cursor | None = None  # None: the table was not read yet
+        entries = max(self._number - 1, 0), min(self._stop_number, _frames_count(length) - 1)
+        begin, end = (self._table_start + _OFFSET.size * entry for entry in entries)
+        is_readable = self._left > 0 and self._table_start > 0
+        self._table_size: Final = end - begin
+        self._table: Final = _Cursor(read(begin, end)) if is_readable and begin < end else None
+        is_whole = is_readable and (self._number, self._stop_number) == (0, _frames_count(length))
+        self._frames: Final = read(0, self._table_start) if is_whole else None  # None: the table says where they lie
 
     def __aiter__(self) -> "_Decompressing":
         return self
@@ -229,16 +236,14 @@ class _Decompressing:
         last = _frames_count(self._length) - 1
         if self._table_start <= 0:
             raise _damaged(self._number, "the body is shorter than its table")
-        entries = max(self._number - 1, 0), min(self._stop_number, last)
-        start, stop = (self._table_start + _OFFSET.size * entry for entry in entries)
-        table = await _Cursor(self._read(start, stop)).take(stop - start) if start < stop else b""
+        table = b"" if self._table is None else await self._table.take(self._table_size)
         head = _OFFSET.pack(0) if self._number == 0 else b""
         tail = _OFFSET.pack(self._table_start) if self._stop_number > last else b""
         self._offsets = memoryview(b"".join((head, table, tail)))
         (begin,), (end,) = _OFFSET.unpack_from(self._offsets), _OFFSET.unpack_from(self._offsets, -_OFFSET.size)
         if not begin < end <= self._table_start:
             raise _damaged(self._number, f"the table points to bytes {begin} to {end} of {self._table_start}")
-        return _Cursor(self._read(begin, end))
+        return _Cursor(self._frames or self._read(begin, end))
 
     async def _next_frame(self, stored: "_Cursor") -> Bytes:
         size = _OFFSET.unpack_from(self._offsets, _OFFSET.size)[0] - _OFFSET.unpack_from(self._offsets)[0]

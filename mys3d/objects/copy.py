@@ -6,6 +6,7 @@ removed or replaced meanwhile, the check is repeated. A copy onto itself never u
 """
 
 from collections.abc import Awaitable, Callable
+from contextlib import aclosing
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -134,7 +135,8 @@ async def prepare_range(
 ) -> Prepared:
     """As `prepare`, for bytes of another object. `known`: their hashes. Raises Unavailable, Rejected, Damaged."""
     if not (source.codec.is_plain and codec_for_writing(target.codec, target.bucket).is_plain):
-        return await prepare(source.ports, budget, target, Pieces(source.read(span.start, span.stop)), wanted)
+        async with aclosing(source.read(span.start, span.stop)) as pieces:
+            return await prepare(source.ports, budget, target, Pieces(pieces), wanted)
     assert source.version.body is not None, "a delete marker is not a source"
     stored = await store_range(source.ports, budget, source.version.body, span.start, span.stop, wanted, known)
     return Prepared(target, stored)

@@ -13,6 +13,7 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
+from mys3d.engine.get import Stream
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.body import PartsBody
 from mys3d.model.names import ObjectKey, parse_object_key
@@ -299,7 +300,7 @@ async def _read(source: OpenObject, start: int, stop: int) -> bytes | AsyncItera
 class _Rejoined:
     """A first piece and the rest. Not a generator, so that it may be dropped half read."""
 
-    def __init__(self, first: bytes | memoryview, rest: AsyncIterator[bytes | memoryview]) -> None:
+    def __init__(self, first: bytes | memoryview, rest: Stream) -> None:
         self._first: bytes | memoryview | None = first
         self._rest: Final = rest
 
@@ -311,6 +312,9 @@ class _Rejoined:
             return await anext(self._rest)
         first, self._first = self._first, None
         return first
+
+    async def aclose(self) -> None:
+        await self._rest.aclose()
 
 
 _KNOWN: Final = frozenset({"ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"})

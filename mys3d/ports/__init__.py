@@ -34,6 +34,7 @@ from mys3d.ports.disks import Disks as Disks
 from mys3d.ports.disks import Misplaced as Misplaced
 from mys3d.ports.disks import NewDisk as NewDisk
 from mys3d.ports.disks import NoDisks
+from mys3d.ports.downloads import Downloads
 from mys3d.ports.outside import Http as Http
 from mys3d.ports.outside import HttpAnswer as HttpAnswer
 from mys3d.ports.outside import HttpRequest as HttpRequest
@@ -405,6 +406,8 @@ class Delegate(Protocol):
 
     async def absent_holders(self, blob: BlobRef) -> list[str] | None: ...
 
+    async def is_here(self, digest: Digest) -> bool: ...
+
 
 class Repairs(Protocol):
     """Fetches missing copies to this node."""
@@ -551,6 +554,7 @@ class Ports:
     carrier: Carrier = field(default_factory=NoCarrier)
     pace: Pace = field(default_factory=Pace)
     chains: ChainHistory = field(default_factory=ChainHistory)
+    downloads: Downloads = field(default_factory=Downloads)
     garbage: Garbage = field(default_factory=Garbage)
     disks: Disks = field(default_factory=NoDisks)
     copies: DiskCopies = field(default_factory=DiskCopies)
@@ -581,6 +585,7 @@ class GatewayPorts:
     key_server: KeyServer | None
     delegate: Delegate
     pace: Pace = field(default_factory=Pace)
+    downloads: Downloads = field(default_factory=Downloads)
 
 
 ObjectPorts = Ports | GatewayPorts

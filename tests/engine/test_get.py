@@ -65,6 +65,7 @@ async def test_who_takes_pieces_fast_gets_larger_ones_and_who_does_not_gets_smal
     grid = await make_grid(2)
     whole = DATA * 4
     blob = await grid.hold(whole, [holder])
+    grid[0].ports.pace.fetched(grid.ids[1], limits.GIB, 1.0, 1000.0)  # a fast holder sends large stripes
     small, large = limits.read_piece_bytes, limits.read_piece_bytes_max
     sizes, found = [], b""
     async for piece in read_body(grid[0].ports, InlineBlobs((blob,)), 0, len(whole)):
@@ -72,7 +73,8 @@ async def test_who_takes_pieces_fast_gets_larger_ones_and_who_does_not_gets_smal
         found += piece
         if len(sizes) in (3, 4):
             await trio.sleep(len(piece) / limits.keeping_up_bytes_per_second + 0.001)
-    assert sizes[:6] == [small, large, large, small, small, large]
+    local, striped = [small, large, large, small, small, large], [small, large - small, large, small, small, 2 * small]
+    assert sizes[:6] == (striped if holder else local)
     assert found == whole
 
 

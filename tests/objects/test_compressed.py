@@ -3,6 +3,7 @@
 import hashlib
 import struct
 import tracemalloc
+from copy import copy
 from pathlib import Path
 from random import Random
 
@@ -138,8 +139,9 @@ class Stored:
 
     def _read(self, body, start: int, stop: int) -> "Stored":
         self.asked.append((start, stop))
-        self._left = memoryview(self._data)[start:stop]
-        return self
+        stream = copy(self)
+        stream._left = memoryview(self._data)[start:stop]
+        return stream
 
     async def __anext__(self) -> memoryview:
         if not self._left:

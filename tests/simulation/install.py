@@ -57,6 +57,7 @@ LIMITS = {  # small bodies go through every path of large ones
     "chain_segment_bytes_max": 8 * limits.KIB,
     "chain_bytes_per_second": 16 * limits.KIB,
     "chain_arriving_bytes_max": 64 * limits.KIB,
+    "read_ahead_from_bytes": 1,
     "inline_blobs_max": 3,
     "extent_blobs_max": 4,
     "volume_bytes_min": 128 * limits.KIB,

@@ -33,6 +33,7 @@ from mys3d.node.services import services_of
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.operations.dispatch import dispatch
 from mys3d.ports import GatewayPorts
+from mys3d.ports.downloads import Downloads
 from mys3d.web import in_flight
 from mys3d.web.certificate import Certificate, checked_certificate
 from mys3d.web.deadlines import Deadlines
@@ -82,6 +83,7 @@ class Gateway(GatewaySide):
             audit=self._audit,
             key_server=remote.RemoteKeyServer(line) if setup.has_key_server else None,
             delegate=self._blobs,
+            downloads=Downloads(limits.gateway_read_ahead_bytes),
         )
         vault = Vault(ports.entropy.token(32))  # opens nothing until the first update
         services = services_of(setup.settings, ports, BufferBudget(limits.gateway_budget_bytes), vault)
@@ -101,6 +103,7 @@ class Gateway(GatewaySide):
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(config.lobby.keep)
                 nursery.start_soon(self._blobs.files.run)
+                nursery.start_soon(self._services.ports.downloads.run)
                 nursery.start_soon(self._report)
                 if config.certificate is not None:
                     nursery.start_soon(config.certificate.watch)

@@ -109,10 +109,8 @@ class RemoteBlobs:
         self._locations.update(locations)
 
     async def read(self, digest: Digest, start: int, stop: int) -> Bytes | None:
-        location = self._locations.get(digest)
-        if location is None and stop - start > limits.gateway_inline_bytes_max:
-            location = await self._line.call(NodeSide.locate, digest)
-            self.learn({} if location is None else {digest: location})
+        is_large = stop - start > limits.gateway_inline_bytes_max
+        location = await self._locate(digest) if is_large else self._locations.get(digest)
         if location is not None:
             data = await self.files.read(digest, location, start, stop)
             if data is not None:
@@ -120,6 +118,16 @@ class RemoteBlobs:
             self._locations.pop(digest, None)
         found = await self._line.call(NodeSide.read, digest, start, stop)
         return None if found is None else found.data
+
+    async def is_here(self, digest: Digest) -> bool:
+        return await self._locate(digest) is not None
+
+    async def _locate(self, digest: Digest) -> Location | None:
+        location = self._locations.get(digest)
+        if location is None:
+            location = await self._line.call(NodeSide.locate, digest)
+            self.learn({} if location is None else {digest: location})
+        return location
 
     async def held_at(self, node: NodeId, blobs: Sequence[BlobRef], touch: GcEpoch) -> tuple[bool, ...]:
         return await self._line.call(NodeSide.held_at, node, list(blobs), touch)

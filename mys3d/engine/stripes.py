@@ -1,0 +1,123 @@
+"""One range of a blob, fetched in stripes from several holders at once.        Floor: engine. Called by: get,
+read_ahead.
+
+Law: each stripe is verified by its holder. A whole blob is verified here again before its first byte is passed on,
+unless fetching it takes over `limits.fetch_piece_seconds`. The stripes of one download are requested in order and
+few at a time, so they arrive in about the order in which they are needed. Decision 86.
+"""
+
+import math
+from collections import deque
+from dataclasses import dataclass
+from typing import Final
+
+import trio
+
+from mys3d import limits
+from mys3d.engine.hashing import names
+from mys3d.engine.scheme import RemoteBlob
+from mys3d.errors import Unavailable
+from mys3d.ports import Bytes
+
+
+class InFlight:
+    """Counts the unanswered stripes of one download."""
+
+    def __init__(self) -> None:
+        self.count = 0
+        self.fewer: Final = trio.lowlevel.ParkingLot()
+
+
+@dataclass(slots=True)
+class _Stripe:
+    start: int
+    stop: int
+    data: Bytes | None = None  # None: it has not arrived
+
+
+class StripedFetch:
+    """Bytes [start, stop) of a blob. One task runs `request`, and one calls `take`."""
+
+    def __init__(self, remote: RemoteBlob, start: int, stop: int) -> None:
+        self.size: Final = stop - start
+        self._remote: Final = remote
+        self._start = start  # of the bytes that were not requested yet
+        self._stop = stop
+        self._is_whole = self.size == remote.blob.length  # and nothing was taken yet
+        self._stripes: Final[deque[_Stripe]] = deque()  # requested and not taken
+        self._began_at = math.inf  # when the first stripe was requested
+        self._error: Unavailable | None = None
+        self._changed: Final = trio.lowlevel.ParkingLot()
+
+    async def fetch(self) -> list[Bytes]:
+        """Return all bytes, or the first of them if the link is slow, with no task left. Raises Unavailable."""
+        async with trio.open_nursery() as nursery:
+            await self.request(nursery, InFlight(), trio.current_time() + limits.fetch_piece_seconds)
+        self._is_whole &= self._start == self._stop
+        return await self.take()
+
+    async def request(self, nursery: trio.Nursery, in_flight: InFlight, until: float = math.inf) -> None:
+        """Start a task for each stripe. Returns when the last one was started, or at the time `until`."""
+        while self._start < self._stop and self._error is None and trio.current_time() < until:
+            size = min(self._remote.stripe_bytes(), self._stop - self._start)
+            if not self._remote.has_room(size, in_flight.count):
+                await in_flight.fewer.park()
+                continue
+            stripe = _Stripe(self._start, self._start + size)
+            self._stripes.append(stripe)
+            self._began_at = min(self._began_at, trio.current_time())
+            self._start += size
+            await nursery.start(self._fetch_stripe, stripe, in_flight)
+
+    async def take(self) -> list[Bytes]:
+        """Return the next verified bytes, at least one. Raises Unavailable."""
+        if self._is_whole:
+            self._is_whole = False
+            with trio.move_on_at(min(self._began_at, trio.current_time()) + limits.fetch_piece_seconds):
+                while not self._is_complete():
+                    await self._wait()
+            if self._is_complete():
+                return await self._verified(self._arrived())
+        while not (pieces := self._arrived()):
+            await self._wait()
+        return pieces
+
+    def fail(self, error: Unavailable) -> None:
+        """Drop what has arrived, and make `take` raise."""
+        self._error = self._error or error
+        self._stripes.clear()
+        self._changed.unpark_all()
+
+    async def _fetch_stripe(self, stripe: _Stripe, in_flight: InFlight, task_status: trio.TaskStatus[None]) -> None:
+        in_flight.count += 1
+        task_status.started()  # the holder's backlog has this stripe before the holder of the next one is chosen
+        try:
+            stripe.data = await self._remote.read_from_quickest(stripe.start, stripe.stop)
+            self._changed.unpark_all()
+        except Unavailable as error:
+            self.fail(error)
+        finally:
+            in_flight.count -= 1
+            in_flight.fewer.unpark_all()
+
+    def _is_complete(self) -> bool:
+        has_all = self._start == self._stop and all(stripe.data is not None for stripe in self._stripes)
+        return has_all and self._error is None
+
+    async def _wait(self) -> None:
+        if self._error is not None:
+            raise self._error
+        await self._changed.park()
+
+    def _arrived(self) -> list[Bytes]:
+        pieces = []
+        while self._stripes and (data := self._stripes[0].data) is not None:
+            pieces.append(data)
+            self._stripes.popleft()
+        return pieces
+
+    async def _verified(self, pieces: list[Bytes]) -> list[Bytes]:
+        blob = self._remote.blob
+        if len(pieces) == 1 or await names(blob.digest, pieces):  # a single stripe was verified when it arrived
+            return pieces
+        return [await self._remote.read(0, blob.length)]  # only a whole blob shows which holder sent other bytes

@@ -1,0 +1,91 @@
+"""What all downloads of one process share.        Floor: ports. Called by: engine; run by: node, gateways.
+
+Law: the bytes that are fetched ahead never exceed the capacity, and no download waits for them: it then fetches only
+what it needs next. A fetch is watched by the progress of its holder, so its wait behind other fetches does not count.
+Decision 86.
+"""
+
+import math
+from collections import OrderedDict, defaultdict
+from typing import Final
+
+import trio
+
+from mys3d import limits
+from mys3d.model.names import NodeId
+
+
+class Backlog:
+    """The unanswered fetches from one holder. Of those that may be abandoned, only the oldest has a deadline."""
+
+    def __init__(self) -> None:
+        self.pending_bytes = 0
+        self.patient_bytes = 0  # those of them that are never abandoned
+        self.answered_bytes = 0  # since the start
+        self.answer_seconds = 0.0  # that the last answer took, without its wait behind others
+        self.stalls_count = 0  # since the last answer
+        self.shortest_seconds = 0.0  # of the recent fetches: about the round trip
+        self._shortest_until = -math.inf
+        self._answered_at = -math.inf
+        self._watched: Final[OrderedDict[trio.CancelScope, float]] = OrderedDict()  # the seconds that each may take
+
+    def enter(self, scope: trio.CancelScope, size: int, patience_seconds: float) -> None:
+        """Count a fetch. `scope` is cancelled when the holder stalls, unless the patience is infinite."""
+        self.pending_bytes += size
+        if patience_seconds == math.inf:
+            self.patient_bytes += size
+            return
+        self._watched[scope] = patience_seconds
+        if len(self._watched) == 1:
+            scope.deadline = trio.current_time() + patience_seconds
+
+    def leave(self, scope: trio.CancelScope, size: int, patience_seconds: float) -> bool:
+        """End a fetch. True: it has missed its deadline, and the watched fetches behind it are abandoned too."""
+        self.pending_bytes -= size
+        if patience_seconds == math.inf:
+            self.patient_bytes -= size
+        is_oldest = next(iter(self._watched), None) is scope
+        self._watched.pop(scope, None)
+        if is_oldest and scope.cancelled_caught:
+            self.stalls_count += 1
+            while self._watched:
+                self._watched.popitem()[0].cancel()
+            return True
+        if is_oldest and self._watched:
+            oldest, seconds = next(iter(self._watched.items()))
+            oldest.deadline = trio.current_time() + seconds
+        return False
+
+    def answered(self, size: int, began: float) -> None:
+        now = trio.current_time()
+        self.answered_bytes += size
+        if now - began <= self.shortest_seconds or now > self._shortest_until:
+            self.shortest_seconds, self._shortest_until = now - began, now + limits.speed_lifetime_seconds
+        self.answer_seconds, self._answered_at, self.stalls_count = now - max(began, self._answered_at), now, 0
+
+
+class Downloads:
+    """Nothing is fetched ahead unless `run` is running."""
+
+    def __init__(self, capacity: int = limits.read_ahead_all_bytes_max) -> None:
+        self.backlogs: Final[defaultdict[NodeId, Backlog]] = defaultdict(Backlog)
+        self.nursery: trio.Nursery | None = None  # of the tasks that fetch ahead
+        self.ahead_bytes = 0
+        self.refused_at = -math.inf  # when a download last found no room
+        self._capacity: Final = capacity
+
+    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+        async with trio.open_nursery() as self.nursery:
+            try:
+                task_status.started()
+                await trio.sleep_forever()
+            finally:
+                self.nursery = None
+
+    def admits(self, size: int, *, is_established: bool) -> bool:
+        """True when `size` may be added to `ahead_bytes`. Half of the room is kept for downloads whose clients have
+        read more than socket buffers hold."""
+        if self.ahead_bytes + size <= (self._capacity if is_established else self._capacity // 2):
+            return True
+        self.refused_at = trio.current_time()
+        return False
