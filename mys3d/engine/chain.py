@@ -129,6 +129,7 @@ class Transfer:
         """Return when `node` has to become the head of its chain. Only the first follower without a receipt may."""
         position = chain.nodes.index(node)
         while True:
+            await trio.lowlevel.checkpoint_if_cancelled()  # its receipt may have come after this task was woken
             now, deadline = trio.current_time(), math.inf
             if self._followers(chain, chain.head)[0] == node:
                 way = chain.nodes[chain.nodes.index(chain.head) : position + 1]

@@ -208,3 +208,18 @@ async def test_a_cancelled_write_leaves_nothing_in_flight(make_writer, autojump_
     with trio.move_on_after(0.05):
         await writer.write()
     assert [each.in_flight_bytes for each in writer.ports.chains._throughputs.values()] == [0]
+
+
+async def test_receipts_that_arrive_in_the_same_turn_of_the_loop_both_count(make_writer, monkeypatch, autojump_clock):
+    writer = await make_writer(4, is_home=False)
+    relay, held = writer.grid.network.relay(writer.me), []
+    deliver = relay.on_receipt
+
+    def deliver_in_pairs(*receipt):
+        held.append(receipt)
+        if len(held) == 2:
+            for each in held:
+                deliver(*each)
+
+    monkeypatch.setattr(relay, "on_receipt", deliver_in_pairs)
+    assert (await writer.write())[1] == writer.homes
