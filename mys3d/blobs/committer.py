@@ -18,6 +18,7 @@ from mys3d import limits
 from mys3d.blobs.directory import NewBlob
 from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest
+from mys3d.threads import avoid_preempting
 
 
 @dataclass(slots=True, eq=False)
@@ -113,6 +114,7 @@ class Committer:
         return made
 
     def _run(self) -> None:
+        avoid_preempting()
         while self._write_some():
             pass  # a call for each batch: no variable keeps its buffers, which are used again
 

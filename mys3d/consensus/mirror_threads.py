@@ -11,6 +11,7 @@ from collections.abc import Callable, Hashable
 from typing import Final, Generic, TypeVar
 
 from mys3d import limits
+from mys3d.threads import avoid_preempting
 
 K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
@@ -31,6 +32,7 @@ class Worker:
         self._jobs.put(None)
 
     def _serve(self) -> None:
+        avoid_preempting()
         while (job := self._jobs.get()) is not None:
             job()
 
