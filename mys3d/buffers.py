@@ -13,8 +13,9 @@ from mys3d import limits
 class Buffers:
     """Hands out views of buffers; used by one thread, but views may go to any.
 
-    Keeps at most `kept_max` buffers of `size` bytes, and twice as many of a quarter of that.
-    Requests below `size_min` or above `size` get a new buffer.
+    Its buffers have `size` bytes, or a half, a quarter and so on of that. Together they take no more memory than
+    `kept_max` of the largest, which goes to the sizes that are in demand. Requests beyond that, below `size_min` or
+    above `size` get a new buffer.
     """
 
     def __init__(
@@ -25,25 +26,34 @@ class Buffers:
     ) -> None:
         self._size_min: Final = size_min
         self._size: Final = size
-        self._shelves: Final[list[tuple[int, int, list[bytearray]]]] = [
-            (size // 4, 2 * kept_max, []),
-            (size, kept_max, []),
-        ]
+        self._spare_bytes = kept_max * size
+        self._kept: Final[dict[int, list[bytearray]]] = {}  # by length
 
     def take(self, size: int) -> memoryview:
         """A view of `size` bytes with undefined content. It belongs to the caller until it and all views derived from
         it are gone."""
         if not self._size_min <= size <= self._size:
             return memoryview(bytearray(size))
-        for length, count_max, kept in self._shelves:
-            if size > length:
-                continue
-            found = next(filter(_is_free, kept), None)
-            if found is None and len(kept) < count_max:
-                kept.append(found := bytearray(length))
-            if found is not None:
-                return memoryview(found)[:size]
-        return memoryview(bytearray(size))
+        length = self._size >> ((self._size // size).bit_length() - 1)
+        kept = self._kept.setdefault(length, [])
+        buffer = next(filter(_is_free, kept), None)
+        if buffer is None:
+            if not self._make_room(length):
+                return memoryview(bytearray(size))
+            kept.append(buffer := bytearray(length))
+            self._spare_bytes -= length
+        return memoryview(buffer)[:size]
+
+    def _make_room(self, length: int) -> bool:
+        """Drop free buffers of other lengths until one of `length` may be kept. False: too many are in use."""
+        for other, kept in self._kept.items():
+            for index in reversed(range(len(kept) if other != length else 0)):
+                if self._spare_bytes >= length:
+                    return True
+                if _is_free(kept[index]):
+                    del kept[index]
+                    self._spare_bytes += other
+        return self._spare_bytes >= length
 
 
 def _is_free(buffer: bytearray) -> bool:

@@ -66,10 +66,21 @@ def test_small_and_huge_ones_are_new(size: int) -> None:
     assert buffers.take(SIZE)[0] == 1  # the one that is kept was not touched by them
 
 
-def test_requests_of_a_quarter_take_a_whole_buffer_only_when_their_own_are_in_use() -> None:
-    buffers = Buffers(1)
-    views = [buffers.take(SIZE // 4 - 1) for _ in range(4)]
-    assert [len(view.obj) for view in views] == [SIZE // 4, SIZE // 4, SIZE, SIZE // 4 - 1]
-    views[1][0] = 7
-    del views[1]
-    assert buffers.take(SIZE // 4)[0] == 7
+def test_a_request_gets_the_smallest_buffer_that_it_fits_into() -> None:
+    buffers = Buffers(4)
+    sizes = [SIZE // 32, SIZE // 32 + 1, SIZE // 4 - 1, SIZE // 4, SIZE // 4 + 1, SIZE // 2 + 1]
+    views = [buffers.take(size) for size in sizes]
+    assert [len(view) for view in views] == sizes
+    assert [len(view.obj) for view in views] == [SIZE // 32, SIZE // 16, SIZE // 4, SIZE // 4, SIZE // 2, SIZE]
+
+
+def test_the_memory_of_free_buffers_goes_to_the_size_that_is_in_demand() -> None:
+    buffers = Buffers(2)
+    whole = [buffers.take(SIZE) for _ in range(2)]
+    assert len(buffers.take(SIZE // 4 - 1).obj) == SIZE // 4 - 1  # both are in use, so this one is not kept
+    del whole[0]
+    quarters = [buffers.take(SIZE // 4 - 1) for _ in range(5)]
+    assert [len(view.obj) for view in quarters] == [SIZE // 4] * 4 + [SIZE // 4 - 1]
+    whole[0][0] = 7
+    del whole
+    assert buffers.take(SIZE)[0] == 7

@@ -29,7 +29,7 @@ sub_digest_bytes: Final = 64 * KIB  # a ranged read verifies only the ranges of 
 read_piece_bytes: Final = 256 * KIB  # of a download at once, held until the client has received it
 read_piece_bytes_max: Final = 1 * MIB  # the same while the client keeps up: a piece costs 0.1 ms beside its bytes
 keeping_up_bytes_per_second: Final = 32 * MIB  # a client this fast keeps up; 50 share 1.5 GB/s
-read_buffers_kept_max: Final = 8  # of one directory, each of a piece; 14 MiB with the smaller ones beside them
+read_buffers_kept_max: Final = 12  # of one directory, each of a piece: 14 MiB, which smaller ones share
 headers_kept_max: Final = 64  # verified headers of blobs that are read piece by piece: 10 KB each at most
 receive_bytes: Final = 64 * KIB  # socket read size on uploads; larger was measured slower
 hash_batch_bytes: Final = 1 * MIB  # hashed in one switch to a thread
@@ -38,7 +38,7 @@ buffer_budget_bytes: Final = (
 )  # body buffers of one node; with the queues for disks and peers its RSS stays below 400 MB
 buffer_bytes: Final = blob_bytes_max + 64 * KIB  # of one reusable buffer: a whole blob, or the frame around it
 buffer_bytes_min: Final = 128 * KIB  # less is not worth a whole one
-buffers_kept_max: Final = 8  # of one node, 49 MiB with the smaller ones beside them; further ones are not kept
+buffers_kept_max: Final = 16  # of one node: 65 MiB, which smaller ones share; further ones are not kept
 give_back_seconds: Final = 10.0  # free memory is returned to the kernel this often: 5 ms each time under full load
 buffer_wait_seconds: Final = 5.0  # waiting longer for body buffers answers 503 SlowDown, unless pushes make progress
 buffer_waiting_max: Final = 128  # ... and no more than this many wait: each holds one of `requests_max` places
