@@ -6,6 +6,7 @@ of the requested range are read.
 
 import errno
 import os
+import threading
 from typing import Final, Protocol
 
 from blake3 import blake3
@@ -45,6 +46,7 @@ class Reader:
         self._directory = directory
         self.nowait = _NOWAIT != 0
         self._buffers: Final = Buffers(limits.read_buffers_kept_max, _STRETCH + 1, _ROOM_BYTES)
+        self._taking: Final = threading.Lock()  # of a buffer: the loop and the threads share them
         self._headers: Final[dict[tuple[bytes, int], RecordHeader]] = {}  # by record key and offset, oldest first
 
     def read_cached(self, digest: Digest, place: Place, start: int, stop: int) -> Bytes | None:
@@ -118,20 +120,21 @@ class Reader:
     ) -> tuple[RecordHeader, Bytes] | None:
         """Return the header and verified bytes: a copy if they are few, else a view. None: as `_fill` says.
 
-        `known`: the header that an earlier read found at this place. Only reads on the loop have flags, and may use
-        its buffers. Raises Damaged.
+        `known`: the header that an earlier read found at this place. Only reads on the loop have flags.
+        Raises Damaged.
         """
         assert 0 <= start <= stop <= place.length
         header = known if known is not None and known.digest == digest else None
         head, first = record.header_bytes(place.length), start - start % _STRETCH
         if header is None and first:
-            room = _new_room(head)
+            room = memoryview(bytearray(head))
             if not self._fill(volume, digest, room, place.offset, flags):
                 return None
             header = _parsed(room, volume, digest, place)
         before = head if header is None else 0  # header and data are adjacent, and read by one call
         size = before + min(stop + -stop % _STRETCH, place.length) - first
-        room = self._buffers.take(size) if flags else _new_room(size)
+        with self._taking:
+            room = self._buffers.take(size)
         if not self._fill(volume, digest, room, place.offset + head + first - before, flags):
             return None
         if header is None:
@@ -182,10 +185,6 @@ def _verify(data: memoryview, first: int, header: RecordHeader) -> None:
     for at in range(0, len(data), _STRETCH):
         if blake3(data[at : at + _STRETCH]).digest() != digests[stretch + at // _STRETCH]:
             raise Damaged(header.digest, found=f"wrong bytes in [{at}, {at + _STRETCH}) of stretch {stretch}")
-
-
-def _new_room(size: int) -> memoryview:
-    return memoryview(bytearray(size))
 
 
 def _forget_cached(volume: Volume, place: Place) -> None:

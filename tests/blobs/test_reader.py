@@ -201,6 +201,7 @@ def large(directory: Directory, reader: Reader, new_blob: Write, blob: Build):
     name, data = blob(1, 4 * PIECE)
     place = directory.index.find(name)
     assert place is not None
+    reader.read_waiting(name, place, 0, place.length)  # it was written past the page cache
     if reader.read_cached(name, place, 0, 1) is None:
         pytest.skip("this file system cannot tell what is in memory")
 
@@ -208,6 +209,20 @@ def large(directory: Directory, reader: Reader, new_blob: Write, blob: Build):
         return held(reader, name, place, number * PIECE, (number + 1) * PIECE)
 
     return name, data, place, read
+
+
+def test_a_read_from_the_disk_reuses_a_buffer_only_when_its_view_is_gone(
+    directory: Directory, reader: Reader, new_blob: Write, blob: Build
+) -> None:
+    directory.commit([new_blob(1, 2 * PIECE)])
+    name, data = blob(1, 2 * PIECE)
+    place = directory.index.find(name)
+    assert place is not None
+    first, second = (reader.read_waiting(name, place, start, start + PIECE) for start in (0, PIECE))
+    assert (first, second) == (data[:PIECE], data[PIECE:])
+    buffer = first.obj
+    del first
+    assert reader.read_waiting(name, place, PIECE, 2 * PIECE).obj is buffer
 
 
 def test_a_view_of_a_piece_stays_as_it_is_while_others_are_read(large) -> None:
