@@ -77,6 +77,7 @@ class Throughput:
 class ChainHistory:
     """What one node has learnt from the blobs that it sent."""
 
+    head_starts_count: int = 0  # of blobs that are being sent while they are received
     _turns: dict[frozenset[NodeId], int] = field(default_factory=dict)
     _throughputs: dict[str, Throughput] = field(default_factory=dict)  # by zone
     _avoided: dict[tuple[NodeId, NodeId], float] = field(default_factory=dict)  # hops, and until when

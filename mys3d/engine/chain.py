@@ -6,9 +6,11 @@ Nodes that were late or full, and hops that failed, do not forward. Decision 81.
 """
 
 import math
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from functools import partial
+from itertools import pairwise
 from typing import Final
 
 import trio
@@ -26,6 +28,30 @@ from mys3d.registry import queries
 FALLBACKS: Final = Counter(
     "mys3d_chain_fallbacks_total", "Copies that were sent again because another node did not forward them in time."
 )
+
+
+def zones_of(ports: Ports) -> dict[NodeId, str]:
+    """Raises Unavailable."""
+    return {member.id: member.zone for member in queries.members(ports.registry.view())}
+
+
+def plan(ports: Ports, targets: Sequence[NodeId], zones: Mapping[NodeId, str]) -> tuple[Chain, ...]:
+    """The chains for the next blob to these nodes."""
+    return plan_chains(ports.node, targets, zones, partial(_can_forward, ports), ports.chains.next_turn(targets))
+
+
+def _can_forward(ports: Ports, sender: NodeId, receiver: NodeId) -> bool:
+    if ports.pace.misses(sender) or ports.pace.is_full(sender):
+        return False
+    is_supported = ports.peers.supports_chains(sender) and ports.peers.supports_chains(receiver)
+    return is_supported and not ports.chains.is_avoided(sender, receiver, trio.current_time())
+
+
+def _is_usable(ports: Ports, route: Route, targets: Sequence[NodeId]) -> bool:
+    """True when a route that was begun earlier still leads to these nodes, and none of its hops has failed."""
+    if set(route.nodes) != set(targets) or not all(map(ports.peers.supports_chains, targets)):
+        return False
+    return not any(ports.chains.is_avoided(*hop, trio.current_time()) for hop in pairwise(route.nodes))
 
 
 @dataclass(slots=True)
@@ -52,22 +78,28 @@ class Transfer:
     """Inside `running`, call `send_to` for each target at the same time."""
 
     def __init__(
-        self, ports: Ports, targets: Sequence[NodeId], digest: Digest, data: Sequence[Buffer], touch: GcEpoch
+        self,
+        ports: Ports,
+        targets: Sequence[NodeId],
+        digest: Digest,
+        data: Sequence[Buffer],
+        touch: GcEpoch,
+        begun: Route | None,
     ) -> None:
-        """Raises Unavailable."""
+        """`begun`: the route on which the first bytes were sent ahead. Raises Unavailable."""
         self._ports: Final = ports
         self._blob: Final = (digest, data, touch)
         self._length: Final = sum(map(len, data))
         self._began_at: Final = trio.current_time()
-        self._zone_of: Final = {member.id: member.zone for member in queries.members(ports.registry.view())}
+        self._zone_of: Final = zones_of(ports)
         self._zones: Final[dict[str, _Zone]] = {}
         self._chains: Final[dict[NodeId, _Progress]] = {}  # of the targets for which `send_to` was not called yet
         self._waiting: Final[dict[NodeId, tuple[_Progress, trio.CancelScope]]] = {}  # followers without a receipt
         self._refusals: Final[dict[NodeId, str]] = {}
         self._changed: Final = trio.lowlevel.ParkingLot()
-        self._number = 0
-        turn = ports.chains.next_turn(targets)
-        for nodes in plan_chains(ports.node, targets, self._zone_of, self._can_forward, turn):
+        self._begun: Final = begun if begun is not None and _is_usable(ports, begun, targets) else None
+        self._number: Final = ports.peers.new_transfer() if self._begun is None else self._begun.transfer
+        for nodes in plan(ports, targets, self._zone_of) if self._begun is None else [self._begun.nodes]:
             chain = _Progress(nodes, nodes[0], self._began_at)
             self._chains.update(dict.fromkeys(nodes, chain))
             self._waiting.update({node: (chain, trio.CancelScope()) for node in nodes[1:]})
@@ -83,7 +115,7 @@ class Transfer:
             throughput.in_flight_bytes += self._length
             self._zones[name] = _Zone(throughput, throughput.delivered_bytes)
         try:
-            with self._ports.peers.expect(self._blob[0], self._on_receipt) as self._number:
+            with self._ports.peers.expect(self._number, self._blob[0], self._on_receipt):
                 yield
         finally:
             for zone in self._zones.values():
@@ -103,17 +135,14 @@ class Transfer:
             raise Unavailable(self._refusals[node])
         self._note_delivery(self._zone(node))
 
-    def _can_forward(self, sender: NodeId, receiver: NodeId) -> bool:
-        ports = self._ports
-        if ports.pace.misses(sender) or ports.pace.is_full(sender):
-            return False
-        is_supported = ports.peers.supports_chains(sender) and ports.peers.supports_chains(receiver)
-        return is_supported and not ports.chains.is_avoided(sender, receiver, trio.current_time())
-
     async def _send(self, chain: _Progress, node: NodeId) -> None:
         """Push to `node`, with the followers behind it that still need the blob."""
         followers = self._followers(chain, node)
         try:
+            if self._begun is not None and node == self._begun.nodes[0]:
+                with suppress(Damaged):  # the head has lost what was sent ahead
+                    await self._ports.peers.push_chain(self._begun, *self._blob)
+                    return
             if followers:
                 route = Route(self._number, (node, *followers), self._zone(node).throughput.segment_bytes())
                 await self._ports.peers.push_chain(route, *self._blob)
@@ -172,6 +201,6 @@ class Transfer:
             return
         zone.is_in_flight, throughput = False, zone.throughput
         throughput.in_flight_bytes -= self._length
-        throughput.delivered_bytes += self._length
+        throughput.delivered_bytes += self._length - (0 if self._begun is None else self._begun.start)
         seconds = trio.current_time() - self._began_at
         throughput.measure(throughput.delivered_bytes - zone.delivered_before_bytes, seconds)

@@ -18,6 +18,7 @@ import trio
 from mys3d import limits
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.hashing import BodyHashes
+from mys3d.engine.head_start import HeadStart
 from mys3d.engine.holdings import keep_touched, look_seconds
 from mys3d.engine.replicate import reaffirm, replicate
 from mys3d.engine.scheme import present_layout
@@ -26,6 +27,7 @@ from mys3d.model.body import BlobRef
 from mys3d.model.members import Layout
 from mys3d.model.names import Epoch, GcEpoch
 from mys3d.ports import Buffer, ObjectPorts
+from mys3d.ports.chains import Route
 from mys3d.registry import queries
 
 
@@ -86,6 +88,7 @@ class Blob:
     taken: PendingBlob
     pieces: list[Buffer]
     reserved: int
+    begun: Route | None  # on which its first bytes were sent ahead; None: none were
 
 
 class DurableBlobs(msgspec.Struct, frozen=True):
@@ -115,6 +118,7 @@ class Intake:
         self._pushing_count = 0  # blobs that were read and are not durable yet
         self._pushed = trio.lowlevel.ParkingLot()  # the reader, until there is none
         self._unpaced_bytes = 0  # read since the last pause
+        self._head_start: Final = HeadStart(ports)
 
     async def next_blob(self) -> Blob | None:
         """Read and name the next blob. None: the source had no more bytes."""
@@ -153,6 +157,8 @@ class Intake:
             if batch_length >= limits.hash_batch_bytes or length == room:
                 pieces += await self._hashes.update(batch, batch_length)
                 batch, batch_length = [], 0
+                if length < room:
+                    self._head_start.offer(pieces)
         if batch:
             pieces += await self._hashes.update(batch, batch_length)
         blob = self._end_blob(pieces, length, reserved)
@@ -192,6 +198,8 @@ class Intake:
                         room[stored : stored + len(piece)] = piece
                     stored += len(piece)
             hashed = stop
+            if hashed < length:
+                self._head_start.offer([room[:stored]])
         if not source.expected:
             with suppress(Pause):  # the rest of the body is read later
                 self._rest = await source.read()
@@ -226,6 +234,7 @@ class Intake:
 
     def _end_blob(self, pieces: list[Buffer], length: int, reserved: int) -> Blob | None:
         """Name the blob that was made of `length` bytes of the body. None: it is empty."""
+        begun = self._head_start.end()
         pieces += self._hashes.finish() if self._has_ended else self._hashes.flush()
         self.is_complete = self._has_ended and not self._hashes.has_rest
         self.size += length
@@ -239,7 +248,7 @@ class Intake:
         self.stored_size += stored
         if reserved > limits.lent_bytes_min:
             self._pause_after(math.inf)
-        return Blob(taken, pieces, reserved)
+        return Blob(taken, pieces, reserved, begun)
 
     def _check_size(self, added: int) -> None:
         if self.size + added > limits.put_bytes_max:
@@ -266,9 +275,10 @@ class Intake:
         layout, touch = self._present()
         blob.taken.epochs = layout.epoch, touch
         outflow, began = self._budget.outflow, trio.current_time()
+        size, before = blob.taken.ref.length - (0 if blob.begun is None else blob.begun.start), outflow.pushed_bytes
         with outflow:
-            await replicate(self._ports, layout, blob.taken.ref.digest, blob.pieces, touch)
-        outflow.measure(blob.taken.ref.length, trio.current_time() - began)
+            await replicate(self._ports, layout, blob.taken.ref.digest, blob.pieces, touch, blob.begun)
+        outflow.measure(size, trio.current_time() - began, outflow.pushed_bytes - before)
         blob.taken.is_durable = True
         self._pushing_count -= 1
         if not self._pushing_count:
@@ -302,6 +312,7 @@ class Intake:
 
     def give_back(self) -> None:
         """Give back the buffers of blobs that were never pushed."""
+        self._head_start.end()
         self._give(self._reserved)
 
     def _give(self, size: int) -> None:

@@ -16,6 +16,7 @@ class Outflow:
     """The pushes of one process. `with outflow:` encloses one."""
 
     def __init__(self) -> None:
+        self.pushed_bytes = 0  # of all pushes that were measured
         self._running_count = 0
         self._failed_at = -math.inf  # of trio's clock
         self._measured_at = -math.inf
@@ -33,16 +34,16 @@ class Outflow:
         """True while pushes run, and none has failed since then. Each fails by itself when it makes no progress."""
         return self._running_count > 0 and self._failed_at < since
 
-    def measure(self, size: int, seconds: float) -> None:
-        """Note how long a push took, with its wait behind others."""
-        if size >= limits.paced_bytes_min:
-            self._measured_at = trio.current_time()
-            self._bytes_per_second = size / seconds if seconds else math.inf
+    def measure(self, size: int, seconds: float, others_bytes: int = 0) -> None:
+        """Note how long a push took, with its wait behind others, and how much of these was pushed meanwhile."""
+        self.pushed_bytes += size
+        if size + others_bytes >= max(seconds * limits.paced_bytes_per_second_max, limits.paced_bytes_min):
+            self._measured_at, self._bytes_per_second = trio.current_time(), math.inf
+        elif size >= limits.paced_bytes_min:
+            self._measured_at, self._bytes_per_second = trio.current_time(), size / seconds
 
     def bytes_per_second(self) -> float:
         """How fast one body may be read while a blob of it is being pushed. inf: as fast as it comes."""
         if trio.current_time() - self._measured_at > limits.speed_lifetime_seconds:
             return limits.paced_bytes_per_second_min
-        if self._bytes_per_second >= limits.paced_bytes_per_second_max:
-            return math.inf
         return max(self._bytes_per_second, limits.paced_bytes_per_second_min)

@@ -30,6 +30,7 @@ from mys3d.model.names import Epoch, GcEpoch, NodeId, Partition
 from mys3d.placement import write_quorum
 from mys3d.ports import Buffer, GatewayPorts, ObjectPorts, Ports
 from mys3d.ports.asking import is_within_reach
+from mys3d.ports.chains import Route
 from mys3d.registry import queries, single_machine
 
 _PERCENTILE_FACTOR: Final = 4
@@ -86,17 +87,30 @@ def disks_min(ports: ObjectPorts) -> int:
 
 
 async def replicate(
-    ports: ObjectPorts, layout: Layout, digest: Digest, data: Sequence[Buffer], touch: GcEpoch
+    ports: ObjectPorts,
+    layout: Layout,
+    digest: Digest,
+    data: Sequence[Buffer],
+    touch: GcEpoch,
+    begun: Route | None = None,
 ) -> tuple[NodeId, ...]:
-    """Push a verified blob to all its homes and return who holds it. Raises Unavailable below the write quorum."""
+    """Push a verified blob to all its homes and return who holds it. Raises Unavailable below the write quorum.
+
+    `begun`: the route of its head start, if it had one.
+    """
     homes = layout.homes(partition_of(digest))
     if isinstance(ports, GatewayPorts):
         return await ports.delegate.copy_to(homes, digest, data, touch)
-    return await copy_to(ports, homes, digest, data, touch)
+    return await copy_to(ports, homes, digest, data, touch, begun)
 
 
 async def copy_to(
-    ports: Ports, homes: tuple[NodeId, ...], digest: Digest, data: Sequence[Buffer], touch: GcEpoch
+    ports: Ports,
+    homes: tuple[NodeId, ...],
+    digest: Digest,
+    data: Sequence[Buffer],
+    touch: GcEpoch,
+    begun: Route | None = None,
 ) -> tuple[NodeId, ...]:
     """As `replicate`, once the homes are known."""
     if homes == (ports.node,):
@@ -104,13 +118,13 @@ async def copy_to(
         return homes
     if remaining_machine(ports, homes) is None:
         try:
-            return await _copy_to_quorum(ports, homes, digest, data, touch)
+            return await _copy_to_quorum(ports, homes, digest, data, touch, begun)
         except Unavailable:
             if remaining_machine(ports, homes) is None:
                 raise
     writer = await _await_single_writer(ports, homes)
     if writer is None:
-        return await _copy_to_quorum(ports, homes, digest, data, touch)
+        return await _copy_to_quorum(ports, homes, digest, data, touch, None)
     await _put_on(ports, writer, digest, data, touch)
     return (writer,)
 
@@ -137,10 +151,10 @@ async def _put_on(ports: Ports, node: NodeId, digest: Digest, data: Sequence[Buf
 
 
 async def _copy_to_quorum(
-    ports: Ports, homes: tuple[NodeId, ...], digest: Digest, data: Sequence[Buffer], touch: GcEpoch
+    ports: Ports, homes: tuple[NodeId, ...], digest: Digest, data: Sequence[Buffer], touch: GcEpoch, begun: Route | None
 ) -> tuple[NodeId, ...]:
     pushes = _Pushes(ports, homes, digest, data, touch)
-    await pushes.run()
+    await pushes.run(begun)
     if len(pushes.durable) < pushes.quorum:
         raise Unavailable(
             f"blob {digest.hex()}: {len(pushes.durable)} of {pushes.quorum} durable copies, "
@@ -177,11 +191,12 @@ class _Pushes:
         self._open: Final = {home: self._first_choice(home) for home in homes}  # home -> who takes its copy now
         self._length: Final = sum(map(len, data))
         self._transfer: Transfer | None = None  # None: each node gets a push of its own
-        if self._length >= limits.chain_bytes_min:
-            targets = [node for node in self._open.values() if node != ports.node and ports.peers.reachable(node)]
-            self._transfer = Transfer(ports, targets, *self._blob) if len(targets) > 1 else None
 
-    async def run(self) -> None:
+    async def run(self, begun: Route | None) -> None:
+        if self._length >= limits.chain_bytes_min or begun is not None:
+            ports = self._ports
+            targets = [node for node in self._open.values() if node != ports.node and ports.peers.reachable(node)]
+            self._transfer = Transfer(ports, targets, *self._blob, begun) if targets else None
         with nullcontext() if self._transfer is None else self._transfer.running():
             async with trio.open_nursery() as nursery:
                 self._scope = nursery.cancel_scope

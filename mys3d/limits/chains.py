@@ -14,5 +14,6 @@ chain_patience_factor: Final = 3  # a copy that takes this many times its expect
 chain_patience_seconds_min: Final = 0.5  # ... but not before this
 chain_poll_seconds: Final = 0.25  # how late a write notices that a node before it in the chain is gone
 chain_avoid_seconds: Final = 10.0  # a hop that failed or was too slow is not used for this long
-chain_arriving_bytes_max: Final = 64 * MIB  # of incomplete blobs on one node; the oldest is dropped for a new one
+chain_head_starts_max: Final = 8  # blobs sent while they are received; more uploads keep the port busy without that
+chain_arriving_bytes_max: Final = 64 * MIB  # of incomplete blobs on one node; beyond it, the most idle one is dropped
 chain_arriving_seconds: Final = 60.0  # an incomplete blob without a new segment is dropped

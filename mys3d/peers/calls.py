@@ -94,12 +94,12 @@ class Calls:
             raise self._read(messages.error_of, call.frame)
         return self._read(parse, call.frame)
 
-    def forward(self, segment: messages.Segment, data: Buffer) -> bool:
-        """Queue a segment that gets no answer. False: the link is too busy to begin its blob, or the queue is full."""
-        if segment.offset == 0 and not self._has_room(segment.length, 0):
+    def forward(self, segment: messages.Segment, pieces: Sequence[Buffer]) -> bool:
+        """Queue a segment that gets no answer. False: the link is too busy for it, or the queue is full."""
+        if segment.may_be_declined() and not self._has_room(segment.length - segment.offset, 0):
             return False
         head = messages.segment_head(segment)
-        return self._connection.send(frames.head(Kind.SEGMENT, 0, len(head) + len(data)), head, data)
+        return self._connection.send(frames.head(Kind.SEGMENT, 0, len(head) + sum(map(len, pieces))), head, *pieces)
 
     def answer(self, frame: Frame) -> None:
         """Wake the tasks that wait for this frame. Raises ValueError if its acknowledgements are malformed."""

@@ -72,9 +72,9 @@ class Lane:
         session = self._session
         return session is not None and session.connection.send(frames.head(kind, 0, len(frame)), frame)
 
-    def forward(self, segment: Segment, data: Buffer) -> bool:
+    def forward(self, segment: Segment, pieces: Sequence[Buffer]) -> bool:
         """See `relay.Outlet`."""
-        return self._session is not None and self._session.calls.forward(segment, data)
+        return self._session is not None and self._session.calls.forward(segment, pieces)
 
     async def call(self, kind: Kind, seconds: float, parse: Callable[[Buffer], T], *pieces: Buffer) -> T:
         """Send a request and return the parsed answer. Raises Unavailable, and what the other side raised."""

@@ -167,7 +167,7 @@ class MemoryNetwork:
 
     def forward(self, source: NodeId, target: NodeId, segment: Segment, data: Buffer) -> bool:
         is_busy = self._link(source, target).free_at > trio.current_time() + _BACKLOG_SECONDS_MAX
-        if not self.is_open(source, target) or target in self.without_chains or (is_busy and segment.offset == 0):
+        if not self.is_open(source, target) or target in self.without_chains or (is_busy and segment.may_be_declined()):
             return False
         self._queue_segment(source, target, segment, data)
         return True
@@ -309,16 +309,24 @@ class MemoryPeers:
     def supports_chains(self, node: NodeId) -> bool:
         return self.reachable(node) and node not in self._network.without_chains
 
-    def expect(self, digest: Digest, listener: Callable[[Receipt], None]) -> AbstractContextManager[int]:
-        return self._network.relay(self._node).expect(digest, listener)
+    def new_transfer(self) -> int:
+        return self._network.relay(self._node).new_transfer()
+
+    def expect(
+        self, transfer: int, digest: Digest, listener: Callable[[Receipt], None]
+    ) -> AbstractContextManager[None]:
+        return self._network.relay(self._node).expect(transfer, digest, listener)
+
+    def send_ahead(self, route: Route, data: Sequence[Buffer]) -> int:
+        return self._network.relay(self._node).send_ahead(route, data)
 
     async def push_chain(self, route: Route, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
         parts = self._network.relay(self._node).split(route, digest, data, touch)
         segments = [(segment, b"".join(pieces)) for segment, pieces in parts]
         await self._network.push_segments(self._node, route.nodes[0], segments)
 
-    def forward(self, node: NodeId, segment: Segment, data: Buffer) -> bool:
-        return self._network.forward(self._node, node, segment, data)
+    def forward(self, node: NodeId, segment: Segment, pieces: Sequence[Buffer]) -> bool:
+        return self._network.forward(self._node, node, segment, b"".join(pieces))
 
     def confirm(self, node: NodeId, receipt: Receipt) -> None:
         self._network.confirm(self._node, node, receipt)

@@ -106,10 +106,14 @@ class Segment(msgspec.Struct, frozen=True, array_like=True):
     transfer: int
     head: NodeId  # the node to which the origin sent it
     followers: tuple[NodeId, ...]  # that come after the receiver
-    digest: Digest
-    touch: GcEpoch
-    length: int  # of the whole blob
     offset: int
+    digest: Digest = Digest(b"")  # empty: the origin is still receiving the blob, and the next fields mean nothing
+    touch: GcEpoch = GcEpoch(0)
+    length: int = limits.blob_bytes_max  # of the whole blob
+
+    def may_be_declined(self) -> bool:
+        """A busy link begins no blob and takes nothing ahead, but finishes a blob that is complete at its origin."""
+        return self.offset == 0 or not self.digest
 
 
 class Piece(msgspec.Struct, frozen=True, array_like=True):
@@ -169,9 +173,9 @@ def parse_segment(payload: Buffer) -> tuple[Segment, memoryview]:
     """Raises ValueError."""
     whole, size = memoryview(payload), segment_head_bytes(payload)
     segment, data = decode(whole[SEGMENT_HEAD.size : size], Segment), whole[size:]
-    if not 0 <= segment.offset < segment.offset + len(data) <= segment.length <= limits.blob_bytes_max:
+    if not 0 <= segment.offset <= segment.offset + len(data) <= segment.length <= limits.blob_bytes_max:
         raise ValueError(f"{len(data)} bytes at {segment.offset} are not part of a blob of {segment.length} bytes")
-    if len(segment.digest) != DIGEST_BYTES or len(segment.followers) >= limits.replicas_max:
+    if len(segment.digest) not in (0, DIGEST_BYTES) or len(segment.followers) >= limits.replicas_max:
         raise ValueError("a segment has a malformed digest, or more followers than a blob has homes")
     return segment, data
 

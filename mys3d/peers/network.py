@@ -171,8 +171,16 @@ class PeerNetwork:
     def supports_chains(self, node: NodeId) -> bool:
         return self.reachable(node) and self._links[node].has_chains
 
-    def expect(self, digest: Digest, listener: Callable[[Receipt], None]) -> AbstractContextManager[int]:
-        return self._relay.expect(digest, listener)
+    def new_transfer(self) -> int:
+        return self._relay.new_transfer()
+
+    def expect(
+        self, transfer: int, digest: Digest, listener: Callable[[Receipt], None]
+    ) -> AbstractContextManager[None]:
+        return self._relay.expect(transfer, digest, listener)
+
+    def send_ahead(self, route: Route, data: Sequence[Buffer]) -> int:
+        return self._relay.send_ahead(route, data)
 
     async def push_chain(self, route: Route, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
         lane = self._link(route.nodes[0]).lane_for(sum(map(len, data)))
@@ -219,8 +227,8 @@ class PeerNetwork:
 
     # --- relay.Outlet
 
-    def forward(self, node: NodeId, segment: Segment, data: Buffer) -> bool:
-        return self.supports_chains(node) and self._links[node].lane_for(segment.length).forward(segment, data)
+    def forward(self, node: NodeId, segment: Segment, pieces: Sequence[Buffer]) -> bool:
+        return self.supports_chains(node) and self._links[node].lane_for(segment.length).forward(segment, pieces)
 
     def confirm(self, node: NodeId, receipt: Receipt) -> None:
         link = self._links.get(node)

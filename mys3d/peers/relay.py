@@ -28,7 +28,7 @@ _Key = tuple[NodeId, int, NodeId]  # origin, transfer, head
 class Outlet(Protocol):
     """The connections of a node. Neither method waits."""
 
-    def forward(self, node: NodeId, segment: Segment, data: Buffer) -> bool:
+    def forward(self, node: NodeId, segment: Segment, pieces: Sequence[Buffer]) -> bool:
         """Queue a segment. False: not connected, or too much is queued to begin or to continue a blob."""
         ...
 
@@ -41,9 +41,9 @@ class Outlet(Protocol):
 class _Arrival:
     """A blob of which some segments have arrived."""
 
-    digest: Digest
-    length: int
     is_forwarded: bool
+    is_reported: bool  # the origin needs no receipt about the next node, or has got one
+    digest: bytes = b""  # empty: not known yet
     heard_at: float = 0.0
     received_bytes: int = 0
     pieces: list[Buffer] = field(default_factory=list)
@@ -57,35 +57,39 @@ class Relay:
         self._outlet: Final = outlet
         self._last_transfer = first_transfer
         self._expected: Final[dict[int, tuple[Digest, Callable[[Receipt], None]]]] = {}
-        self._arrivals: Final[dict[_Key, _Arrival]] = {}
+        self._arrivals: Final[dict[_Key, _Arrival]] = {}  # the most idle one first
 
     # --- as the origin
 
+    def new_transfer(self) -> int:
+        self._last_transfer += 1
+        return self._last_transfer
+
     @contextmanager
-    def expect(self, digest: Digest, listener: Callable[[Receipt], None]) -> Iterator[int]:
-        """See `ports.chains.ChainPeers`."""
-        transfer = self._last_transfer = self._last_transfer + 1
+    def expect(self, transfer: int, digest: Digest, listener: Callable[[Receipt], None]) -> Iterator[None]:
+        """See `ports.chains.ChainPeers`, also for the next method."""
         self._expected[transfer] = digest, listener
         try:
-            yield transfer
+            yield
         finally:
             del self._expected[transfer]
+
+    def send_ahead(self, route: Route, data: Sequence[Buffer]) -> int:
+        for offset, pieces in _cut(data, route.start, route.segment_bytes):
+            segment = Segment(self._me, route.transfer, route.nodes[0], route.nodes[1:], offset)
+            if not self._outlet.forward(route.nodes[0], segment, pieces):
+                return offset
+        return sum(map(len, data))
 
     def split(
         self, route: Route, digest: Digest, data: Sequence[Buffer], touch: GcEpoch
     ) -> list[tuple[Segment, list[Buffer]]]:
-        """Cut a blob into the segments for the head of its route, without copying it."""
-        length, size = sum(map(len, data)), route.segment_bytes
-        parts: list[list[Buffer]] = [[] for _ in range(0, length, size)]
-        offset = 0
-        for piece in data:
-            rest = memoryview(piece)
-            while rest:
-                taken = rest[: size - offset % size]
-                parts[offset // size].append(taken)
-                offset, rest = offset + len(taken), rest[len(taken) :]
-        first = Segment(self._me, route.transfer, route.nodes[0], route.nodes[1:], digest, touch, length, 0)
-        return [(replace(first, offset=number * size), part) for number, part in enumerate(parts)]
+        """The remaining segments of a blob for the head of its route: an empty one if all was sent ahead."""
+        length = sum(map(len, data))
+        return [
+            (Segment(self._me, route.transfer, route.nodes[0], route.nodes[1:], offset, digest, touch, length), pieces)
+            for offset, pieces in _cut(data, route.start, route.segment_bytes) or [(length, [])]
+        ]
 
     def on_receipt(self, sender: NodeId, receipt: Receipt) -> None:
         """A node may report that another one was skipped, and nothing else about it."""
@@ -100,21 +104,22 @@ class Relay:
         """Forward and keep one segment. After the last one, pass the result to `store`. None: more will follow."""
         key = (segment.origin, segment.transfer, segment.head)
         if segment.offset == 0:
-            self._make_room(segment.length)
-            self._arrivals[key] = _Arrival(segment.digest, segment.length, bool(segment.followers))
-        arrival, is_last = self._arrivals.get(key), segment.offset + len(data) == segment.length
+            self._arrivals[key] = _Arrival(is_forwarded=bool(segment.followers), is_reported=not segment.followers)
+        is_last = bool(segment.digest) and segment.offset + len(data) == segment.length
+        arrival = self._arrivals.pop(key, None)
         if arrival is None or arrival.received_bytes != segment.offset:
-            self._arrivals.pop(key, None)
             return () if is_last else None
-        arrival.pieces.append(data)
+        if data:
+            arrival.pieces.append(data)
         arrival.received_bytes += len(data)
-        arrival.heard_at = trio.current_time()
-        if arrival.is_forwarded:
-            node, onward = segment.followers[0], replace(segment, followers=segment.followers[1:])
-            arrival.is_forwarded = self._outlet.forward(node, onward, data)
-            if not arrival.is_forwarded:
-                self._report(segment, node, Result.SKIPPED, f"node {self._me} cannot forward the blob")
-        return self._arrivals.pop(key).pieces if is_last else None
+        arrival.digest, arrival.heard_at = segment.digest, trio.current_time()
+        self._forward(arrival, segment, data)
+        if is_last:
+            return arrival.pieces
+        self._arrivals[key] = arrival
+        while sum(each.received_bytes for each in self._arrivals.values()) > limits.chain_arriving_bytes_max:
+            del self._arrivals[next(iter(self._arrivals))]
+        return None
 
     async def store(self, service: PeerService, segment: Segment, blob: Sequence[Buffer]) -> None:
         """Store a blob. A follower sends the result as a receipt; the head raises Unavailable or Damaged."""
@@ -134,7 +139,7 @@ class Relay:
     def incoming(self) -> Iterator[Digest]:
         """The blobs whose segments are arriving."""
         since = trio.current_time() - limits.peer_silence_seconds
-        return (arrival.digest for arrival in self._arrivals.values() if arrival.heard_at > since)
+        return (Digest(each.digest) for each in self._arrivals.values() if each.digest and each.heard_at > since)
 
     def sweep(self, now: float) -> None:
         """Drop the blobs whose sender has stopped."""
@@ -142,10 +147,28 @@ class Relay:
             if now - arrival.heard_at > limits.chain_arriving_seconds:
                 del self._arrivals[key]
 
-    def _make_room(self, length: int) -> None:
-        while sum(arrival.length for arrival in self._arrivals.values()) + length > limits.chain_arriving_bytes_max:
-            del self._arrivals[min(self._arrivals, key=lambda key: self._arrivals[key].heard_at)]
+    def _forward(self, arrival: _Arrival, segment: Segment, data: Buffer) -> None:
+        if arrival.is_forwarded:
+            onward = replace(segment, followers=segment.followers[1:])
+            arrival.is_forwarded = self._outlet.forward(segment.followers[0], onward, [data] if data else [])
+        if not arrival.is_forwarded and not arrival.is_reported and segment.digest:  # before that, no one listens
+            arrival.is_reported = True
+            self._report(segment, segment.followers[0], Result.SKIPPED, f"node {self._me} cannot forward the blob")
 
     def _report(self, segment: Segment, node: NodeId, result: Result, message: str = "") -> None:
         receipt = Receipt(segment.transfer, segment.digest, segment.head, node, result, message)
         self._outlet.confirm(segment.origin, receipt)
+
+
+def _cut(data: Sequence[Buffer], start: int, size: int) -> list[tuple[int, list[Buffer]]]:
+    """The bytes from `start` on in segments of `size`, each with its offset. Nothing is copied."""
+    segments: dict[int, list[Buffer]] = {}
+    offset = 0
+    for piece in data:
+        rest = memoryview(piece)[max(start - offset, 0) :]
+        offset += len(piece) - len(rest)
+        while rest:
+            filled = (offset - start) % size
+            segments.setdefault(offset - filled, []).append(taken := rest[: size - filled])
+            offset, rest = offset + len(taken), rest[len(taken) :]
+    return list(segments.items())

@@ -17,9 +17,10 @@ from mys3d.model.names import GcEpoch, NodeId
 class Route(NamedTuple):
     """The way of one blob."""
 
-    transfer: int  # from `expect`
+    transfer: int  # from `new_transfer`
     nodes: tuple[NodeId, ...]  # in order; the first one is the head
     segment_bytes: int
+    start: int = 0  # the bytes before this one were sent ahead
 
 
 class Result(enum.IntEnum):
@@ -46,14 +47,23 @@ class ChainPeers(Protocol):
         """True while `node` is connected, and its release forwards blobs and accepts forwarded ones."""
         ...
 
-    def expect(self, digest: Digest, listener: Callable[[Receipt], None]) -> AbstractContextManager[int]:
-        """Begin a transfer and return its number. Until it ends, `listener` is called on the loop with its receipts.
-        It must not raise, block or await. Receipts may be lost."""
+    def new_transfer(self) -> int: ...
+
+    def expect(
+        self, transfer: int, digest: Digest, listener: Callable[[Receipt], None]
+    ) -> AbstractContextManager[None]:
+        """Meanwhile `listener` is called on the loop with the receipts of this transfer. It must not raise, block or
+        await. Receipts may be lost."""
+        ...
+
+    def send_ahead(self, route: Route, data: Sequence[bytes | bytearray | memoryview]) -> int:
+        """Queue the first bytes of a blob from `route.start` on, as far as the link has room now. Returns the new
+        start. They may be lost on their way."""
         ...
 
     async def push_chain(
         self, route: Route, digest: Digest, data: Sequence[bytes | bytearray | memoryview], touch: GcEpoch
     ) -> None:
         """As `Peers.push` to the head of the route, which forwards the blob while it arrives. Each further node of the
-        route answers with a receipt."""
+        route answers with a receipt. Raises Damaged if the head lacks what was sent ahead."""
         ...

@@ -55,6 +55,9 @@ async def test_links_are_slow_until_a_large_push_was_quick_and_again_when_that_i
     assert outflow.bytes_per_second() == limits.paced_bytes_per_second_min
     outflow.measure(BLOB, 4.0)
     assert outflow.bytes_per_second() == MIB
+    outflow.measure(BLOB, 4.0, others_bytes=9 * BLOB)
+    assert outflow.bytes_per_second() == math.inf
+    outflow.measure(BLOB, 4.0)
     outflow.measure(BLOB, 0.1)
     assert outflow.bytes_per_second() == math.inf
     await trio.sleep(limits.speed_lifetime_seconds + 1)

@@ -20,9 +20,9 @@ class Outlet:
     def __init__(self):
         self.segments, self.receipts, self.is_open = [], [], True
 
-    def forward(self, node, segment, data):
+    def forward(self, node, segment, pieces):
         if self.is_open:
-            self.segments.append((node, segment, bytes(data)))
+            self.segments.append((node, segment, b"".join(pieces)))
         return self.is_open
 
     def confirm(self, node, receipt):
@@ -47,6 +47,17 @@ async def test_each_segment_is_forwarded_before_the_next_arrives(outlet):
         assert list(relay.incoming()) == ([NAME] if blob is None else [])
     assert blob == [b"0123", b"4567", b"89"] == [data for _, _, data in outlet.segments]
     assert {(node, segment.followers) for node, segment, _ in outlet.segments} == {("b", ("c",))}
+
+
+@pytest.mark.parametrize("count", range(len(BLOB) + 1))
+async def test_any_number_of_bytes_can_be_sent_ahead(outlet, count):
+    origin, head, route = Relay("s", outlet, 0), Relay("a", outlet, 0), Route(1, ("a",), 4)
+    route = route._replace(start=origin.send_ahead(route, [BLOB[: count // 2]]))
+    route = route._replace(start=origin.send_ahead(route, [BLOB[:1], BLOB[1:count]] if count else []))
+    assert [head.receive(segment, data) for _, segment, data in outlet.segments] == [None] * len(outlet.segments)
+    rest = origin.split(route, NAME, [BLOB[:7], BLOB[7:]], 7)
+    assert route.start == count and not list(head.incoming())
+    assert b"".join([head.receive(segment, b"".join(pieces)) for segment, pieces in rest][-1]) == BLOB
 
 
 async def test_the_origin_hears_once_that_a_blob_is_not_forwarded_and_the_node_keeps_it(outlet):
@@ -83,7 +94,8 @@ async def test_a_follower_confirms_only_after_its_copy_is_durable(room, outlet, 
 
 def test_a_receipt_counts_only_from_its_own_node_and_for_its_own_blob():
     relay, heard = Relay("s", None, 0), []
-    with relay.expect(NAME, heard.append) as transfer:
+    transfer = relay.new_transfer()
+    with relay.expect(transfer, NAME, heard.append):
         own = Receipt(transfer, NAME, "a", "b", Result.STORED)
         relay.on_receipt("a", own)
         relay.on_receipt("b", Receipt(transfer, digest_of(b"other"), "a", "b", Result.STORED))
@@ -95,7 +107,7 @@ def test_a_receipt_counts_only_from_its_own_node_and_for_its_own_blob():
 
 
 async def test_incomplete_blobs_are_bounded_in_size_and_in_time(outlet, autojump_clock, monkeypatch):
-    monkeypatch.setattr(limits, "chain_arriving_bytes_max", 3 * len(BLOB))
+    monkeypatch.setattr(limits, "chain_arriving_bytes_max", 12)
     relay = Relay("a", outlet, 0)
     for transfer in range(5):
         relay.receive(*segments("a", transfer=transfer)[0])
@@ -107,17 +119,17 @@ async def test_incomplete_blobs_are_bounded_in_size_and_in_time(outlet, autojump
 
 
 @pytest.mark.parametrize(
-    ("offset", "length", "data"), [(-1, 9, b"x"), (0, 9, b""), (8, 9, b"xy"), (0, limits.blob_bytes_max + 1, b"x")]
+    ("offset", "length", "data"), [(-1, 9, b"x"), (8, 9, b"xy"), (0, limits.blob_bytes_max + 1, b"x")]
 )
 def test_a_segment_outside_its_blob_is_malformed(offset, length, data):
-    head = messages.segment_head(messages.Segment("s", 1, "a", (), NAME, 7, length, offset))
+    head = messages.segment_head(messages.Segment("s", 1, "a", (), offset, NAME, 7, length))
     for payload in (head + data, head[:1], head[:-1]):
         with pytest.raises(ValueError):  # each has its own text
             messages.parse_segment(payload)
 
 
-@pytest.mark.parametrize("has_plain", [False, True])
-async def test_a_blob_travels_along_real_connections(room, cluster, has_plain):
+@pytest.mark.parametrize(("has_plain", "ahead_bytes"), [(False, 0), (True, 1_000), (False, 70_000), (True, 70_000)])
+async def test_a_blob_travels_along_real_connections(room, cluster, has_plain, ahead_bytes):
     nodes = (room.A, room.B, room.C)
     peers = [await cluster.start(node, has_plain=has_plain) for node in nodes]
     for each in peers:
@@ -126,10 +138,13 @@ async def test_a_blob_travels_along_real_connections(room, cluster, has_plain):
     await room.until(lambda: all(link.control.is_up and link.bulk.is_up for link in links))
     await room.until(lambda: all(link.plain.is_up == has_plain for link in links))
     assert peers[0].supports_chains(room.B)
-    body, heard = Random(1).randbytes(700_000), []
+    body, heard = Random(1).randbytes(ahead_bytes if ahead_bytes > 1_000 else 700_000), []
     digest = digest_of(body)
-    with peers[0].expect(digest, heard.append) as transfer:
-        await peers[0].push_chain(Route(transfer, nodes[1:], 256 * limits.KIB), digest, [body], 7)
+    route = Route(transfer := peers[0].new_transfer(), nodes[1:], 256 * limits.KIB)
+    route = route._replace(start=peers[0].send_ahead(route, [body[:ahead_bytes]]))
+    assert route.start >= min(ahead_bytes, route.segment_bytes)
+    with peers[0].expect(transfer, digest, heard.append):
+        await peers[0].push_chain(route, digest, [body], 7)
         assert cluster.services[room.B].blobs == {digest: body}
         await room.until(lambda: heard)
     assert heard == [Receipt(transfer, digest, room.B, room.C, Result.STORED)]

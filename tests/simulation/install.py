@@ -52,6 +52,7 @@ from tests.simulation.threads import HERE
 LIMITS = {  # small bodies go through every path of large ones
     "partitions_count": partitions.COUNT,
     "blob_bytes_max": 16 * limits.KIB,
+    "hash_batch_bytes": 8 * limits.KIB,
     "chain_bytes_min": 1 * limits.KIB,
     "chain_segment_bytes_min": 4 * limits.KIB,
     "chain_segment_bytes_max": 8 * limits.KIB,

@@ -109,6 +109,7 @@ class Connection:
     frames: deque[bytes] = field(default_factory=deque)  # under way, in order
     calls: dict[trio.CancelScope, None] = field(default_factory=dict)  # in the order in which they began
     segments: deque[tuple[Segment, Buffer]] = field(default_factory=deque)  # being forwarded, in order
+    carried: trio.lowlevel.ParkingLot = field(default_factory=trio.lowlevel.ParkingLot)  # until one is gone
 
 
 @dataclass(slots=True)
@@ -210,12 +211,18 @@ class Network:
         connection = self._connection(source, target)
         backlog = sum(len(queued) for _, queued in connection.segments) * BLOB_SCALE
         is_busy = backlog / self._bytes_per_second(source, target) > BACKLOG_SECONDS_MAX
-        if not connection.is_up or (is_busy and segment.offset == 0):
+        if not connection.is_up or (is_busy and segment.may_be_declined()):
             return False
         connection.segments.append((segment, data))
         if len(connection.segments) == 1:
             self._nursery.start_soon(self._carry_segments, source, target, connection.segments)
         return True
+
+    async def deliver_ahead(self, source: NodeId, route: Route) -> None:
+        """Wait until what `source` has sent ahead has arrived, or is lost."""
+        connection = self._connection(source, route.nodes[0])
+        while any((each.origin, each.transfer) == (source, route.transfer) for each, _ in connection.segments):
+            await connection.carried.park()
 
     async def _carry_segments(self, source: NodeId, target: NodeId, segments: deque[tuple[Segment, Buffer]]) -> None:
         """Segments that are lost with their connection are lost silently, as in the product."""
@@ -229,6 +236,7 @@ class Network:
             with suppress(Unavailable):
                 await self.call(source, target, math.inf, True, receive, len(segments[0][1]))
             segments.popleft()
+            self._connection(source, target).carried.unpark_all()
 
     def confirm(self, source: NodeId, target: NodeId, receipt: Receipt) -> None:
         async def receive(other: Endpoint) -> None:
@@ -426,18 +434,27 @@ class Link:
     def supports_chains(self, node: NodeId) -> bool:
         return self.reachable(node)
 
-    def expect(self, digest: Digest, listener: Callable[[Receipt], None]) -> AbstractContextManager[int]:
-        return self.relay.expect(digest, listener)
+    def new_transfer(self) -> int:
+        return self.relay.new_transfer()
+
+    def expect(
+        self, transfer: int, digest: Digest, listener: Callable[[Receipt], None]
+    ) -> AbstractContextManager[None]:
+        return self.relay.expect(transfer, digest, listener)
+
+    def send_ahead(self, route: Route, data: Sequence[Buffer]) -> int:
+        return self.relay.send_ahead(route, data)
 
     async def push_chain(self, route: Route, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
         """Unlike in the product, a push that is cancelled may end after any segment."""
+        await self._network.deliver_ahead(self._node, route)
         for segment, pieces in self.relay.split(route, digest, data, touch):
             sent = b"".join(pieces)
             request = partial(_receive_segment, segment, sent)
             await self._call(route.nodes[0], limits.push_deadline_seconds, True, request, len(sent))
 
-    def forward(self, node: NodeId, segment: Segment, data: Buffer) -> bool:
-        return self._network.forward(self._node, node, segment, data)
+    def forward(self, node: NodeId, segment: Segment, pieces: Sequence[Buffer]) -> bool:
+        return self._network.forward(self._node, node, segment, b"".join(pieces))
 
     def confirm(self, node: NodeId, receipt: Receipt) -> None:
         self._network.confirm(self._node, node, receipt)
