@@ -12,6 +12,7 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 import msgspec
+import trio
 
 from mys3d import devices
 from mys3d.admin import status, tolerance
@@ -31,8 +32,10 @@ from mys3d.duties.gc import Collector
 from mys3d.duties.rebuilds import Outlook
 from mys3d.duties.voting import Electorate
 from mys3d.engine import intake, replicate
+from mys3d.engine.chain import Transfer
 from mys3d.model.names import GcEpoch
 from mys3d.node.mirror_lists.lists import Evidence
+from mys3d.ports.chains import Receipt, Result
 from mys3d.registry import apply, bodies, carried, objects, snapshot_rows, snapshots
 from tests.simulation.drives import Drive
 from tests.simulation.files import Disk, File, Folder
@@ -86,11 +89,27 @@ def send_not_gated(stack: ExitStack) -> None:
 
 @mutant("a put is acknowledged with one durable copy")
 def ack_at_one_copy(stack: ExitStack) -> None:
-    async def hasty(ports: object, layout: object, digest: bytes, data: Sequence[bytes], touch: int) -> tuple[str, ...]:
+    async def hasty(
+        ports: object, layout: object, digest: bytes, data: Sequence[bytes], touch: int, _: object
+    ) -> tuple[str, ...]:
         await ports.blobs.put(digest, data, touch)
         return (ports.node,)
 
     stack.enter_context(patch.object(intake, "replicate", hasty))
+
+
+@mutant("a forwarded copy counts without the receipt of its node", "broken-chains")
+def forwarded_copy_counts_at_once(stack: ExitStack) -> None:
+    async def confirmed(self: Transfer, chain: object, node: str) -> None:
+        self._on_receipt(Receipt(0, b"", chain.head, node, Result.STORED))
+        await trio.lowlevel.checkpoint()
+
+    stack.enter_context(patch.object(Transfer, "_wait_until_overdue", confirmed))
+
+
+@mutant("a copy that is not forwarded is not sent again", "broken-chains")
+def no_direct_push(stack: ExitStack) -> None:
+    stack.enter_context(patch.object(Transfer, "_wait_until_overdue", lambda *_: trio.sleep_forever()))
 
 
 @mutant("reads do not ask a majority first")

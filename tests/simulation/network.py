@@ -126,6 +126,7 @@ class Network:
     def __init__(self, dice: Random, nursery: trio.Nursery, trace: Trace) -> None:
         self.trace = trace
         self.blocked_at = -math.inf  # when a way was last blocked
+        self.on_segment: Callable[[Segment], None] | None = None  # called soon after a segment has left its origin
         self._lines: dict[NodeId, Line] = {}
         self._salt = dice.random()
         self._nursery = nursery
@@ -213,10 +214,20 @@ class Network:
         is_busy = backlog / self._bytes_per_second(source, target) > BACKLOG_SECONDS_MAX
         if not connection.is_up or (is_busy and segment.may_be_declined()):
             return False
+        self.announce(source, segment)
         connection.segments.append((segment, data))
         if len(connection.segments) == 1:
             self._nursery.start_soon(self._carry_segments, source, target, connection.segments)
         return True
+
+    def announce(self, source: NodeId, segment: Segment) -> None:
+        async def later() -> None:
+            await trio.sleep(self._way(source, segment.head).dice.uniform(0.0, 0.02))
+            if self.on_segment is not None:
+                self.on_segment(segment)
+
+        if self.on_segment is not None and source == segment.origin:
+            self._nursery.start_soon(later)
 
     async def deliver_ahead(self, source: NodeId, route: Route) -> None:
         """Wait until what `source` has sent ahead has arrived, or is lost."""
@@ -450,6 +461,7 @@ class Link:
         await self._network.deliver_ahead(self._node, route)
         for segment, pieces in self.relay.split(route, digest, data, touch):
             sent = b"".join(pieces)
+            self._network.announce(self._node, segment)
             request = partial(_receive_segment, segment, sent)
             await self._call(route.nodes[0], limits.push_deadline_seconds, True, request, len(sent))
 

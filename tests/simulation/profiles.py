@@ -131,6 +131,14 @@ _LASTING = {
         is_saturated=True,
         blocks_count=8,
     ),
+    "broken-chains": _lasting(
+        "each position of a chain is killed, paused, cut off or slowed down during an upload, which must succeed",
+        faults={"broken chain": 0.5},
+        clusters=("AAA", "AAA", "ABC", "AAB", "AAAA", "AAAAA", "AABBC"),
+        fleets=(Fleet((1,), (), (0.002, 0.002, 0.02), (1_000,)),),
+        gc_periods_ms=(30_000,),
+        claims_seconds=30.0,
+    ),
     "full-disks": _lasting(
         "objects fill disks of unequal size and are deleted, while nodes crash",
         faults={"fill": 8.0, "kill": 15.0, "power": 20.0, "node outage": 40.0},

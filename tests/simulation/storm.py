@@ -13,6 +13,7 @@ import trio
 from mys3d.model.names import NodeId
 from mys3d.model.scrub import ScrubAction
 from tests.simulation.aimed import Aimed
+from tests.simulation.broken_chains import BrokenChains
 from tests.simulation.files import Trouble
 from tests.simulation.network import BREAK_CHANCE, DELAY_SECONDS
 from tests.simulation.outages import Outages
@@ -89,6 +90,7 @@ class Storm:
             "death": outages.death,
             "death when full": outages.death_when_full,
             "fill": self._fill,
+            "broken chain": BrokenChains(self._world).strike,
         }
 
     def _chosen(
