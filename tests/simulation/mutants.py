@@ -109,7 +109,10 @@ def forwarded_copy_counts_at_once(stack: ExitStack) -> None:
 
 @mutant("a copy that is not forwarded is not sent again", "broken-chains")
 def no_direct_push(stack: ExitStack) -> None:
-    stack.enter_context(patch.object(Transfer, "_wait_until_overdue", lambda *_: trio.sleep_forever()))
+    async def wait(*_: object) -> None:
+        await trio.sleep_forever()
+
+    stack.enter_context(patch.object(Transfer, "_wait_until_overdue", wait))
 
 
 @mutant("reads do not ask a majority first")
