@@ -101,6 +101,15 @@ def snapshot_ids(reader: Reader, bucket_id: BucketId) -> tuple[int, int]:
     return bucket.newest_snapshot, bucket.highest_snapshot
 
 
+def keeps_nothing_removed(reader: Reader, bucket_id: BucketId) -> bool:
+    """True when the bucket exists and has neither a trash nor rows that were saved for snapshots."""
+    row = reader.get(keys.bucket_name(bucket_id))
+    if row is None:
+        return False
+    bucket = _bucket_name(row)
+    return not (bucket.trash_days or bucket.highest_snapshot)
+
+
 def heeded_by(reader: Reader, bucket_id: BucketId) -> tuple[str, ...] | None:
     """The kinds of documents that requests to a bucket have to read. None: there is no such bucket."""
     row = reader.get(keys.bucket_name(bucket_id))

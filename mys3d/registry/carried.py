@@ -58,7 +58,7 @@ def refusal_of(reader: Reader) -> Rejected | None:
     """
     table, voters = layout.layout(reader), members.voters(reader)
     homes = voters if table is None else table.homes(Partition(0))
-    if sorted(voters) == sorted(homes) or members.lowest_level(reader) < members.WITNESSES:
+    if set(voters) == set(homes) or members.lowest_level(reader) < members.WITNESSES:
         return None
     has_witness = any(each.is_witness and each.id in voters for each in members.members(reader))
     if not has_witness and len(voters) // 2 >= len(homes) // 2:

@@ -53,9 +53,7 @@ _HOLDING_GROWN: Final[Mapping[str, int]] = {"DeletedBucket": 13, "Kept": 14}
 _ARRAY: Final = 0x90  # MessagePack: an array of at most 15 begins with this and its length, and None is one byte
 _LATER: Final = attrgetter(*Version.__struct_fields__[_GROWN["Version"] :])
 _NONES: Final = (None,) * (len(Version.__struct_fields__) - _GROWN["Version"])
-_HELD_FIELDS: Final = 9
-_LATER_HELD: Final = attrgetter(*Held.__struct_fields__[_HELD_FIELDS:])
-_ZEROS: Final = _LATER_HELD(Held())
+_HELD_FIELDS: Final = 9  # the default of all later ones is 0
 _SHORTEST: Final = bytes((_ARRAY + _GROWN["Version"],))
 
 
@@ -74,10 +72,12 @@ def encode(record: msgspec.Struct) -> bytes:
 
 def encode_counters(record: msgspec.Struct, held: Held) -> bytes:
     """For a row whose second field is `held`, which has grown in the same way as the rows in `_GROWN`."""
-    if _LATER_HELD(held) != _ZEROS:
+    figures = astuple(held)
+    if any(figures[_HELD_FIELDS:]):
         return _encode(record)
-    format_number, _, *rest = astuple(record)
-    return _encode((format_number, astuple(held)[:_HELD_FIELDS], *rest))
+    fields = list(astuple(record))
+    fields[1] = figures[:_HELD_FIELDS]
+    return _encode(fields)
 
 
 def _without_ends(record: Version, count: int) -> bytes:

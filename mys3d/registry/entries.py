@@ -127,7 +127,7 @@ def expire_outcomes(tx: Transaction, index: LogIndex) -> None:
     elif index % GROUP_ENTRIES == 0:
         first_group, operations = _open_list(row)
         last = index - limits.operation_lifetime_entries
-        for old in range(last - GROUP_ENTRIES + 1, last + 1):
+        for old in range(max(1, last - GROUP_ENTRIES + 1), last + 1):
             if old < first_group or old % GROUP_ENTRIES == 0:
                 _delete_list(tx, old)
         if operations:

@@ -5,7 +5,7 @@ before and after it, so it holds for every command, and one that frees space or 
 """
 
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -13,8 +13,21 @@ from mys3d.errors import Reason, Rejected
 from mys3d.model.names import BucketId, UserId
 from mys3d.model.usage import Held, Quota
 from mys3d.registry import buckets, counters, faults, keys, users
+from mys3d.registry.codec import decoder
 from mys3d.registry.outcomes import Applied, Moment, Outcome
 from mys3d.registry.transaction import Attempt, Reader, Transaction
+
+
+class _Limits(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """The first fields of `Counters`, without decoding its figures."""
+
+    format: int
+    held: msgspec.Raw
+    quota: Quota | None = None
+    owner: UserId | None = None
+
+
+_limits: Final = decoder(_Limits).decode
 
 
 class LimitBucket(msgspec.Struct, frozen=True, array_like=True, tag="quotab"):
@@ -69,12 +82,10 @@ def refusal_of_writes(attempt: Attempt) -> Rejected | None:
     for key, row in attempt.writes_to(keys.COUNTERS):
         if row is None:
             continue
-        new = counters.decode_counters(row)
-        if new.quota is None and new.owner is None:
+        own = _limits(row)
+        if own.quota is None and (own.owner is None or counters.of_user(attempt.before(), own.owner).quota is None):
             continue
-        before = attempt.before()
-        if new.quota is None and new.owner is not None and counters.of_user(before, new.owner).quota is None:
-            continue
+        before, new = attempt.before(), counters.decode_counters(row)
         bucket = BucketId(keys.body_id(key))
         old = counters.held(before, bucket) or new.held
         count, size = new.held.total_count - old.total_count, new.held.total_bytes - old.total_bytes

@@ -88,7 +88,7 @@ def blobs_of(reader: Reader, holder: NodeId, after: Digest | None, limit: int) -
 
 def note_named(tx: Transaction, blob: BlobRef) -> None:
     """A blob gets its first reference."""
-    writer = single_writer(tx)
+    writer = _state_of(tx).writer
     if writer is not None:
         index, _ = entries.applied(tx)
         tx.put(keys.single_copy(writer, blob.digest), encode(SingleCopy(FORMAT, blob.length, index)))
@@ -97,7 +97,7 @@ def note_named(tx: Transaction, blob: BlobRef) -> None:
 
 def note_unnamed(tx: Transaction, digest: Digest) -> None:
     """A blob loses its last reference."""
-    for each in single_copies(tx):
+    for each in _state_of(tx).copies:
         _drop(tx, each.node, digest, faults.NUMBER_STOP)
 
 

@@ -160,7 +160,9 @@ def retire(
     tx: Transaction, at: Moment, bucket: BucketId, key: ObjectKey, gone: Version, cause: Cause | None, room: bodies.Room
 ) -> None:
     """Move a version whose row was removed to the trash, or else release its body. `cause` None: it was renamed."""
-    if cause is None or not trash.keep(tx, at, bucket, key, gone, cause):
+    if buckets.keeps_nothing_removed(tx, bucket):
+        room.forget(tx, at, gone)
+    elif cause is None or not trash.keep(tx, at, bucket, key, gone, cause):
         snapshot_rows.count_if_saved(tx, bucket, key, gone)
         room.forget(tx, at, gone)
 
