@@ -126,8 +126,11 @@ async def verify_caller(
     """
     if token is not None:
         return await _verify_session(services, access_key, verify, token)
-    known = queries.credential(services.ports.registry.view(), AccessKey(access_key))
-    credential = known or await _credential_later(services, AccessKey(access_key))
+    view = services.ports.registry.view()
+    credential = queries.credential(view, AccessKey(access_key))
+    if credential is None:
+        credential = await _credential_later(services, AccessKey(access_key))
+        view = services.ports.registry.view()
     secrets: tuple[str, ...] = (_DUMMY_SECRET,)
     now = services.ports.clock.now()
     if credential is not None:
@@ -148,7 +151,7 @@ async def verify_caller(
     if credential.is_disabled:
         raise S3Error("InvalidAccessKeyId", "The access key is disabled.", AWSAccessKeyId=access_key)
     services.key_uses.note(credential, now)
-    found = principal_of(services.ports.registry.view(), credential)
+    found = principal_of(view, credential)
     return replace(found, has_former_secret=True) if is_former else found
 
 

@@ -225,7 +225,8 @@ class BlobStore:
         self.disks.requests_count += 1
         damaged: Damaged | None = None
         refusal: Unavailable | None = None
-        for depot, seconds in self._attempts(digest):
+        depots = self._depots.each
+        for depot, seconds in [(depots[0], math.inf)] if len(depots) == 1 else self._attempts(digest):
             try:
                 data = await depot.read(digest, start, stop, seconds)
             except Damaged as error:
@@ -250,9 +251,8 @@ class BlobStore:
         patience = self._writer.patience_seconds()
         for depot in self._likely(digest):
             yield depot, patience
-        if len(self.depots) > 1:
-            for depot in sorted(self._writer.places(digest), key=Depot.stalled_seconds):
-                yield depot, math.inf
+        for depot in sorted(self._writer.places(digest), key=Depot.stalled_seconds):
+            yield depot, math.inf
 
     def forget(self, digest: Digest, touch_max: GcEpoch) -> bool:
         if digest in self._writer.busy or self._writer.is_writing(digest) or self.touched(digest) > touch_max:

@@ -81,11 +81,10 @@ class Consensus:
         """`initial_voters`: of a brand-new cluster, the same on each; a joiner, or a later start, needs none."""
         raft.prove()
         self.node = node
+        self.view: Callable[[], Reader] = store.reader  # of ports.Registry; a request calls it five times
         self._store = store
         self._machine = machine
-        self._clock = clock
-        self._wire = wire
-        self._sync = sync
+        self._clock, self._wire, self._sync = clock, wire, sync
         self._journal = Journal(disk, store.generation)
         applied, applied_term = machine.applied(store.reader())
         _check_store(self._journal, applied, applied_term)
@@ -196,9 +195,6 @@ class Consensus:
                 await self.applier.wait(index)
                 return index
         raise Unavailable(f"node {self.node}: no majority of the voters confirmed a leader")
-
-    def view(self) -> Reader:
-        return self._store.reader()
 
     async def scan(self, query: Callable[[Reader], T]) -> T:
         with self._store.snapshot() as reader:

@@ -47,6 +47,7 @@ class GenerationStore:
         self._free_bytes: Final = free_bytes
         self.generation = self._files.open()
         self._store = RocksStore(self._files.directory(self.generation))
+        self.live = self._store.live  # what `reader` returns
         sync_folder(path)  # RocksDB syncs the files in a directory that it creates, but not the directory's own name
         self._disk = threading.Lock()  # held by everything that must not run while a store is closed
         self._scans: dict[RocksStore, int] = {}
@@ -67,7 +68,7 @@ class GenerationStore:
 
     def reader(self) -> LiveReader:
         """The rows as they are at each call. Valid until the next await."""
-        return self._store.live
+        return self.live
 
     @contextmanager
     def snapshot(self) -> Iterator[SnapshotReader]:
@@ -191,6 +192,7 @@ class GenerationStore:
         """Serve the rows of a generation that was received and switched to. Never waits."""
         self._retired.append((self._store, self._files.directory(self.generation)))
         self._store = self._received.pop(generation)
+        self.live = self._store.live
         self.generation = generation
 
     def clean(self) -> None:

@@ -90,7 +90,7 @@ class MirroredStore:
     def reader(self) -> Rows:
         """The rows as they are at each call. Valid until the next await."""
         current = self._mirrors.current
-        return current[0].store.reader() if len(current) == 1 and current[0].is_level else self._live
+        return current[0].store.live if len(current) == 1 and current[0].is_level else self._live
 
     def snapshot(self) -> AbstractContextManager[Reader]:
         """The rows as they are now, for any thread. Close it soon."""

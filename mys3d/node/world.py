@@ -15,8 +15,7 @@ class MachineClock:
     def now(self) -> Instant:
         return Instant(time.time_ns() // 1_000_000)
 
-    def monotonic(self) -> float:
-        return time.monotonic()
+    monotonic = staticmethod(time.monotonic)  # a method around it would cost more than the clock itself
 
 
 class MachineEntropy:
