@@ -343,7 +343,7 @@ def test_deleting_the_newest_marker_promotes_by_one_seek(machine, make, enabled)
 def test_an_unversioned_write_reads_no_extra_rows(machine, make):
     """Applied, clock, outcome and its place, bucket, live, layout, epoch, counters, two references, the single writer,
     the settings; a delete needs no epochs."""
-    bucket = machine.bucket()
+    bucket = machine.upgraded().bucket()
     machine.done(make.put(bucket, "k", "one"))
     machine.most_rows = 0
     machine.done(make.put(bucket, "k", "two"))
