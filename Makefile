@@ -219,7 +219,7 @@ rules: setup ## Kill leaders while lifecycle rules, events and replication work
 .PHONY: bench bench-kill bench-others
 BENCH ?= bench-results
 MOTO := .bench/moto/bin/moto_server
-serve_moto = --serve moto='$(MOTO) -H 127.0.0.1 -p {port}'
+serve_moto = $(if $(NET),$(error moto has no nodes, and cannot be measured with NET))--serve moto='$(MOTO) -H 127.0.0.1 -p {port}'
 bench_loads = $(if $(NET),network --net $(NET) $(if $(DELAY),--delay $(DELAY)),$(if $(DELAY),$(error DELAY needs NET, as in NET=1gbit))suite --local)
 bench: setup $(if $(filter moto,$(WITH)),$(MOTO)) ## Measure a fresh cluster; WITH="minio garage" measures these too, NET=200mbit on a network (root)
 	@PATH=$$($(BIN)/python -m bench.stores $(filter-out moto,$(WITH))) && exec $(BIN)/mys3d bench $(bench_loads) \

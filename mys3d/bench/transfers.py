@@ -27,7 +27,8 @@ from mys3d.errors import Unavailable
 LOADS: Final = ("upload", "download", "upload-stream", "download-stream", "multipart")
 TURN_SECONDS_MAX: Final = 600.0  # signatures are valid for 15 minutes
 _QUIET_SECONDS: Final = 0.3
-_QUIET_SHARE: Final = 0.02  # of the rate of one port: heartbeats need less than this
+_QUIET_SHARE: Final = 0.02  # of the rate of one port
+_HEARTBEAT_BITS_PER_SECOND: Final = 1e6  # an idle node sends less than this
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,11 +124,12 @@ def _sent_bytes(store: Store) -> dict[str, int]:
 
 def _wait_for_quiet(store: Store, plan: Plan) -> dict[str, int]:
     """Wait until the store has stopped copying in the background, and return the counters of its ports."""
+    quiet_bytes = max(_QUIET_SHARE * plan.bits_per_second, _HEARTBEAT_BITS_PER_SECOND) / 8 * _QUIET_SECONDS
     deadline, sent = time.monotonic() + TURN_SECONDS_MAX, _sent_bytes(store)
     while time.monotonic() < deadline:
         time.sleep(_QUIET_SECONDS)
         before, sent = sent, _sent_bytes(store)
-        if max(sent[node] - before[node] for node in sent) * 8 < _QUIET_SHARE * plan.bits_per_second * _QUIET_SECONDS:
+        if max(sent[node] - before[node] for node in sent) < quiet_bytes:
             return sent
     raise Unavailable(f"{store.target.name} still uses its ports {TURN_SECONDS_MAX:g} s after the last request")
 
