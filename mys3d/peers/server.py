@@ -9,6 +9,7 @@ not read. Pushes that become durable together are acknowledged in one frame.
 """
 
 from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -85,8 +86,14 @@ class Serving:
         yield from self._storing
         frame = self._connection.begun
         is_moving = trio.current_time() - self._received_at < limits.peer_silence_seconds
-        if is_moving and frame is not None and frame.kind == Kind.PUSH and len(frame.payload) >= DIGEST_BYTES:
+        if not is_moving or frame is None:
+            return
+        if frame.kind == Kind.PUSH and len(frame.payload) >= DIGEST_BYTES:
             yield Digest(bytes(frame.payload[:DIGEST_BYTES]))
+        elif frame.kind == Kind.SEGMENT:
+            with suppress(ValueError):  # its head has not arrived yet
+                if digest := messages.parse_segment(frame.payload)[0].digest:
+                    yield digest
 
     async def _receive_some(self, nursery: trio.Nursery) -> None:
         """A function of its own, so that no variable keeps a large frame until the next one arrives."""

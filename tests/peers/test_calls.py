@@ -198,6 +198,16 @@ async def test_pushes_that_are_cancelled_before_their_turn_are_not_sent(room, nu
     assert link.near.flow.sent_bytes < limits.MIB + 100 and not list(link.serving.incoming())
 
 
+async def test_a_blob_is_incoming_from_the_head_of_its_first_segment_on(room, nursery, autojump_clock):
+    link, body = await SlowLink(room, 32).start(nursery), bytes(1_000)
+    segment = messages.Segment(room.A, 1, room.B, (), 0, digest_of(body), 1, len(body))
+    link.lane.forward(segment, [body])
+    await trio.sleep(1)
+    assert not list(link.serving.incoming())
+    await trio.sleep(3.5)
+    assert list(link.serving.incoming()) == [segment.digest]
+
+
 async def test_a_push_whose_sender_fell_silent_is_not_incoming(room, nursery, autojump_clock):
     link = await SlowLink(room, 64 * limits.KIB).start(nursery)
     with trio.move_on_after(1):
