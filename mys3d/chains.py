@@ -62,14 +62,15 @@ class Throughput:
 
     def patience_seconds(self, in_flight_bytes: int) -> float:
         """After this time a blob is overdue, if it shares the link with so many bytes."""
-        return max(limits.chain_patience_factor * in_flight_bytes / self._speed(), limits.chain_patience_seconds_min)
+        return max(limits.chain_patience_factor * in_flight_bytes / self.speed(), limits.chain_patience_seconds_min)
 
     def segment_bytes(self) -> int:
         """A power of two that takes about `limits.chain_segment_seconds`."""
-        wanted = max(self._speed() * limits.chain_segment_seconds, limits.chain_segment_bytes_min)
+        wanted = max(self.speed() * limits.chain_segment_seconds, limits.chain_segment_bytes_min)
         return min(1 << round(math.log2(wanted)), limits.chain_segment_bytes_max)
 
-    def _speed(self) -> float:
+    def speed(self) -> float:
+        """In bytes a second."""
         return self._bytes_per_second or limits.chain_bytes_per_second
 
 

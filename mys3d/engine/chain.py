@@ -145,14 +145,19 @@ class Transfer:
                     return
             if followers:
                 route = Route(self._number, (node, *followers), self._zone(node).throughput.segment_bytes())
-                await self._ports.peers.push_chain(route, *self._blob)
-            else:
-                await self._ports.peers.push(node, *self._blob)
+                with suppress(Damaged):  # a head with too many incomplete blobs drops some, but never a plain push
+                    await self._ports.peers.push_chain(route, *self._blob)
+                    return
+                self._skip(chain, node, followers)
+            await self._ports.peers.push(node, *self._blob)
         except (Unavailable, Damaged):
-            if chain.head == node:
-                chain.skipped.update(followers)
-                self._changed.unpark_all()
+            self._skip(chain, node, followers)
             raise
+
+    def _skip(self, chain: _Progress, head: NodeId, followers: Sequence[NodeId]) -> None:
+        if chain.head == head:
+            chain.skipped.update(followers)
+            self._changed.unpark_all()
 
     async def _wait_until_overdue(self, chain: _Progress, node: NodeId) -> None:
         """Return when `node` has to become the head of its chain. Only the first follower without a receipt may."""
@@ -202,5 +207,6 @@ class Transfer:
         zone.is_in_flight, throughput = False, zone.throughput
         throughput.in_flight_bytes -= self._length
         throughput.delivered_bytes += self._length - (0 if self._begun is None else self._begun.start)
-        seconds = trio.current_time() - self._began_at
-        throughput.measure(throughput.delivered_bytes - zone.delivered_before_bytes, seconds)
+        delivered_bytes = throughput.delivered_bytes - zone.delivered_before_bytes
+        if delivered_bytes >= limits.chain_bytes_min:  # a short rest after a head start measures only latency
+            throughput.measure(delivered_bytes, trio.current_time() - self._began_at)

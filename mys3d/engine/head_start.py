@@ -11,7 +11,7 @@ from typing import Final
 from mys3d import limits
 from mys3d.engine.chain import plan, zones_of
 from mys3d.engine.scheme import present_layout
-from mys3d.model.names import Partition
+from mys3d.model.names import NodeId, Partition
 from mys3d.ports import Buffer, ObjectPorts, Ports
 from mys3d.ports.chains import Route
 from mys3d.registry import queries
@@ -28,6 +28,8 @@ class HeadStart:
         """`stored`: all bytes of the current blob so far, which do not change any more. Raises Unavailable."""
         ports = self._ports
         if not isinstance(ports, Ports):  # a gateway has no connections of its own
+            return
+        if sum(map(len, stored)) < limits.chain_bytes_min:  # the blob may stay small, and take another lane
             return
         route = self._route or _begin(ports)
         if route is None:
@@ -56,7 +58,14 @@ def _begin(ports: Ports) -> Route | None:
         return None
     zones = zones_of(ports)
     nodes, *others = plan(ports, targets, zones)
-    if others or not ports.peers.supports_chains(nodes[0]):
+    first = ports.chains.throughput(zones.get(nodes[0], ""))
+
+    def lags(follower: NodeId) -> bool:
+        """Its link would take only some of the bytes, and then carry the whole blob again."""
+        speed = ports.chains.throughput(zones.get(follower, "")).speed()
+        return bool(ports.pace.misses(follower)) or speed * limits.chain_patience_factor < first.speed()
+
+    if others or not ports.peers.supports_chains(nodes[0]) or any(map(lags, nodes[1:])):
         return None
     ports.chains.head_starts_count += 1
-    return Route(ports.peers.new_transfer(), nodes, ports.chains.throughput(zones.get(nodes[0], "")).segment_bytes())
+    return Route(ports.peers.new_transfer(), nodes, first.segment_bytes())

@@ -275,10 +275,10 @@ class Intake:
         layout, touch = self._present()
         blob.taken.epochs = layout.epoch, touch
         outflow, began = self._budget.outflow, trio.current_time()
-        size, before = blob.taken.ref.length - (0 if blob.begun is None else blob.begun.start), outflow.pushed_bytes
+        ahead, before = 0 if blob.begun is None else blob.begun.start, outflow.pushed_bytes
         with outflow:
             await replicate(self._ports, layout, blob.taken.ref.digest, blob.pieces, touch, blob.begun)
-        outflow.measure(size, trio.current_time() - began, outflow.pushed_bytes - before)
+        outflow.measure(blob.taken.ref.length, trio.current_time() - began, outflow.pushed_bytes - before, ahead)
         blob.taken.is_durable = True
         self._pushing_count -= 1
         if not self._pushing_count:

@@ -34,12 +34,18 @@ class Outflow:
         """True while pushes run, and none has failed since then. Each fails by itself when it makes no progress."""
         return self._running_count > 0 and self._failed_at < since
 
-    def measure(self, size: int, seconds: float, others_bytes: int = 0) -> None:
-        """Note how long a push took, with its wait behind others, and how much of these was pushed meanwhile."""
+    def measure(self, size: int, seconds: float, others_bytes: int = 0, ahead_bytes: int = 0) -> None:
+        """Note how long a push took, with its wait behind others, and how much of these was pushed meanwhile.
+
+        `ahead_bytes` of the blob were sent before the push. A shorter push than usual is then enough to measure: the
+        rest of a blob is seldom longer than a quarter of it.
+        """
+        size -= ahead_bytes
         self.pushed_bytes += size
-        if size + others_bytes >= max(seconds * limits.paced_bytes_per_second_max, limits.paced_bytes_min):
+        size_min = max(limits.paced_bytes_min - ahead_bytes, limits.paced_bytes_min // 4)
+        if size + others_bytes >= max(seconds * limits.paced_bytes_per_second_max, size_min):
             self._measured_at, self._bytes_per_second = trio.current_time(), math.inf
-        elif size >= limits.paced_bytes_min:
+        elif size >= size_min:
             self._measured_at, self._bytes_per_second = trio.current_time(), size / seconds
 
     def bytes_per_second(self) -> float:

@@ -193,7 +193,7 @@ class _Pushes:
         self._transfer: Transfer | None = None  # None: each node gets a push of its own
 
     async def run(self, begun: Route | None) -> None:
-        if self._length >= limits.chain_bytes_min or begun is not None:
+        if self._length >= limits.chain_bytes_min:
             ports = self._ports
             targets = [node for node in self._open.values() if node != ports.node and ports.peers.reachable(node)]
             self._transfer = Transfer(ports, targets, *self._blob, begun) if targets else None

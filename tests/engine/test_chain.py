@@ -111,7 +111,7 @@ async def test_a_node_of_an_older_release_gets_a_push_of_its_own(make_writer, au
     assert (writer.sent(writer.me), writer.sent(writer.chain[1])) == (2, 0)
 
 
-@pytest.mark.parametrize("seconds", [0.01, 0.06, 0.11])
+@pytest.mark.parametrize("seconds", [0.06, *(pytest.param(each, marks=pytest.mark.slow) for each in (0.01, 0.11))])
 @pytest.mark.parametrize(("nodes_count", "position"), [(3, 0), (3, 1), (4, 0), (4, 1), (4, 2)])
 @pytest.mark.parametrize("fault", ["kill", "pause", "cut from the others"])
 async def test_no_position_of_the_chain_fails_a_write(
@@ -223,3 +223,13 @@ async def test_receipts_that_arrive_in_the_same_turn_of_the_loop_both_count(make
 
     monkeypatch.setattr(relay, "on_receipt", deliver_in_pairs)
     assert (await writer.write())[1] == writer.homes
+
+
+@pytest.mark.parametrize(("nodes_count", "is_home"), [(3, True), (4, False)])
+async def test_homes_without_room_for_incomplete_blobs_get_whole_ones(
+    make_writer, monkeypatch, autojump_clock, nodes_count, is_home
+):
+    monkeypatch.setattr(limits, "chain_arriving_bytes_max", 0)
+    writer = await make_writer(nodes_count, is_home, WriteQuorum.ALL)
+    assert (await writer.write())[1] == writer.homes
+    assert not writer.ports.pace.doubted()

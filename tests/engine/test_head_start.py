@@ -1,5 +1,6 @@
 """A blob leaves while it is received, and a write never depends on what was sent ahead."""
 
+import math
 from itertools import permutations
 from random import Random
 
@@ -7,10 +8,13 @@ import pytest
 import trio
 
 from mys3d import limits
+from mys3d.cluster_settings import WriteQuorum
 from mys3d.engine.budget import BufferBudget
+from mys3d.engine.head_start import HeadStart
 from mys3d.errors import S3Error
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
+from mys3d.registry.commands import ChangeSettings
 from tests.grid import put_object
 
 STEP = 1_024  # takes 0.1 s, from the client and on each link
@@ -24,15 +28,16 @@ def small_steps(monkeypatch):
         return work(*arguments)
 
     monkeypatch.setattr(trio.to_thread, "run_sync", on_the_loop)  # virtual time would jump while a thread works
-    for name in ("hash_batch_bytes", "chain_segment_bytes_max", "chain_bytes_min"):
+    for name in ("hash_batch_bytes", "chain_segment_bytes_max"):
         monkeypatch.setattr(limits, name, STEP)
+    monkeypatch.setattr(limits, "chain_bytes_min", STEP // 4)
 
 
 class Client:
     """Calls `before_end` when it has sent everything."""
 
-    def __init__(self, before_end=lambda: None):
-        self._rest, self._before_end = DATA, before_end
+    def __init__(self, before_end=lambda: None, data=DATA):
+        self._rest, self._before_end = data, before_end
 
     async def read(self):
         piece, self._rest = self._rest[:STEP], self._rest[STEP:]
@@ -108,3 +113,47 @@ async def test_only_a_few_blobs_are_sent_ahead_at_a_time(make_grid, finisher, au
         )
     await trio.sleep(0.15)
     assert grid.network.carried_bytes(*grid.ids) == limits.chain_head_starts_max * STEP
+
+
+async def test_nothing_is_sent_ahead_of_a_blob_that_may_stay_small(make_grid):
+    """Such as compressed zeros. A small blob takes the encrypted lane, and bytes that are sent ahead do not."""
+    grid = await make_grid(2)
+    head_start = HeadStart(grid[0].ports)
+    head_start.offer([DATA[: limits.chain_bytes_min - 1]])
+    assert head_start.end() is None
+
+
+@pytest.mark.parametrize("quorum", list(WriteQuorum))
+async def test_a_slow_link_to_another_zone_carries_no_byte_twice(
+    make_grid, finisher, autojump_clock, monkeypatch, quorum
+):
+    grid = await make_grid(3)
+    near, far = grid.ids[:2], grid.ids[2]
+    for module in ("chain", "head_start"):
+        monkeypatch.setattr(f"mys3d.engine.{module}.zones_of", lambda _: {far: "far", **dict.fromkeys(near, "near")})
+    await grid[0].ports.registry.propose(ChangeSettings(quorum))
+    for node in near:
+        grid.network.throttle(node, far, STEP / 2)
+    carried = []
+    for _ in range(3):
+        await put_object(grid[0].ports, BufferBudget(), Client(), frozenset(), finisher(grid))
+        await trio.sleep(2 * limits.chain_avoid_seconds)
+        carried.append(sum(grid.network.carried_bytes(node, far) for node in near))
+    assert carried[2] - carried[1] == len(DATA)
+
+
+async def test_the_last_few_bytes_of_a_blob_do_not_make_its_link_look_slow(make_grid, finisher, autojump_clock):
+    grid = await make_grid(2)
+    throughput = grid[0].ports.chains.throughput("z")
+    before = throughput.patience_seconds(limits.blob_bytes_max)
+    await upload(grid, finisher, Client(data=DATA[: STEP + 1]))
+    assert throughput.patience_seconds(limits.blob_bytes_max) == before
+
+
+async def test_a_link_is_found_quick_although_most_of_the_blob_was_sent_ahead(
+    make_grid, finisher, autojump_clock, monkeypatch
+):
+    monkeypatch.setattr(limits, "paced_bytes_min", STEP)
+    grid, budget = await make_grid(2), BufferBudget()
+    await put_object(grid[0].ports, budget, Client(), frozenset(), finisher(grid))
+    assert budget.outflow.bytes_per_second() == math.inf

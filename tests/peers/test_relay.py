@@ -128,7 +128,13 @@ def test_a_segment_outside_its_blob_is_malformed(offset, length, data):
             messages.parse_segment(payload)
 
 
-@pytest.mark.parametrize(("has_plain", "ahead_bytes"), [(False, 0), (True, 1_000), (False, 70_000), (True, 70_000)])
+@pytest.mark.parametrize(
+    ("has_plain", "ahead_bytes"),
+    [
+        (True, 1_000),
+        *(pytest.param(*each, marks=pytest.mark.slow) for each in ((False, 0), (False, 70_000), (True, 70_000))),
+    ],
+)
 async def test_a_blob_travels_along_real_connections(room, cluster, has_plain, ahead_bytes):
     nodes = (room.A, room.B, room.C)
     peers = [await cluster.start(node, has_plain=has_plain) for node in nodes]
