@@ -19,6 +19,11 @@ SIZE = 4 * limits.KIB
 RATE = SIZE * 10  # a blob takes 0.1 s on a link, and a segment 25 ms
 
 
+def slow(*values):
+    """Setting up a grid takes most of a test's time, so `make test` runs only some cases."""
+    return pytest.param(*values, marks=pytest.mark.slow)
+
+
 class Writer:
     """Writes blobs with the same homes through one node. `head` and `tail` are the ends of the first blob's chain."""
 
@@ -78,6 +83,7 @@ async def test_each_node_sends_a_blob_at_most_once_and_forwards_it_while_it_arri
     assert [writer.sent(node) for node in (writer.me, *writer.chain)] == [1] * len(writer.chain) + [0]
 
 
+@pytest.mark.slow
 async def test_the_homes_take_turns_to_forward(make_writer, autojump_clock):
     writer = await make_writer()
     for _ in range(4):
@@ -85,7 +91,7 @@ async def test_the_homes_take_turns_to_forward(make_writer, autojump_clock):
     assert [writer.sent(node) for node in (writer.me, writer.head, writer.tail)] == [4, 2, 2]
 
 
-@pytest.mark.parametrize("slowdown", [1, 30])
+@pytest.mark.parametrize("slowdown", [slow(1), 30])
 async def test_blobs_that_wait_for_each_other_are_not_sent_twice(make_writer, autojump_clock, slowdown):
     writer = await make_writer(quorum=WriteQuorum.ALL)
     for source, target in permutations(writer.grid.ids, 2):
@@ -111,9 +117,9 @@ async def test_a_node_of_an_older_release_gets_a_push_of_its_own(make_writer, au
     assert (writer.sent(writer.me), writer.sent(writer.chain[1])) == (2, 0)
 
 
-@pytest.mark.parametrize("seconds", [0.06, *(pytest.param(each, marks=pytest.mark.slow) for each in (0.01, 0.11))])
-@pytest.mark.parametrize(("nodes_count", "position"), [(3, 0), (3, 1), (4, 0), (4, 1), (4, 2)])
-@pytest.mark.parametrize("fault", ["kill", "pause", "cut from the others"])
+@pytest.mark.parametrize("seconds", [slow(0.01), 0.06, slow(0.11)])
+@pytest.mark.parametrize(("nodes_count", "position"), [(3, 0), (3, 1), slow(4, 0), slow(4, 1), slow(4, 2)])
+@pytest.mark.parametrize("fault", ["kill", "pause", slow("cut from the others")])
 async def test_no_position_of_the_chain_fails_a_write(
     make_writer, autojump_clock, nursery, fault, nodes_count, position, seconds
 ):
@@ -174,7 +180,7 @@ async def test_a_copy_whose_receipt_is_lost_does_not_count_until_its_node_answer
     assert len(writer.node(writer.tail).blobs.touches) == 1
 
 
-@pytest.mark.parametrize("position", [0, 1])
+@pytest.mark.parametrize("position", [slow(0), 1])
 async def test_a_full_disk_does_not_count_and_does_not_break_the_chain(make_writer, autojump_clock, position):
     writer = await make_writer()
     full = writer.chain[position]
@@ -196,6 +202,7 @@ async def test_bytes_that_the_head_changed_are_refused_and_sent_again(make_write
     assert writer.sent(writer.me) == 2
 
 
+@pytest.mark.slow
 async def test_the_substitute_of_a_dead_home_is_part_of_the_chain(make_writer, autojump_clock):
     writer = await make_writer(4)
     writer.grid.network.detach(writer.head)
@@ -225,7 +232,7 @@ async def test_receipts_that_arrive_in_the_same_turn_of_the_loop_both_count(make
     assert (await writer.write())[1] == writer.homes
 
 
-@pytest.mark.parametrize(("nodes_count", "is_home"), [(3, True), (4, False)])
+@pytest.mark.parametrize(("nodes_count", "is_home"), [(3, True), slow(4, False)])
 async def test_homes_without_room_for_incomplete_blobs_get_whole_ones(
     make_writer, monkeypatch, autojump_clock, nodes_count, is_home
 ):
