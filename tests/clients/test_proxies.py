@@ -99,7 +99,8 @@ def status(url: str, context: ssl.SSLContext) -> int:
         with urlopen(url, timeout=10, context=context) as answer:
             return int(answer.status)
     except HTTPError as error:
-        return error.code
+        with error:
+            return error.code
     except OSError:
         return 0
 

@@ -14,6 +14,7 @@ import ssl
 import subprocess
 import threading
 import time
+import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -247,6 +248,9 @@ class RunningPod:
         url = f"{request['scheme'].lower()}://{self.network.address}:{port}{request['path']}"
         try:
             opener.open(url, timeout=probe["timeoutSeconds"]).close()
+        except urllib.error.HTTPError as refusal:
+            refusal.close()
+            return False
         except OSError:
             return False
         return True

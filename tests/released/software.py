@@ -158,7 +158,10 @@ class Node:
         try:
             with urllib.request.urlopen(f"{self.s3}/_mys3d/health/ready", timeout=5) as answer:
                 return bool(answer.status == 200)
-        except (urllib.error.URLError, OSError):
+        except urllib.error.HTTPError as refusal:
+            refusal.close()
+            return False
+        except OSError:
             return False
 
     def stop(self) -> None:

@@ -26,7 +26,7 @@ async def read(stored: Stored, version: Version, with_keys: Keys | None = None) 
 
 
 async def encrypted(stored: Stored, sealing: Sealing, key: DataKey) -> Version:
-    hashes = _Encrypting(frozenset(), key)
+    hashes = _Encrypting(frozenset(), key, has_md5_fingerprint=sealing.method == Method.CLUSTER)
     data = b"".join([*await hashes.update([TEXT], len(TEXT)), *hashes.finish()])
     return stored.put("k", data[:70_000], data[70_000:], sealing=replace(sealing, length=len(TEXT)))
 
