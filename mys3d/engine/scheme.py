@@ -131,11 +131,15 @@ class _Candidates:
         speed = self._ports.pace.bytes_per_second(node, trio.current_time())
         return is_away, False, speed is not None and speed < _slow_bytes_per_second(), node not in self._nearby
 
-    def quickest(self, size: int, nodes: list[NodeId]) -> NodeId:
-        """Of the homes with the lowest rank, the one that would send `size` bytes soonest, or has to be measured."""
+    def preferred(self, nodes: list[NodeId]) -> list[NodeId]:
+        """Those with the lowest rank."""
         ranks = {node: self.rank(node) for node in nodes}
-        best = min(ranks.values())
-        equals = [node for node in nodes if ranks[node] == best]
+        best = min(ranks.values(), default=None)
+        return [node for node in nodes if ranks[node] == best]
+
+    def quickest(self, size: int, nodes: list[NodeId]) -> NodeId:
+        """Of the preferred homes, the one that would send `size` bytes soonest, or has to be measured."""
+        equals = self.preferred(nodes)
         if equals[0] not in self.homes:
             return equals[0]
         backlogs = self._ports.downloads.backlogs
@@ -169,6 +173,14 @@ def _slow_bytes_per_second() -> float:
     return limits.blob_bytes_max / limits.fetch_piece_seconds
 
 
+class Capacity(NamedTuple):
+    """What the holders of a blob can send."""
+
+    stripe_bytes: int  # to request at once
+    room_bytes: float  # that may be requested now, without a long queue
+    overlap_bytes: float  # in flight, that keep the link busy until further requests are answered
+
+
 class RemoteBlob:
     """One blob read from other nodes, by any number of tasks. A holder that has failed is not tried again.
 
@@ -184,30 +196,22 @@ class RemoteBlob:
         self._failures: Final[dict[NodeId, str]] = {}
         self._have_all_answered = True
 
-    def stripe_bytes(self) -> int:
-        """How much to request at once from the quickest holder."""
-        small, left = limits.read_piece_bytes, self._candidates.left
-        speed = self._candidates.speed(self._candidates.quickest(small, left)) if left else 0.0
-        return min(max(int(speed * limits.stripe_seconds / small), 1) * small, limits.read_piece_bytes_max)
+    def capacity(self) -> Capacity:
+        """Of the preferred holders that were measured."""
+        candidates, backlogs = self._candidates, self._ports.downloads.backlogs
+        nodes = filter(candidates.is_measured, candidates.preferred(candidates.left))
+        known = [(candidates.speed(node), backlogs[node]) for node in nodes]
+        small, fastest = limits.read_piece_bytes, max((speed for speed, _ in known), default=0.0)
+        return Capacity(
+            min(max(int(fastest * limits.stripe_seconds / small), 1) * small, limits.read_piece_bytes_max),
+            sum(max(speed * limits.stripes_queue_seconds - each.pending_bytes, 0.0) for speed, each in known),
+            sum(speed * (2 * each.shortest_seconds + limits.stripes_overlap_seconds) for speed, each in known),
+        )
 
     def expected_seconds(self, size: int) -> float:
         """Until the quickest holder would have sent `size` more bytes."""
         left = self._candidates.left
         return self._candidates.expected_seconds(self._candidates.quickest(size, left), size) if left else 0.0
-
-    def has_room(self, size: int, in_flight_count: int) -> bool:
-        """True when a download with so many unanswered stripes may request one more. A longer queue than the link
-        needs would delay other requests, and let later stripes overtake the one that the client waits for."""
-        if not in_flight_count or not self._candidates.left:
-            return True
-        node = self._candidates.quickest(size, self._candidates.left)
-        backlog, seconds = self._ports.downloads.backlogs[node], self._candidates.expected_seconds(node, size)
-        if not self._candidates.is_measured(node):  # the first stripe shows how fast this node's own port is
-            return not backlog.pending_bytes and any(map(self._candidates.is_measured, self._candidates.left))
-        if in_flight_count == 1 and seconds <= limits.second_stripe_seconds_max:
-            return True
-        is_short = seconds <= 2 * backlog.shortest_seconds + limits.stripes_queue_seconds
-        return is_short and in_flight_count < limits.stripes_in_flight_max
 
     async def read(self, start: int, stop: int) -> Bytes:
         """Return verified bytes [start, stop) from the first holder that has them. Raises Unavailable."""

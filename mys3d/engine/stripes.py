@@ -2,8 +2,8 @@
 read_ahead.
 
 Law: each stripe is verified by its holder. A whole blob is verified here again before its first byte is passed on,
-unless fetching it takes over `limits.fetch_piece_seconds`. The stripes of one download are requested in order and
-few at a time, so they arrive in about the order in which they are needed. Decision 86.
+unless fetching it takes over `limits.fetch_piece_seconds`. The stripes of a blob are requested together, and the next
+blob only when they have nearly arrived: blobs that share the link would all be complete late. Decision 86.
 """
 
 import math
@@ -21,10 +21,10 @@ from mys3d.ports import Bytes
 
 
 class InFlight:
-    """Counts the unanswered stripes of one download."""
+    """Counts the bytes of the unanswered stripes of one download."""
 
     def __init__(self) -> None:
-        self.count = 0
+        self.size = 0
         self.fewer: Final = trio.lowlevel.ParkingLot()
 
 
@@ -45,6 +45,7 @@ class StripedFetch:
         self._stop = stop
         self._is_whole = self.size == remote.blob.length  # and nothing was taken yet
         self._stripes: Final[deque[_Stripe]] = deque()  # requested and not taken
+        self._unassigned: Final[deque[_Stripe]] = deque()  # those of them whose task has not begun
         self._began_at = math.inf  # when the first stripe was requested
         self._error: Unavailable | None = None
         self._changed: Final = trio.lowlevel.ParkingLot()
@@ -59,15 +60,21 @@ class StripedFetch:
     async def request(self, nursery: trio.Nursery, in_flight: InFlight, until: float = math.inf) -> None:
         """Start a task for each stripe. Returns when the last one was started, or at the time `until`."""
         while self._start < self._stop and self._error is None and trio.current_time() < until:
-            size = min(self._remote.stripe_bytes(), self._stop - self._start)
-            if not self._remote.has_room(size, in_flight.count):
+            capacity = self._remote.capacity()
+            count = int(capacity.room_bytes / capacity.stripe_bytes)
+            is_early = self._began_at == math.inf and in_flight.size > capacity.overlap_bytes
+            if in_flight.size and (is_early or not count):
                 await in_flight.fewer.park()
                 continue
-            stripe = _Stripe(self._start, self._start + size)
-            self._stripes.append(stripe)
             self._began_at = min(self._began_at, trio.current_time())
-            self._start += size
-            await nursery.start(self._fetch_stripe, stripe, in_flight)
+            for start in range(self._start, self._stop, capacity.stripe_bytes)[: max(count, 1)]:
+                self._start = min(start + capacity.stripe_bytes, self._stop)
+                self._stripes.append(stripe := _Stripe(start, self._start))
+                self._unassigned.append(stripe)
+                in_flight.size += stripe.stop - start
+                nursery.start_soon(self._fetch_stripe, in_flight)
+            if self._start < self._stop:
+                await in_flight.fewer.park()
 
     async def take(self) -> list[Bytes]:
         """Return the next verified bytes, at least one. Raises Unavailable."""
@@ -88,16 +95,15 @@ class StripedFetch:
         self._stripes.clear()
         self._changed.unpark_all()
 
-    async def _fetch_stripe(self, stripe: _Stripe, in_flight: InFlight, task_status: trio.TaskStatus[None]) -> None:
-        in_flight.count += 1
-        task_status.started()  # the holder's backlog has this stripe before the holder of the next one is chosen
+    async def _fetch_stripe(self, in_flight: InFlight) -> None:
+        stripe = self._unassigned.popleft()  # tasks start in any order, and stripes must be requested in theirs
         try:
             stripe.data = await self._remote.read_from_quickest(stripe.start, stripe.stop)
             self._changed.unpark_all()
         except Unavailable as error:
             self.fail(error)
         finally:
-            in_flight.count -= 1
+            in_flight.size -= stripe.stop - stripe.start
             in_flight.fewer.unpark_all()
 
     def _is_complete(self) -> bool:

@@ -7,12 +7,17 @@ Decision 86.
 
 import math
 from collections import OrderedDict, defaultdict
-from typing import Final
+from typing import Final, NamedTuple
 
 import trio
 
 from mys3d import limits
 from mys3d.model.names import NodeId
+
+
+class _Watch(NamedTuple):
+    began: float
+    patience_seconds: float
 
 
 class Backlog:
@@ -27,7 +32,7 @@ class Backlog:
         self.shortest_seconds = 0.0  # of the recent fetches: about the round trip
         self._shortest_until = -math.inf
         self._answered_at = -math.inf
-        self._watched: Final[OrderedDict[trio.CancelScope, float]] = OrderedDict()  # the seconds that each may take
+        self._watched: Final[OrderedDict[trio.CancelScope, _Watch]] = OrderedDict()
 
     def enter(self, scope: trio.CancelScope, size: int, patience_seconds: float) -> None:
         """Count a fetch. `scope` is cancelled when the holder stalls, unless the patience is infinite."""
@@ -35,7 +40,7 @@ class Backlog:
         if patience_seconds == math.inf:
             self.patient_bytes += size
             return
-        self._watched[scope] = patience_seconds
+        self._watched[scope] = _Watch(trio.current_time(), patience_seconds)
         if len(self._watched) == 1:
             scope.deadline = trio.current_time() + patience_seconds
 
@@ -52,12 +57,17 @@ class Backlog:
                 self._watched.popitem()[0].cancel()
             return True
         if is_oldest and self._watched:
-            oldest, seconds = next(iter(self._watched.items()))
-            oldest.deadline = trio.current_time() + seconds
+            oldest, watch = next(iter(self._watched.items()))
+            oldest.deadline = trio.current_time() + watch.patience_seconds
         return False
 
     def answered(self, size: int, began: float) -> None:
+        """Fetches that began together are answered in any order. The answer to a much later one is not progress."""
         now = trio.current_time()
+        if self._watched:
+            oldest, watch = next(iter(self._watched.items()))
+            if began < watch.began + watch.patience_seconds:
+                oldest.deadline = now + watch.patience_seconds
         self.answered_bytes += size
         if now - began <= self.shortest_seconds or now > self._shortest_until:
             self.shortest_seconds, self._shortest_until = now - began, now + limits.speed_lifetime_seconds

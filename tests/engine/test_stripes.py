@@ -28,7 +28,7 @@ async def test_a_blob_whose_holders_all_go_away_between_its_stripes_raises(make_
     stream = read_body(node.ports, await on_homes(node.grid, content(1)), 0, BLOB)
 
     async def cut_off():
-        await trio.sleep(0.02)
+        await trio.sleep(0.005)
         node.grid.network.partition(node.ports.node)
 
     nursery.start_soon(cut_off)
