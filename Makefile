@@ -166,6 +166,11 @@ chaos: setup ## Kill, pause, partition and slow down nodes (root)
 .PHONY: slow-links
 slow-links: setup ## Upload, download and repair over links of 5 and 20 Mbit/s (root, AWS CLI)
 	@$(campaign)/test_slow_links.py $(ARGS)
+.PHONY: chains downloads
+chains: setup ## Kill, pause and cut off each node of a replication chain during large uploads (root)
+	@$(campaign)/test_chains.py $(ARGS)
+downloads: setup ## Download through nodes without a copy on limited ports, while holders fail (root)
+	@$(campaign)/test_downloads.py $(ARGS)
 power-cuts: setup ## Cut the power of all nodes 50 times; ARGS="-k disks": only of one machine with several disks (root)
 	@$(campaign)/test_power_cuts.py $(ARGS)
 .PHONY: disks

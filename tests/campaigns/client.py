@@ -68,7 +68,8 @@ def etag_of_parts(body: bytes) -> str:
 class Connection:
     """A keep-alive connection to one node, dialled when needed."""
 
-    def __init__(self, host: str, port: int, keys: Keys) -> None:
+    def __init__(self, host: str, port: int, keys: Keys, answer_seconds: float = ANSWER_SECONDS) -> None:
+        self._answer_seconds = answer_seconds
         self._address = (host, port)
         self._keys = keys
         self._socket: socket.socket | None = None
@@ -109,7 +110,7 @@ class Connection:
                 self._socket = socket.create_connection(self._address, timeout=CONNECT_SECONDS)
             except OSError as error:
                 raise NotSent(str(error)) from error
-            self._socket.settimeout(ANSWER_SECONDS)
+            self._socket.settimeout(self._answer_seconds)
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return self._socket
 

@@ -36,6 +36,15 @@ class Network:
         """Narrow what the node sends."""
         self._switch.ports[name].machine.limit(Limit(kilobits_per_second * 1000, 4096, 0.4))
 
+    def limit_ports(self, megabits_per_second: int) -> None:
+        """Limit the port of each node in both directions, as `make bench NET=...` does."""
+        for name in self.names:
+            self._switch.ports[name].limit(Limit(megabits_per_second * 10**6, 128 << 10, 0.020))
+
+    def sent_bytes(self, name: str) -> int:
+        """Since the port was limited, with all headers."""
+        return self._switch.ports[name].machine.sent_bytes()
+
     def widen(self, name: str) -> None:
         self._switch.ports[name].machine.remove_limit()
 

@@ -18,13 +18,12 @@ from random import Random
 
 import pytest
 
-from mys3d.bench.network import inside
 from tests.campaigns.client import Connection
-from tests.campaigns.cluster import BUCKET, KEYS, Cluster, Place
+from tests.campaigns.cluster import BUCKET, KEYS, Cluster
 from tests.campaigns.network import Network
 from tests.campaigns.sandbox import NotHere
 from tests.campaigns.wan import Wan, wan
-from tests.campaigns.world import S3_PORT
+from tests.campaigns.world import places_in
 from tests.released.software import FIRST, SECOND, Missing, Release, released
 
 pytestmark = [pytest.mark.campaign, pytest.mark.skipif(not shutil.which("aws"), reason="needs the AWS CLI")]
@@ -118,16 +117,12 @@ def form(own_world: Path, tmp_path: Path, scale: float) -> Iterator[Callable[...
     file = own_world / "file"
     size = file.write_bytes(Random(1).randbytes(int(FILE_BYTES * scale)))
 
-    def place_of(network: Network, name: str) -> Place:
-        log = tmp_path / f"{name}.log"
-        return Place(name, network.address(name), S3_PORT, own_world / name, log, tuple(inside(name)))
-
     with ExitStack() as stack:
 
         def form_site(count: int, distant: Sequence[str], releases: Sequence[Release] = ()) -> Site:
             """The first nodes run the `releases`. Data is on a RAM disk: after a slow sync a leader hands over."""
             network = Network(count)
-            cluster = Cluster([place_of(network, name) for name in network.names], (), {"MYS3D_GC_PERIOD_MS": "5000"})
+            cluster = Cluster(places_in(network, own_world, tmp_path), (), {"MYS3D_GC_PERIOD_MS": "5000"})
             try:
                 links = stack.enter_context(wan(network, distant, ROUND_TRIP_SECONDS))
                 for node, release in zip(cluster.nodes.values(), releases, strict=False):

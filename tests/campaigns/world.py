@@ -39,3 +39,11 @@ def build(
         for name in network.names
     ]
     return World(Cluster(places, extra, environment), network, disks)
+
+
+def places_in(network: Network, folder: Path, logs: Path) -> list[Place]:
+    """A place for each machine of a network, with its data directly in `folder`."""
+    return [
+        Place(name, network.address(name), S3_PORT, folder / name, logs / f"{name}.log", tuple(inside(name)))
+        for name in network.names
+    ]

@@ -80,6 +80,16 @@ def _is_settled(members: Sequence[RunningNode]) -> bool:
         return False  # a node that is joining may be without a leader for a moment
 
 
+def copies_on_homes(node: RunningNode, bucket: str, key: str) -> Iterator[tuple[str, str]]:
+    """Have every home read its blobs of an object. Yields the name of the home and the state of each copy."""
+    start: int | None = 0
+    while start is not None:
+        answer = admin_client.ask(node, "POST", "/xray", {"bucket": bucket, "key": key, "start": start})
+        for blob in answer["blobs"]:
+            yield from ((copy["node"], copy["state"]) for copy in blob["copies"] if copy["is_home"])
+        start = answer["next_start"]
+
+
 class ClusterCopies:
     """Finds out from the metrics of all nodes when the last copy of an upload was stored."""
 
@@ -106,15 +116,7 @@ class ClusterCopies:
         raise Unavailable(f"copies are still missing {TURN_SECONDS_MAX:g} s after the upload")
 
     def _has_all_copies(self, key: str) -> bool:
-        start: int | None = 0
-        while start is not None:
-            fields = {"bucket": self._bucket, "key": key, "start": start}
-            answer = admin_client.ask(self._members[0], "POST", "/xray", fields)
-            copies = [copy for blob in answer["blobs"] for copy in blob["copies"] if copy["is_home"]]
-            if any(copy["state"] != CopyState.GOOD for copy in copies):
-                return False
-            start = answer["next_start"]
-        return True
+        return all(state == CopyState.GOOD for _, state in copies_on_homes(self._members[0], self._bucket, key))
 
     def _metrics(self) -> Counter[str]:
         """The sums over all nodes, which are asked at the same moment."""
