@@ -41,7 +41,8 @@ test-oldest: setup ## Run the tests with the oldest dependencies that pyproject.
 	@$(BIN)/python -m tests.versions oldest $(ARGS)
 test-newest: setup ## Run the tests with the newest dependencies, installed beside the current boto3[crt]
 	@$(BIN)/python -m tests.versions newest $(ARGS)
-test-pythons: setup browser ## Run the tests on Python 3.11 and on 3.14, which come from conda-forge if they are missing
+# A Python that is not on the PATH comes from conda-forge. That build cannot run gateways, so their tests are left out.
+test-pythons: setup browser ## Run the tests on Python 3.11 and on 3.14
 	@$(BIN)/python -m tests.versions pythons $(ARGS)
 
 .PHONY: browser

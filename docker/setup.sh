@@ -27,6 +27,21 @@ interpreters() {
     done | awk '!seen[$0]++'
 }
 
+# Builds for old C libraries, such as those of conda-forge, lack two system calls. They read through threads, which makes
+# small GETs slower than any newer version gains, and they cannot run gateways. So they are tried last.
+complete_first() {
+    incomplete=
+    while read -r python; do
+        if "$python" -c 'import os; os.RWF_NOWAIT, os.memfd_create' 2>/dev/null; then
+            printf '%s\n' "$python"
+        else
+            incomplete="$incomplete$python
+"
+        fi
+    done
+    printf '%s' "$incomplete"
+}
+
 create() {
     rm -rf "$venv"
     if "$1" -c 'import ensurepip, venv' 2>/dev/null; then
@@ -61,7 +76,7 @@ if resolve "$venv/bin/python" >/dev/null; then
     finish
 fi
 
-pythons=$(interpreters "$@")
+pythons=$(interpreters "$@" | complete_first)
 [ -n "$pythons" ] || fail "Python 3.11 or newer is needed and was not found (tried: $*). On Debian or Ubuntu:
   sudo apt install python3 python3-venv"
 

@@ -227,7 +227,7 @@ STAND_IN_PYTHON = """#!/bin/sh
 case "{name} $*" in
     shim*) exit 127 ;;
     *version_info*) echo {path} ;;
-    no-venv*import*) exit 1 ;;
+    no-venv*"import"*venv*|conda*RWF_NOWAIT*) exit 1 ;;
     *"-m venv"*) mkdir -p "$3/bin" && cp {path} "$3/bin/python" ;;
     no-wheels*--only-binary*|offline*install*) exit 1 ;;
 esac
@@ -256,6 +256,8 @@ def set_up_with(folder: Path, *names: str) -> tuple[str | None, str]:
     ("names", "taken", "message"),
     [
         (("shim", "no-venv", "no-wheels", "good", "later"), "good", "cannot be installed from wheels"),
+        (("conda", "good"), "good", "using"),
+        (("conda", "no-wheels"), "conda", "using"),
         (("no-venv", "no-wheels"), "no-wheels", "building what has no wheel"),
         (("shim", "no-venv"), None, "-venv\nthen run make again"),
         (("shim",), None, "sudo apt install python3 python3-venv"),

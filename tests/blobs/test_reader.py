@@ -79,6 +79,8 @@ def test_bytes_that_are_not_in_memory_are_read_in_a_thread(
     if reader.read_cached(name, place, 0, len(data)) is not None:
         pytest.skip("this file system keeps its pages in memory")
     assert reader.read_waiting(name, place, 0, len(data)) == data
+    if not reader.nowait:
+        pytest.skip("this build of Python, or this file system, has no RWF_NOWAIT")
     assert held(reader, name, place, 0, len(data)) == data
 
 
