@@ -11,7 +11,7 @@ from mys3d import limits
 
 
 class Buffers:
-    """Hands out views of buffers; used by one thread, but views may go to any.
+    """Hands out views of buffers; used by one thread at a time, but views may go to any.
 
     Its buffers have `size` bytes, or a half, a quarter and so on of that. Together they take no more memory than
     `kept_max` of the largest, which goes to the sizes that are in demand. Requests beyond that, below `size_min` or
