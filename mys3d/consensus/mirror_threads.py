@@ -11,7 +11,7 @@ from collections.abc import Callable, Hashable
 from typing import Final, Generic, TypeVar
 
 from mys3d import limits
-from mys3d.threads import avoid_preempting
+from mys3d.scheduling import avoid_preempting
 
 K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")

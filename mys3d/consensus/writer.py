@@ -13,7 +13,7 @@ import outcome
 import trio
 
 from mys3d.consensus.ticker import Sync
-from mys3d.threads import avoid_preempting
+from mys3d.scheduling import avoid_preempting
 
 _Job = tuple[trio.lowlevel.Task, Callable[[], None]]
 
