@@ -227,7 +227,7 @@ BENCH ?= bench-results
 MOTO := .bench/moto/bin/moto_server
 serve_moto = $(if $(NET),$(error moto has no nodes, and cannot be measured with NET))--serve moto='$(MOTO) -H 127.0.0.1 -p {port}'
 bench_loads = $(if $(NET),network --net $(NET) $(if $(DELAY),--delay $(DELAY)),$(if $(DELAY),$(error DELAY needs NET, as in NET=1gbit))suite --local)
-bench: setup $(if $(filter moto,$(WITH)),$(MOTO)) ## Measure a fresh cluster; WITH="minio garage" measures these too, NET=200mbit on a network (root)
+bench: setup $(if $(NET),,$(if $(filter moto,$(WITH)),$(MOTO))) ## Measure a fresh cluster; WITH="minio garage" measures these too, NET=200mbit on a network (root)
 	@PATH=$$($(BIN)/python -m bench.stores $(filter-out moto,$(WITH))) && exec $(BIN)/mys3d bench $(bench_loads) \
 		$(if $(BEFORE),--checkout before=$(BEFORE)) $(foreach other,$(WITH),$(or $(serve_$(other)),--beside $(other))) --out $(BENCH) $(ARGS)
 $(MOTO): ; @$(BIN)/python -m venv .bench/moto && .bench/moto/bin/pip install --quiet 'moto[server]==5.2.5'
