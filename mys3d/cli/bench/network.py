@@ -68,7 +68,9 @@ def _parse_delay(text: str) -> float:
 @click.option(
     "--only", type=Parsed("loads", listed(partial(_one_of, LOADS))), help=f"Some of the loads: {', '.join(LOADS)}."
 )
-@click.option("--size", type=Parsed("size", parse_part), default="8M", show_default=True, help="Of objects and parts.")
+@click.option(
+    "--size", type=Parsed("size", parse_part), default="8M", show_default=True, help="Of objects and parts: 5M or more."
+)
 @click.option("--objects", type=click.IntRange(1, 10_000), default=24, show_default=True, help="Also of parts.")
 @click.option("--concurrency", type=Parsed("number", parse_concurrency), default="6", show_default=True)
 @click.option("--stream-size", type=SIZE, default="128M", show_default=True, help="Of the single stream.")
