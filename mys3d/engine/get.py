@@ -196,9 +196,13 @@ class Download:
         if self._position >= stop:
             raise StopAsyncIteration
         size = self._client.next_size()
-        if self._position and self._ports.downloads.nursery is not None:
-            await self._look_ahead(self._ports.downloads.nursery)
-        piece = await self._next(size)
+        try:
+            if self._position and self._ports.downloads.nursery is not None:
+                await self._look_ahead(self._ports.downloads.nursery)
+            piece = await self._next(size)
+        except BaseException:
+            self.close()  # the client counts as waiting for this piece, so its fetches would never be discarded
+            raise
         self._position += len(piece)
         self._client.handed_on(len(piece))
         return piece

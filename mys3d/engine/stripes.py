@@ -16,7 +16,6 @@ import trio
 from mys3d import limits
 from mys3d.engine.hashing import names
 from mys3d.engine.scheme import RemoteBlob
-from mys3d.errors import Unavailable
 from mys3d.ports import Bytes
 
 
@@ -47,19 +46,19 @@ class StripedFetch:
         self._stripes: Final[deque[_Stripe]] = deque()  # requested and not taken
         self._unassigned: Final[deque[_Stripe]] = deque()  # those of them whose task has not begun
         self._began_at = math.inf  # when the first stripe was requested
-        self._error: Unavailable | None = None
+        self._error: Exception | None = None
         self._changed: Final = trio.lowlevel.ParkingLot()
 
     async def fetch(self) -> list[Bytes]:
         """Return all bytes, or the first of them if the link is slow, with no task left. Raises Unavailable."""
         async with trio.open_nursery() as nursery:
-            await self.request(nursery, InFlight(), trio.current_time() + limits.fetch_piece_seconds)
+            await self.request(nursery, InFlight(), limits.fetch_piece_seconds)
         self._is_whole &= self._start == self._stop
         return await self.take()
 
-    async def request(self, nursery: trio.Nursery, in_flight: InFlight, until: float = math.inf) -> None:
-        """Start a task for each stripe. Returns when the last one was started, or at the time `until`."""
-        while self._start < self._stop and self._error is None and trio.current_time() < until:
+    async def request(self, nursery: trio.Nursery, in_flight: InFlight, seconds: float = math.inf) -> None:
+        """Start a task for each stripe. Returns when the last one was started, or after `seconds`."""
+        while self._start < self._stop and self._error is None and trio.current_time() < self._began_at + seconds:
             capacity = self._remote.capacity()
             count = int(capacity.room_bytes / capacity.stripe_bytes)
             is_early = self._began_at == math.inf and in_flight.size > capacity.overlap_bytes
@@ -89,7 +88,7 @@ class StripedFetch:
             await self._wait()
         return pieces
 
-    def fail(self, error: Unavailable) -> None:
+    def fail(self, error: Exception) -> None:
         """Drop what has arrived, and make `take` raise."""
         self._error = self._error or error
         self._stripes.clear()
@@ -100,7 +99,7 @@ class StripedFetch:
         try:
             stripe.data = await self._remote.read_from_quickest(stripe.start, stripe.stop)
             self._changed.unpark_all()
-        except Unavailable as error:
+        except Exception as error:  # noqa: BLE001 (`take` raises it in the request; here it would end the process)
             self.fail(error)
         finally:
             in_flight.size -= stripe.stop - stripe.start

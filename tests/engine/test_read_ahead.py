@@ -195,6 +195,44 @@ async def test_a_stream_that_is_dropped_half_read_leaves_nothing_behind(make_gri
     assert (tasks_count(), node.fetches_count, node.ports.downloads.ahead_bytes) == (before, 0, 0)
 
 
+@pytest.mark.parametrize("is_cancelled", [True, pytest.param(False, marks=slow)])
+async def test_a_stream_that_is_dropped_after_a_failed_read_leaves_nothing_behind(
+    make_grid, nursery, is_cancelled, autojump_clock
+):
+    node = await with_newcomer(make_grid, nursery)
+    blobs = tuple([await node.grid.hold(bytes([number]) * (MIB // 4), [0, 1, 2]) for number in range(4)])
+    stream, before = read_body(node.ports, InlineBlobs(blobs), 0, MIB), tasks_count()
+    await anext(stream)
+    if is_cancelled:
+        with trio.move_on_after(node.round_trip_seconds / 2) as scope:
+            await anext(stream)
+        assert scope.cancelled_caught
+    else:
+        node.grid.network.partition(node.ports.node)
+        with pytest.raises(Unavailable):
+            await anext(stream)
+    del stream
+    await trio.sleep(limits.read_ahead_idle_seconds + 1)
+    assert (tasks_count(), node.ports.downloads.ahead_bytes) == (before, 0)
+
+
+@pytest.mark.parametrize("is_ahead", [True, pytest.param(False, marks=slow)])
+async def test_any_error_of_a_stripe_is_raised_in_its_download_only(make_grid, nursery, is_ahead, autojump_clock):
+    node = await with_newcomer(make_grid, nursery)
+    stream = read_body(node.ports, await on_homes(node.grid, content(2)), 0, 2 * BLOB)
+    if is_ahead:
+        await anext(stream)
+
+    async def refuse(*_):
+        raise MemoryError
+
+    node.fetch = refuse
+    with pytest.raises(MemoryError):
+        await read_some(stream, 2 * BLOB)
+    await trio.sleep(1)
+    assert node.ports.downloads.nursery is not None and node.ports.downloads.ahead_bytes == 0
+
+
 @slow
 @pytest.mark.parametrize("burst", [MIB, 6 * MIB, 20 * MIB])
 async def test_a_client_that_reads_in_bursts_gets_every_byte_and_wastes_little(
