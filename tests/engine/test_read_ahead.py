@@ -44,7 +44,7 @@ async def read_some(stream, size):
 
 @slow
 async def test_one_download_fills_the_port_and_uses_all_holders(make_grid, nursery, autojump_clock):
-    node, data = await with_newcomer(make_grid, nursery), content(12)
+    node, data = await with_newcomer(make_grid, nursery), content(16)
     body = await on_homes(node.grid, data)
     assert await node.share_of_port((read_body(node.ports, body, 0, len(data)), data)) > 0.85
     assert node.requested.total() == len(data)
