@@ -128,7 +128,7 @@ def carried(sequence: int) -> bytes:
 
 
 def live(bucket: BucketId, key: str) -> bytes:
-    return LIVE + bucket.to_bytes(8, "big") + key.encode().replace(b"\x00", _NUL) + _END
+    return LIVE + bucket.to_bytes(8, "big") + escape(key) + _END
 
 
 def name(bucket: BucketId, key: str) -> bytes:

@@ -1,6 +1,6 @@
 """What the registry answers.        Floor: registry (pure). Called by: engine, operations, consensus.
 
-Law: an outcome is a function of the log alone, is kept as a row for 200,000 entries, and never changes.
+Law: an outcome is a function of the log alone, is kept as a row for at least 200,000 entries, and never changes.
 """
 
 import msgspec
