@@ -21,13 +21,14 @@ from mys3d.engine import hashing
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
 from mys3d.engine.put import StoredBody, commit_body, store_body
+from mys3d.engine.scheme import Candidates
 from mys3d.errors import Unavailable
 from mys3d.model.access import Authority
 from mys3d.model.body import BlobRef, Body
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.digest import digest_of
 from mys3d.model.members import Addresses, MemberState
-from mys3d.model.names import AccessKey, BucketId, BucketName, GcEpoch, Instant, NodeId, ObjectKey
+from mys3d.model.names import AccessKey, BucketId, BucketName, GcEpoch, Instant, NodeId, ObjectKey, Partition
 from mys3d.model.objects import Content, Version
 from mys3d.objects.write import NewObject, commit, prepare
 from mys3d.peers import pki
@@ -303,3 +304,9 @@ def without_threads(monkeypatch: pytest.MonkeyPatch) -> None:
     """Large blobs are hashed on the loop: a thread and a clock that jumps do not go together."""
     monkeypatch.setattr(hashing, "INLINE_BYTES_MAX", limits.blob_bytes_max)
     monkeypatch.setattr(limits, "hash_batch_bytes", limits.blob_bytes_max)
+
+
+def holders(ports: Ports, partition: Partition) -> tuple[NodeId, ...]:
+    """The other nodes, in the order in which they are asked for a blob."""
+    candidates = Candidates(ports, partition)
+    return tuple(sorted(candidates.left, key=candidates.rank))

@@ -190,6 +190,22 @@ class Download:
         if self._ahead is not None:
             self._ahead.stop()
 
+    def drop_if_idle(self) -> bool:
+        """See `ports.downloads.Sender`. The dropped bytes are fetched again when the client continues."""
+        is_done = self._position == self._added_bytes
+        if not is_done and trio.current_time() - self._client.idle_since < limits.read_ahead_yield_seconds:
+            return False
+        self.close()
+        if self._present is not None and self._fetched:
+            if self._present.start == self._present.stop:
+                self._unread.appendleft(self._present)
+            self._release(self._present)
+            self._present.start -= sum(map(len, self._fetched))
+            self._fetched.clear()
+        self._examined_count = 0
+        self._client.start_over()
+        return True
+
     async def next_piece(self, start: int, stop: int) -> Bytes:
         """The next bytes of the range that was added at these positions."""
         assert self._position >= start, f"a range at {start} is read before the one at {self._position}"
@@ -202,6 +218,7 @@ class Download:
             piece = await self._next(size)
         except BaseException:
             self.close()  # the client counts as waiting for this piece, so its fetches would never be discarded
+            self._ports.downloads.leave(self)
             raise
         self._position += len(piece)
         self._client.handed_on(len(piece))
@@ -259,7 +276,7 @@ class Download:
             self._examined_count = 0
         began = perf_counter()
         try:
-            is_whole = unread.stop - unread.start == unread.blob.length
+            is_whole = unread.stop - unread.start == unread.blob.length and self._may_hold(unread)
             return await _fetch(unread.remote, unread.start, unread.stop if is_whole else stop)
         except NoGoodCopy as error:
             raise await verdict(self._ports, unread.blob, error) from error
@@ -277,6 +294,9 @@ class Download:
             return []
         finally:
             SPENT.get().blobs += perf_counter() - began
+
+    def _may_hold(self, unread: _Unread) -> bool:
+        return unread.stop - unread.start <= limits.read_piece_bytes or self._ports.downloads.may_hold_blob(self)
 
     def _release(self, unread: _Unread) -> None:
         if unread.ahead is not None:
@@ -303,6 +323,8 @@ class Download:
         """False: there is no room for it."""
         downloads = self._ports.downloads
         if not downloads.admits(unread.stop - unread.start, is_established=self._client.is_established):
+            return False
+        if not self._may_hold(unread):
             return False
         fetch = StripedFetch(unread.remote or RemoteBlob(self._ports, unread.blob), unread.start, unread.stop)
         if self._ahead is None or self._ahead.is_stopped:

@@ -103,13 +103,7 @@ def others(members: tuple[Member, ...], homes: tuple[NodeId, ...], partition: Pa
     return tuple(rest[turn:] + rest[:turn])
 
 
-def holders(ports: ObjectPorts, partition: Partition) -> tuple[NodeId, ...]:
-    """Every other node that may hold a blob of `partition`, in the order in which they are asked."""
-    candidates = _Candidates(ports, partition)
-    return tuple(sorted(candidates.left, key=candidates.rank))
-
-
-class _Candidates:
+class Candidates:
     """The other nodes that may hold a blob of one partition, and have not failed to send it."""
 
     def __init__(self, ports: ObjectPorts, partition: Partition) -> None:
@@ -192,7 +186,7 @@ class RemoteBlob:
         self.blob: Final = blob
         self._ports: Final = ports
         self._is_background: Final = is_background
-        self._candidates: Final = _Candidates(ports, partition_of(blob.digest))
+        self._candidates: Final = Candidates(ports, partition_of(blob.digest))
         self._failures: Final[dict[NodeId, str]] = {}
         self._have_all_answered = True
 

@@ -1,13 +1,15 @@
 """What all downloads of one process share.        Floor: ports. Called by: engine; run by: node, gateways.
 
 Law: the bytes that are fetched ahead never exceed the capacity, and no download waits for them: it then fetches only
-what it needs next. A fetch is watched by the progress of its holder, so its wait behind other fetches does not count.
+what it needs next. As much again may be held in blobs that are being sent; further downloads fetch piece by piece.
+A fetch is watched by the progress of its holder, so its wait behind other fetches does not count.
 Decision 86.
 """
 
 import math
 from collections import OrderedDict, defaultdict
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Protocol
+from weakref import WeakKeyDictionary
 
 import trio
 
@@ -74,6 +76,14 @@ class Backlog:
         self.answer_seconds, self._answered_at, self.stalls_count = now - max(began, self._answered_at), now, 0
 
 
+class Sender(Protocol):
+    """A download that keeps a fetched blob while it sends it."""
+
+    def drop_if_idle(self) -> bool:
+        """True: its client has stopped reading, and it has dropped all that it fetched."""
+        ...
+
+
 class Downloads:
     """Nothing is fetched ahead unless `run` is running."""
 
@@ -83,6 +93,7 @@ class Downloads:
         self.ahead_bytes = 0
         self.refused_at = -math.inf  # when a download last found no room
         self._capacity: Final = capacity
+        self._senders: Final[WeakKeyDictionary[Sender, None]] = WeakKeyDictionary()  # streams need not be closed
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         async with trio.open_nursery() as self.nursery:
@@ -91,6 +102,19 @@ class Downloads:
                 await trio.sleep_forever()
             finally:
                 self.nursery = None
+
+    def may_hold_blob(self, sender: Sender) -> bool:
+        """True when `sender` may keep one whole blob at a time, until it leaves or is told to drop it."""
+        if sender not in self._senders and len(self._senders) >= self._capacity // limits.blob_bytes_max:
+            idle = next((other for other in list(self._senders) if other.drop_if_idle()), None)
+            if idle is None:
+                return False
+            self.leave(idle)
+        self._senders[sender] = None
+        return True
+
+    def leave(self, sender: Sender) -> None:
+        self._senders.pop(sender, None)
 
     def admits(self, size: int, *, is_established: bool) -> bool:
         """True when `size` may be added to `ahead_bytes`. Half of the room is kept for downloads whose clients have

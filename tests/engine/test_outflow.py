@@ -16,11 +16,10 @@ from mys3d.duties.gc import Collector, Epochs
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
 from mys3d.engine.outflow import Outflow
-from mys3d.engine.scheme import holders
 from mys3d.model.body import InlineBlobs
 from mys3d.model.digest import partition_of
 from mys3d.registry.commands import ChangeSettings
-from tests.grid import put_object
+from tests.grid import holders, put_object
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 MIB, BLOB = limits.MIB, limits.blob_bytes_max

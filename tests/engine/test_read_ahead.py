@@ -164,6 +164,22 @@ async def test_a_thousand_clients_that_do_not_read_cause_no_fetch_ahead(make_gri
 
 
 @slow
+async def test_only_a_few_clients_that_do_not_read_keep_a_blob_and_all_can_continue(make_grid, nursery, autojump_clock):
+    node, data = await with_newcomer(make_grid, nursery, rate=1000 * RATE), content(2)
+    body, places = await on_homes(node.grid, data), limits.read_ahead_all_bytes_max // BLOB
+    streams = [read_body(node.ports, body, 0, len(data)) for _ in range(2 * places)]
+    firsts = [bytes(await anext(stream)) for stream in streams]
+    assert node.requested.total() == places * (BLOB + limits.read_piece_bytes)
+    await trio.sleep(limits.read_ahead_yield_seconds)
+    streams += (newer := [read_body(node.ports, body, 0, len(data)) for _ in range(places)])
+    firsts += [bytes(await anext(stream)) for stream in newer]
+    assert sum(bool(stream._download._fetched) for stream in streams) == places
+    assert all(stream._download._fetched for stream in newer)
+    for first, stream in zip(firsts, streams, strict=True):
+        assert first + b"".join([piece async for piece in stream]) == data
+
+
+@slow
 async def test_clients_that_stop_reading_yield_their_room_to_one_that_reads(make_grid, nursery, autojump_clock):
     node, data = await with_newcomer(make_grid, nursery, rate=1000 * RATE), content(16)
     body, downloads = await on_homes(node.grid, data), node.ports.downloads

@@ -8,13 +8,14 @@ import pytest
 from mys3d import limits
 from mys3d.cluster_settings import WriteQuorum
 from mys3d.engine.replicate import refuse_without_quorum
-from mys3d.engine.scheme import Scheme, holders, others, present_layout
+from mys3d.engine.scheme import Scheme, others, present_layout
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
 from mys3d.model.members import Layout
 from mys3d.model.names import Partition
 from mys3d.registry import queries
+from tests.grid import holders
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 
