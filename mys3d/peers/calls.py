@@ -95,8 +95,12 @@ class Calls:
         return self._read(parse, call.frame)
 
     def forward(self, segment: messages.Segment, pieces: Sequence[Buffer]) -> bool:
-        """Queue a segment that gets no answer. False: the link is too busy for it, or the queue is full."""
-        if segment.may_be_declined() and not self._has_room(segment.length - segment.offset, 0):
+        """Queue a segment that gets no answer. False: the link is too busy for it, or the queue is full.
+
+        Less than one blob is never too much unless pushes of our own wait: a link that was idle has no known speed.
+        """
+        is_short = self._connection.queued_bytes < limits.blob_bytes_max and not (self._small or self._large)
+        if segment.may_be_declined() and not is_short and not self._has_room(segment.length - segment.offset, 0):
             return False
         head = messages.segment_head(segment)
         return self._connection.send(frames.head(Kind.SEGMENT, 0, len(head) + sum(map(len, pieces))), head, *pieces)

@@ -208,6 +208,17 @@ async def test_a_blob_is_incoming_from_the_head_of_its_first_segment_on(room, nu
     assert list(link.serving.incoming()) == [segment.digest]
 
 
+async def test_an_idle_link_forwards_one_blob_and_then_yields_to_waiting_pushes(room, nursery, autojump_clock):
+    segment, piece = messages.Segment(room.A, 1, room.B, (), 0), [bytes(limits.MIB)]
+    link = await SlowLink(room, 0).start(nursery)
+    assert [link.lane.forward(segment, piece) for _ in range(5)] == [True] * 4 + [False]
+    link = await SlowLink(room, 0).start(nursery)
+    assert link.lane.forward(segment, piece)
+    nursery.start_soon(link.push, b"small")
+    await trio.testing.wait_all_tasks_blocked()
+    assert not link.lane.forward(segment, piece)
+
+
 async def test_a_push_whose_sender_fell_silent_is_not_incoming(room, nursery, autojump_clock):
     link = await SlowLink(room, 64 * limits.KIB).start(nursery)
     with trio.move_on_after(1):
