@@ -93,7 +93,7 @@ def test_a_document_is_read_as_editors_save_it():
     [
         ("{", "line 1, column 2: not valid JSON: "),
         ("[]", r"the policy: expected an object, found \[\]"),
-        ("[" * 10_000, "expected a policy, found lists within lists"),
+        ("[" * 10_000, "found lists within lists|column 10001: not valid JSON"),  # Python 3.14 nests deeper
         ("{}", "expected a Statement, found none"),
         ('{"Version": "2012", "Statement": []}', 'Version: expected 2012-10-17, found "2012"'),
         ('{"Statement": []}', "Statement: expected at least one"),

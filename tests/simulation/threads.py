@@ -200,8 +200,8 @@ class SimulatedTime:
 class SimulatedThreading:
     """Module `threading`."""
 
-    Lock = partial(parking.Lock, lambda: HERE.get().disk.threads)
-    RLock = partial(parking.RLock, lambda: HERE.get().disk.threads)
+    Lock = staticmethod(partial(parking.Lock, lambda: HERE.get().disk.threads))
+    RLock = staticmethod(partial(parking.RLock, lambda: HERE.get().disk.threads))
 
     def __getattr__(self, name: str) -> object:
         return getattr(threading, name)
