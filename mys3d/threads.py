@@ -1,9 +1,12 @@
-"""Work that runs in a thread, one piece at a time.        Floor: ground. Called by: auth, remote, the APIs.
+"""Keeps threads from delaying the event loop.        Floor: ground. Called by: auth, remote, the APIs, blobs.
 
 Law: of the work that holds the GIL only one piece runs, because each further such thread would only delay the loop.
 """
 
+import os
+import sys
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final, TypeVar
 
 import trio
@@ -31,3 +34,16 @@ async def in_turn(work: Callable[[], Result], line: trio.Lock = _holder_of_the_l
         return await trio.to_thread.run_sync(work)
     finally:
         line.release()
+
+
+def avoid_preempting() -> None:
+    """Let the calling thread wait for a free core when it is woken, instead of preempting the thread that runs there.
+
+    A disk thread is woken whenever the loop releases the GIL. On busy cores it would preempt the loop each time, run a
+    few lines, and sleep again. Its share of the CPU stays the same, and a policy that the operator chose is kept.
+    Source: sched(7), SCHED_BATCH. Decision 82.
+    """
+    if sys.platform == "linux":
+        with suppress(OSError):  # a sandbox may refuse the calls, which costs only speed
+            if os.sched_getscheduler(0) == os.SCHED_OTHER:
+                os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))

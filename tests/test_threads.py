@@ -1,13 +1,16 @@
-"""Work in a thread, one piece at a time."""
+"""Threads that do not delay the event loop."""
 
+import os
+import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
 from mys3d.errors import Unavailable
-from mys3d.threads import in_turn
+from mys3d.threads import avoid_preempting, in_turn
 
 
 async def test_work_that_holds_the_lock_of_the_interpreter_is_done_one_at_a_time(nursery: trio.Nursery) -> None:
@@ -44,3 +47,17 @@ async def test_work_that_waited_for_too_long_is_refused(autojump_clock: MockCloc
             await in_turn(lambda: None)
     finally:
         goes_on.set()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has these scheduling policies")
+@pytest.mark.parametrize(("before", "after"), [("SCHED_OTHER", "SCHED_BATCH"), ("SCHED_IDLE", "SCHED_IDLE")])
+def test_only_the_calling_thread_changes_its_policy_and_only_from_the_default(before: str, after: str) -> None:
+    def change_policy() -> int:
+        os.sched_setscheduler(0, getattr(os, before), os.sched_param(0))
+        avoid_preempting()
+        return os.sched_getscheduler(0)
+
+    own_policy = os.sched_getscheduler(0)
+    with ThreadPoolExecutor(1) as pool:
+        assert pool.submit(change_policy).result() == getattr(os, after)
+    assert os.sched_getscheduler(0) == own_policy

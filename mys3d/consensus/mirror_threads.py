@@ -11,7 +11,6 @@ from collections.abc import Callable, Hashable
 from typing import Final, Generic, TypeVar
 
 from mys3d import limits
-from mys3d.scheduling import avoid_preempting
 
 K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
@@ -32,7 +31,6 @@ class Worker:
         self._jobs.put(None)
 
     def _serve(self) -> None:
-        avoid_preempting()
         while (job := self._jobs.get()) is not None:
             job()
 

@@ -13,7 +13,6 @@ import outcome
 import trio
 
 from mys3d.consensus.ticker import Sync
-from mys3d.scheduling import avoid_preempting
 
 _Job = tuple[trio.lowlevel.Task, Callable[[], None]]
 
@@ -25,7 +24,6 @@ def own_thread() -> Iterator[Sync]:
     token = trio.lowlevel.current_trio_token()
 
     def serve() -> None:
-        avoid_preempting()
         while (job := jobs.get()) is not None:
             token.run_sync_soon(trio.lowlevel.reschedule, job[0], outcome.capture(job[1]))
 
