@@ -29,8 +29,9 @@ def plan_chains(
         return sum(zones.get(sender) != zones.get(receiver) for sender, receiver in hops), len(chains)
 
     plans = [_split(order, can_forward) for order in permutations(sorted(targets))]
-    lowest = min(map(cost, plans))
-    best = [plan for plan in plans if cost(plan) == lowest]
+    costs = list(map(cost, plans))
+    lowest = min(costs)
+    best = [plan for plan, its_cost in zip(plans, costs, strict=True) if its_cost == lowest]
     return best[turn % len(best)]
 
 
