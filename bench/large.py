@@ -2,7 +2,7 @@
 
 python -m bench.large --target tls=. --target plain=.,plain --sizes 64M,1G --streams 1,8 --rounds 3
 
-Each target is a cluster of three nodes of its own, made anew for every round from a checkout: NAME=CHECKOUT, with
+Each target is a cluster of three nodes of its own, restarted empty each round from a checkout: NAME=CHECKOUT, with
 `,plain` where its peers are to send bulk unencrypted, and `@PYTHON` for the interpreter of another environment. Rounds
 go through the targets forth and back, so that what else the machine does meets all of them alike.
 CPU is the kernel's account of every node, user and system, from before the
