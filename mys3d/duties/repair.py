@@ -145,16 +145,21 @@ class MissingCopies:
                 nursery.start_soon(self._attempt, task, throttle)
 
     async def hold_all(self, partitions: Sequence[Partition]) -> LogIndex:
-        """Wait until every referenced blob of `partitions` is held; return the log index at which that was so.
+        """Wait until the blobs of `partitions` that were referenced at the returned log index are held or deleted.
 
         Where homes are about to change, the blobs held here are verified too: the copies that will be deleted may be
-        the only good ones. Blobs that no member holds are not waited for.
+        the only good ones. Blobs that no member holds are not waited for, and neither are those written after the
+        scan: while clients write, some copy is always on its way.
         """
         while True:
             started, doubts_count = trio.current_time(), self._doubts_count
             moving = frozenset(filter(present_scheme(self._ports).is_moving, partitions))
             checked_at, missing = await self._scan(partitions, moving, counts_lost=False)
-            if missing == 0 and self._doubts_count == doubts_count:  # else a held blob may be lost since
+            while 0 < len(missing) <= limits.repair_scan_rows and self._doubts_count == doubts_count:
+                await trio.sleep(limits.repair_grace_seconds)
+                referenced = await self._ports.registry.scan(partial(_referenced, missing))
+                missing, started = await self._check(referenced, moving, counts_lost=False), trio.current_time()
+            if not missing and self._doubts_count == doubts_count:  # else a held blob may be lost since
                 return checked_at
             # Walking all references is expensive: rest longer than it took before looking again.
             await trio.sleep(max(limits.repair_grace_seconds, 4 * (trio.current_time() - started)))
@@ -352,35 +357,46 @@ class MissingCopies:
 
     async def _scan(
         self, partitions: Sequence[Partition], verified: frozenset[Partition] = frozenset(), *, counts_lost: bool = True
-    ) -> tuple[LogIndex, int]:
-        """Compare all references of `partitions` with the blobs held; queue what is missing and count it. Of the
-        partitions in `verified` a blob that is held counts only if it is right.
+    ) -> tuple[LogIndex, list[BlobRef]]:
+        """Check all references of `partitions`.
 
-        Returns the log index applied before the first row was read.
+        Returns the log index applied before the first row was read, and the missing blobs. If there are more than
+        `limits.repair_scan_rows`, the list is incomplete.
         """
         checked_at, _ = queries.applied(self._ports.registry.view())
         cursor: Cursor | None = Cursor(tuple(partitions), None) if partitions else None
-        missing = 0
+        missing: list[BlobRef] = []
         while cursor is not None:
             found, cursor = await self._ports.registry.scan(next_references(cursor, limits.repair_scan_rows))
-            for stretch in _ascending(found):
-                lacking = await self._ports.blobs.missing(stretch)
-                lacking += await self._rotten(stretch, verified)
-                missing += len(lacking) - (0 if counts_lost else await self._lost_count(lacking))
-                for blob in lacking:
-                    await self._note_with_room(blob)
+            lacking = await self._check(found, verified, counts_lost=counts_lost)
+            if len(missing) <= limits.repair_scan_rows:
+                missing += lacking
         return checked_at, missing
 
-    async def _lost_count(self, lacking: Sequence[BlobRef]) -> int:
-        """How many of these no member holds. All are asked now: an earlier failure says nothing of a node that has
-        joined since. 0 while a member or a directory is away."""
+    async def _check(
+        self, blobs: Sequence[BlobRef], verified: frozenset[Partition], *, counts_lost: bool
+    ) -> list[BlobRef]:
+        """Queue and return the blobs that are missing here. In the partitions of `verified`, damaged ones are too."""
+        missing: list[BlobRef] = []
+        for stretch in _ascending(blobs):
+            lacking = await self._ports.blobs.missing(stretch)
+            lacking += await self._rotten(stretch, verified)
+            lost = set() if counts_lost else await self._lost(lacking)
+            missing += [blob for blob in lacking if blob.digest not in lost]
+            for blob in lacking:
+                await self._note_with_room(blob)
+        return missing
+
+    async def _lost(self, lacking: Sequence[BlobRef]) -> set[Digest]:
+        """Those that no member holds. All are asked now: an earlier failure says nothing of a node that has
+        joined since. Empty while a member or a directory is away."""
         suspects = [blob for blob in lacking if blob.digest in self._unfound or self._overflows()]
         suspects = [blob for blob in suspects if self._ports.carrier.find(blob.digest) is None]
         if not suspects:
-            return 0
+            return set()
         survey = await survey_members(self._ports)
         lost = set() if survey.away else await held_by_no_one(self._ports, survey, suspects)
-        return 0 if survey.away else len(lost)
+        return set() if survey.away else lost
 
     async def _rotten(self, blobs: Sequence[BlobRef], partitions: frozenset[Partition]) -> list[BlobRef]:
         """Those of `blobs` in `partitions` whose copy here is damaged."""
@@ -393,6 +409,10 @@ class MissingCopies:
         while len(self._known) >= limits.repair_queue_max:
             await self._changed.wait()
         self._note(blob)
+
+
+def _referenced(blobs: Sequence[BlobRef], reader: Reader) -> list[BlobRef]:
+    return [blob for blob in blobs if queries.references_count(reader, blob.digest)]
 
 
 def _ascending(blobs: Sequence[BlobRef]) -> list[list[BlobRef]]:

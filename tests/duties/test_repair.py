@@ -257,6 +257,64 @@ async def test_hold_all_returns_only_when_every_referenced_blob_is_here(
     assert await grid[1].missing.hold_all([]) == checked_at
 
 
+async def test_hold_all_ends_while_new_objects_keep_arriving_before_their_copies(
+    make_grid: MakeGrid, pieces: Any, finisher: Any, nursery: Any, autojump_clock: MockClock, monkeypatch: Any
+) -> None:
+    grid = await make_grid(3)
+    blobs: list[BlobRef] = []
+
+    async def refuse(*_: Any) -> None:
+        raise Unavailable("too busy")
+
+    async def write() -> None:
+        while True:
+            blobs.append(await put(grid, pieces, finisher, b"%d" % len(blobs), f"key-{len(blobs)}"))
+            await trio.sleep(limits.repair_grace_seconds / 4)
+
+    monkeypatch.setattr(grid[2].service, "on_push", refuse)
+    await nursery.start(run_duties, grid[2].missing.duties)
+    nursery.start_soon(write)
+    await trio.sleep(2 * limits.repair_grace_seconds)
+    earlier = list(blobs)
+    with trio.fail_after(10 * limits.repair_grace_seconds):
+        await grid[2].missing.hold_all(EVERY)
+    assert all(2 in grid.holders(blob) for blob in earlier)
+    assert 2 not in grid.holders(blobs[-1])
+
+
+@pytest.mark.parametrize("listed_max", [1, 2])
+async def test_hold_all_waits_for_every_missing_blob_until_it_is_deleted(
+    make_grid: MakeGrid, pieces: Any, finisher: Any, autojump_clock: MockClock, monkeypatch: Any, listed_max: int
+) -> None:
+    monkeypatch.setattr(limits, "repair_scan_rows", listed_max)
+    grid = await make_grid(2)
+    blobs = {key: await put(grid, pieces, finisher, key.encode(), key) for key in ("cat", "dog")}
+    for blob in blobs.values():
+        grid[1].blobs.lose(blob.digest)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(grid[1].missing.hold_all, EVERY)
+        for key in sorted(blobs, key=lambda key: blobs[key].digest):
+            await trio.sleep(5 * limits.repair_grace_seconds)
+            assert nursery.child_tasks
+            await grid[0].ports.registry.propose(DeleteObject(grid.bucket, ObjectKey(key)))
+        await trio.sleep(5 * limits.repair_grace_seconds)
+        assert not nursery.child_tasks
+
+
+async def test_hold_all_notices_a_copy_that_is_lost_while_it_waits_for_another(
+    make_grid: MakeGrid, pieces: Any, finisher: Any, nursery: Any, autojump_clock: MockClock
+) -> None:
+    grid = await make_grid(2)
+    await put(grid, pieces, finisher, b"held", "held")
+    grid[1].blobs.lose((await put(grid, pieces, finisher, b"awaited", "awaited")).digest)
+    nursery.start_soon(grid[1].missing.hold_all, EVERY)
+    await trio.sleep(5 * limits.repair_grace_seconds)
+    grid[1].blobs.take_offline()
+    await grid[0].ports.registry.propose(DeleteObject(grid.bucket, ObjectKey("awaited")))
+    await trio.sleep(5 * limits.repair_grace_seconds)
+    assert nursery.child_tasks
+
+
 def test_a_blob_on_its_way_is_given_longer_than_a_straggler() -> None:
     assert limits.repair_grace_seconds * 1000 > ClusterSettings().straggler_ms
 
