@@ -178,7 +178,9 @@ def _resealed(ports: Ports, vault: Vault, name: AccessKey, sealed: bytes) -> byt
     try:
         return vault.reseal(name, sealed, ports.entropy.token(NONCE_BYTES))
     except Unavailable as error:
-        log.error("a secret stays as it is", why=str(error))
+        keyring = queries.keyring(ports.registry.view())
+        if keyring is not None and keyring.former:  # else another node has resealed all since this one was read
+            log.error("a secret stays as it is", why=str(error))
         return None
 
 

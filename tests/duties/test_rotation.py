@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 import trio
+from structlog.testing import capture_logs
 from trio.testing import MockClock
 
 from mys3d.admin import calls, targets
@@ -218,6 +219,27 @@ async def test_a_walk_that_another_rotation_overtakes_forgets_no_key(
     with pytest.raises(Rejected, match="sealing secrets under cluster key 2"):
         await rotation.reseal(nodes.ports[1], nodes.keys[1].vault)
     assert [nodes.read(f"KEY{number}", 0) for number in range(5)] == [f"secret {number}" for number in range(5)]
+
+
+async def test_a_secret_that_another_node_has_resealed_meanwhile_is_not_reported_as_unreadable(
+    nodes: Trio, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await nodes.store("KEY", "secret")
+    await begin_rotation(nodes, monkeypatch)
+    slow = nodes.ports[1].registry
+    scan = slow.scan
+
+    async def overtaken(query: Any) -> Any:
+        found = await scan(query)
+        if getattr(query, "func", None) is queries.credentials:
+            await rotation.reseal(nodes.ports[0], nodes.keys[0].vault)
+        return found
+
+    monkeypatch.setattr(slow, "scan", overtaken)
+    with capture_logs() as lines:
+        await rotation.reseal(nodes.ports[1], nodes.keys[1].vault)
+    assert [line for line in lines if line["log_level"] == "error"] == []
+    assert nodes.read("KEY", 1) == "secret"
 
 
 async def begin_rotation(nodes: Trio, monkeypatch: pytest.MonkeyPatch) -> None:
