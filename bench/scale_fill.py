@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from itertools import islice
 from pathlib import Path
 from typing import Final
+from unittest import mock
 
 from mys3d import limits
 from mys3d.blobs.directory import Directory, NewBlob
@@ -37,6 +38,8 @@ KEYS_COUNT: Final = 10**10
 _BLOBS_AT_ONCE: Final = 4_096  # written by one sync
 _ENTRIES_AT_ONCE: Final = 64  # in one write of rows
 _STALL_SECONDS: Final = 0.01
+# With the memory of a node, most of a fill is spent on reading Bloom filters again and on compacting small files.
+_FILL_MEMORY: Final = {"registry_cache_bytes": 512 * limits.MIB, "registry_buffer_bytes": 64 * limits.MIB}
 _CONTENT: Final = Content("application/octet-stream")
 
 Tells = Callable[[int], None]  # how many objects are done
@@ -129,7 +132,8 @@ class StoppedNode:
 def stopped(data: Path, bucket: str) -> Iterator[StoppedNode]:
     """Open the directory of a node that does not run; at the end everything is on disk."""
     identity = identities.load(data)
-    store = GenerationStore(data / "registry")
+    with mock.patch.multiple(limits, **_FILL_MEMORY):
+        store = GenerationStore(data / "registry")
     try:
         blobs = Directory(data / "blobs", identity.cluster_id, DiskCalls(), measure)
         try:
