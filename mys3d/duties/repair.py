@@ -7,7 +7,7 @@ is fetched twice: a blob whose push is arriving is left to it, and a fetch that 
 
 import heapq
 from collections import OrderedDict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from functools import partial
 from itertools import islice
 from typing import Final, NamedTuple
@@ -69,6 +69,7 @@ class MissingCopies:
         self._in_flight: Final[OrderedDict[Digest, tuple[float, LogIndex]]] = OrderedDict()
         self._unfound: Final[dict[Digest, Unfound]] = {}  # of those known, the ones that no node that answered had
         self._partials: Final[dict[Digest, list[Bytes]]] = {}  # the first pieces of some whose fetch broke off
+        self._awaited: set[BlobRef] | None = None  # what `hold_all` waits for. None: it does not run
         self._order = 0
         self._changed = trio.Event()
         self._reconciling: Final = Duty(ports, "reconciling", self._reconcile, self._rest_seconds)
@@ -113,7 +114,10 @@ class MissingCopies:
 
     def want(self, blob: BlobRef) -> None:
         """Queue a blob that a read found missing or damaged here."""
+        was_known = self.is_wanted(blob)
         self._note(blob)
+        if self._awaited is not None and not was_known and self.is_wanted(blob):
+            self._awaited.add(blob)  # the scan may have counted it as held
 
     def is_wanted(self, blob: BlobRef) -> bool:
         """True while a copy is queued or being fetched."""
@@ -153,16 +157,42 @@ class MissingCopies:
         """
         while True:
             started, doubts_count = trio.current_time(), self._doubts_count
+            checked_at, _ = queries.applied(self._ports.registry.view())
             moving = frozenset(filter(present_scheme(self._ports).is_moving, partitions))
-            checked_at, missing = await self._scan(partitions, moving, counts_lost=False)
-            while 0 < len(missing) <= limits.repair_scan_rows and self._doubts_count == doubts_count:
-                await trio.sleep(limits.repair_grace_seconds)
-                referenced = await self._ports.registry.scan(partial(_referenced, missing))
-                missing, started = await self._check(referenced, moving, counts_lost=False), trio.current_time()
-            if not missing and self._doubts_count == doubts_count:  # else a held blob may be lost since
+            self._awaited = awaited = set()
+            try:
+                await self._scan(partitions, partial(self._hold, awaited, moving))
+                await self._wait_for(awaited, moving)
+            finally:
+                self._awaited = None
+            if self._doubts_count == doubts_count:  # else a held blob may be lost since
                 return checked_at
             # Walking all references is expensive: rest longer than it took before looking again.
-            await trio.sleep(max(limits.repair_grace_seconds, 4 * (trio.current_time() - started)))
+            rest_seconds = min(4 * (trio.current_time() - started), limits.repair_backoff_max_seconds)
+            await trio.sleep(max(limits.repair_grace_seconds, rest_seconds))
+
+    async def _hold(self, awaited: set[BlobRef], verified: frozenset[Partition], blobs: Sequence[BlobRef]) -> None:
+        """Add the missing and damaged ones of `blobs` to `awaited`, and wait if it has grown too large."""
+        awaited.update(await self._queue_missing(blobs))
+        awaited.update(await self._queue_rotten(blobs, verified))
+        if len(awaited) > limits.repair_scan_rows:
+            await self._wait_for(awaited, verified)
+            awaited.difference_update(list(awaited)[limits.repair_scan_rows :])  # too many lost ones to ask for again
+
+    async def _wait_for(self, awaited: set[BlobRef], verified: frozenset[Partition]) -> None:
+        """Remove blobs from `awaited` as they arrive or are deleted, until no member holds any of the rest."""
+        while awaited:
+            lost = await self._lost(list(awaited))
+            if all(blob.digest in lost for blob in awaited):
+                return
+            await trio.sleep(limits.repair_grace_seconds)
+            blobs = list(awaited)
+            awaited.clear()
+            blobs = await self._ports.registry.scan(partial(_referenced, blobs))
+            lacking = [blob for blob in blobs if not self._ports.blobs.holds(blob.digest)]
+            awaited.update(lacking, await self._queue_rotten(blobs, verified))
+            for blob in lacking:
+                await self._note_with_room(blob)
 
     def _on_applied(self, entries: Sequence[AppliedEntry]) -> None:
         for entry in entries:
@@ -351,41 +381,26 @@ class MissingCopies:
         if scheme is not None:
             partitions = map(Partition, range(limits.partitions_count))
             own = [partition for partition in partitions if self._ports.node in scheme.homes(partition)]
-            await self._scan(sorted(own, key=self._rank))
+            await self._scan(sorted(own, key=self._rank), self._queue_missing)
         self.reconciling = scheme is None or self._doubts_count != doubts_count or self._overflows()
         self.is_in_doubt = (self.is_in_doubt and self.reconciling) or self._overflows()
 
     async def _scan(
-        self, partitions: Sequence[Partition], verified: frozenset[Partition] = frozenset(), *, counts_lost: bool = True
-    ) -> tuple[LogIndex, list[BlobRef]]:
-        """Check all references of `partitions`.
-
-        Returns the log index applied before the first row was read, and the missing blobs. If there are more than
-        `limits.repair_scan_rows`, the list is incomplete.
-        """
-        checked_at, _ = queries.applied(self._ports.registry.view())
+        self, partitions: Sequence[Partition], check: Callable[[Sequence[BlobRef]], Awaitable[object]]
+    ) -> None:
+        """Pass all references of `partitions` to `check`, in ascending runs."""
         cursor: Cursor | None = Cursor(tuple(partitions), None) if partitions else None
-        missing: list[BlobRef] = []
         while cursor is not None:
             found, cursor = await self._ports.registry.scan(next_references(cursor, limits.repair_scan_rows))
-            lacking = await self._check(found, verified, counts_lost=counts_lost)
-            if len(missing) <= limits.repair_scan_rows:
-                missing += lacking
-        return checked_at, missing
+            for stretch in _ascending(found):
+                await check(stretch)
 
-    async def _check(
-        self, blobs: Sequence[BlobRef], verified: frozenset[Partition], *, counts_lost: bool
-    ) -> list[BlobRef]:
-        """Queue and return the blobs that are missing here. In the partitions of `verified`, damaged ones are too."""
-        missing: list[BlobRef] = []
-        for stretch in _ascending(blobs):
-            lacking = await self._ports.blobs.missing(stretch)
-            lacking += await self._rotten(stretch, verified)
-            lost = set() if counts_lost else await self._lost(lacking)
-            missing += [blob for blob in lacking if blob.digest not in lost]
-            for blob in lacking:
-                await self._note_with_room(blob)
-        return missing
+    async def _queue_missing(self, blobs: Sequence[BlobRef]) -> list[BlobRef]:
+        """Queue and return those that are not held. This reads the index from the first blob to the last."""
+        lacking = await self._ports.blobs.missing(blobs)
+        for blob in lacking:
+            await self._note_with_room(blob)
+        return lacking
 
     async def _lost(self, lacking: Sequence[BlobRef]) -> set[Digest]:
         """Those that no member holds. All are asked now: an earlier failure says nothing of a node that has
@@ -398,12 +413,15 @@ class MissingCopies:
         lost = set() if survey.away else await held_by_no_one(self._ports, survey, suspects)
         return set() if survey.away else lost
 
-    async def _rotten(self, blobs: Sequence[BlobRef], partitions: frozenset[Partition]) -> list[BlobRef]:
-        """Those of `blobs` in `partitions` whose copy here is damaged."""
+    async def _queue_rotten(self, blobs: Sequence[BlobRef], partitions: frozenset[Partition]) -> list[BlobRef]:
+        """Queue and return those of `blobs` in `partitions` whose copy here is damaged."""
         touch = queries.gc_epoch(self._ports.registry.view())
         expected = [blob for blob in blobs if partition_of(blob.digest) in partitions]
         held = [blob for blob in expected if self._ports.blobs.holds(blob.digest)]
-        return [blob for blob in held if not await self._ports.blobs.have(blob.digest, touch)]
+        rotten = [blob for blob in held if not await self._ports.blobs.have(blob.digest, touch)]
+        for blob in rotten:
+            await self._note_with_room(blob)
+        return rotten
 
     async def _note_with_room(self, blob: BlobRef) -> None:
         while len(self._known) >= limits.repair_queue_max:

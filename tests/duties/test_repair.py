@@ -257,9 +257,17 @@ async def test_hold_all_returns_only_when_every_referenced_blob_is_here(
     assert await grid[1].missing.hold_all([]) == checked_at
 
 
+@pytest.mark.parametrize("rows", [2, 1_000])
 async def test_hold_all_ends_while_new_objects_keep_arriving_before_their_copies(
-    make_grid: MakeGrid, pieces: Any, finisher: Any, nursery: Any, autojump_clock: MockClock, monkeypatch: Any
+    make_grid: MakeGrid,
+    pieces: Any,
+    finisher: Any,
+    nursery: Any,
+    autojump_clock: MockClock,
+    monkeypatch: Any,
+    rows: int,
 ) -> None:
+    monkeypatch.setattr(limits, "repair_scan_rows", rows)
     grid = await make_grid(3)
     blobs: list[BlobRef] = []
 
@@ -301,18 +309,59 @@ async def test_hold_all_waits_for_every_missing_blob_until_it_is_deleted(
         assert not nursery.child_tasks
 
 
+@pytest.mark.parametrize("loss", ["offline", "damaged"])
 async def test_hold_all_notices_a_copy_that_is_lost_while_it_waits_for_another(
-    make_grid: MakeGrid, pieces: Any, finisher: Any, nursery: Any, autojump_clock: MockClock
+    make_grid: MakeGrid, pieces: Any, finisher: Any, nursery: Any, autojump_clock: MockClock, loss: str
 ) -> None:
     grid = await make_grid(2)
-    await put(grid, pieces, finisher, b"held", "held")
+    held = await put(grid, pieces, finisher, b"held", "held")
     grid[1].blobs.lose((await put(grid, pieces, finisher, b"awaited", "awaited")).digest)
     nursery.start_soon(grid[1].missing.hold_all, EVERY)
     await trio.sleep(5 * limits.repair_grace_seconds)
-    grid[1].blobs.take_offline()
+    if loss == "offline":
+        grid[1].blobs.take_offline()
+    else:
+        grid[1].blobs.lose(held.digest)
+        grid[1].missing.want(held)  # as the scrub does
     await grid[0].ports.registry.propose(DeleteObject(grid.bucket, ObjectKey("awaited")))
     await trio.sleep(5 * limits.repair_grace_seconds)
     assert nursery.child_tasks
+
+
+async def test_hold_all_reads_ranges_of_the_index_only_during_its_scan(
+    make_grid: MakeGrid, pieces: Any, finisher: Any, nursery: Any, autojump_clock: MockClock, monkeypatch: Any
+) -> None:
+    grid = await make_grid(2)
+    grid[1].blobs.lose((await put(grid, pieces, finisher, b"bytes")).digest)
+    nursery.start_soon(grid[1].missing.hold_all, EVERY)
+    await trio.sleep(limits.repair_grace_seconds / 2)
+    monkeypatch.setattr(grid[1].blobs, "missing", None)
+    await trio.sleep(5 * limits.repair_grace_seconds)
+    assert nursery.child_tasks
+
+
+async def test_hold_all_asks_again_for_a_lost_blob_before_it_ends(
+    make_grid: MakeGrid, pieces: Any, finisher: Any, nursery: Any, autojump_clock: MockClock, monkeypatch: Any
+) -> None:
+    async def refuse(*_: Any) -> None:
+        raise Unavailable("too busy")
+
+    grid = await make_grid(2)
+    lost, slow = [await put(grid, pieces, finisher, key.encode(), key) for key in ("lost", "slow")]
+    for node, blob in (0, lost), (1, lost), (1, slow):
+        grid[node].blobs.lose(blob.digest)
+    monkeypatch.setattr(grid[0].service, "on_fetch", refuse)
+    await nursery.start(run_duties, grid[1].missing.duties)
+    async with trio.open_nursery() as waiting:
+        waiting.start_soon(grid[1].missing.hold_all, EVERY)
+        await trio.sleep(5 * limits.repair_grace_seconds)
+        await grid.hold(b"lost", [0])
+        await grid[0].ports.registry.propose(DeleteObject(grid.bucket, ObjectKey("slow")))
+        await trio.sleep(5 * limits.repair_grace_seconds)
+        assert waiting.child_tasks
+        grid[0].blobs.lose(lost.digest)
+        await trio.sleep(5 * limits.repair_grace_seconds)
+        assert not waiting.child_tasks
 
 
 def test_a_blob_on_its_way_is_given_longer_than_a_straggler() -> None:
