@@ -38,7 +38,7 @@ KEYS_COUNT: Final = 10**10
 _BLOBS_AT_ONCE: Final = 4_096  # written by one sync
 _ENTRIES_AT_ONCE: Final = 64  # in one write of rows
 _STALL_SECONDS: Final = 0.01
-# With the memory of a node, most of a fill is spent on reading Bloom filters again and on compacting small files.
+# A node's small cache and buffers would make a fill of millions of objects read and compact far more.
 _FILL_MEMORY: Final = {"registry_cache_bytes": 512 * limits.MIB, "registry_buffer_bytes": 64 * limits.MIB}
 _CONTENT: Final = Content("application/octet-stream")
 

@@ -344,7 +344,7 @@ def _open(path: Path) -> Rdict:
     if _marker(path).exists():
         raise IndexLost(f"{path} was found unreadable before")
     with translated(path):
-        return Rdict(str(path), options)
+        return Rdict(str(path), options, {"default": options})  # or it is reopened without our cache and filters
 
 
 @contextlib.contextmanager

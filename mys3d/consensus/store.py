@@ -255,16 +255,18 @@ class RocksStore:
 
 def _opened(path: Path, cache: Cache, *, is_read_only: bool) -> Rdict:
     refuse_strange_records(path)
+    options = _options(cache)
+    families = {"default": options}  # or rocksdict reopens a store with a cache of its own, and without Bloom filters
     if is_read_only:
-        return Rdict(str(path), _options(cache), access_type=AccessType.read_only(error_if_log_file_exist=False))
+        return Rdict(str(path), options, families, AccessType.read_only(error_if_log_file_exist=False))
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
-    rows = Rdict(str(path), _options(cache))
+    rows = Rdict(str(path), options, families)
     rows.set_options(_PROTECTION)
     return rows
 
 
 def _options(cache: Cache) -> Options:
-    """Small in memory: 4 MiB buffers, a bounded block cache that holds the index blocks as well, two threads."""
+    """Small in memory: small buffers, a bounded block cache that holds the index blocks as well, two threads."""
     options = Options(raw_mode=True)
     options.create_if_missing(True)
     options.set_write_buffer_size(limits.registry_buffer_bytes)

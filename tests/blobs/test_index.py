@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from mys3d import limits
 from mys3d.blobs.index import Index, IndexLost, Place, Position, Use, remove
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
@@ -29,6 +30,14 @@ def test_a_row_is_found_as_it_was_added(index: Index) -> None:
     assert index.find(A) == PLACE
     assert index.find(B) is None
     assert (index.blobs_count, index.position, index.volumes) == (1, Position(1, 5000), {1})
+
+
+def test_a_reopened_index_keeps_its_cache_and_bloom_filters(tmp_path: Path) -> None:
+    for _ in range(2):
+        Index(tmp_path, OURS).close()
+    options = (tmp_path / "LOG").read_text()
+    assert "filter_policy: bloomfilter" in options
+    assert f"capacity : {limits.index_cache_bytes}" in options
 
 
 def test_a_later_record_replaces_an_earlier_one_and_is_counted_once(index: Index) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from mys3d import limits
 from mys3d.consensus import store as store_module
 from mys3d.consensus.store import RocksStore, refuse_strange_records
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
@@ -36,6 +37,16 @@ def starts(data: bytes) -> list[int]:
     while found[-1] < len(data):
         found.append(found[-1] + 7 + int.from_bytes(data[found[-1] + 4 : found[-1] + 6], "little"))
     return found[:-1]
+
+
+def test_a_reopened_store_keeps_its_cache_and_writes_bloom_filters(registry: Path) -> None:
+    store = RocksStore(registry)
+    store.write([(b"new", b"1")])
+    store.flush()
+    assert "filter_policy: bloomfilter" in (registry / "LOG").read_text()
+    store.set_standby(True)
+    assert store._rows.property_int_value("rocksdb.block-cache-capacity") == limits.standby_cache_bytes
+    store.close()
 
 
 def test_a_manifest_of_rocksdb_passes(registry: Path) -> None:

@@ -85,7 +85,9 @@ class WriteBatch:
 class Rdict:
     """An open store."""
 
-    def __init__(self, path: str, options: Options | None = None, access_type: str = "") -> None:
+    def __init__(
+        self, path: str, options: Options | None = None, column_families: object = None, access_type: str = ""
+    ) -> None:
         disk = disk_of(path)
         assert disk is not None, f"{path} is on a real disk"
         self.path = path
