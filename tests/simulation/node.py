@@ -289,7 +289,7 @@ class SimulatedNode:
 
     def rot(self, digest: Digest, dice: Random) -> bool:
         """Flip a bit of the record of a blob. False: it is not held here."""
-        for depot in self.depots():
+        for depot in self.depots() if self.disk.is_on else ():  # after a power cut the index may name wiped volumes
             place = depot.directory.index.find(digest)
             if place is not None:
                 path = volume.path_of(depot.directory.folder, place.volume)
