@@ -1,7 +1,10 @@
 """Upgrades in every order, under full load, with nodes that come and go meanwhile. Run by `make upgrades`."""
 
 from collections.abc import Callable
+from dataclasses import replace
+from email.header import decode_header, make_header
 from random import Random
+from typing import Any
 
 import pytest
 
@@ -17,6 +20,14 @@ from tests.released.software import FIRST, TODAY, Node, Software
 
 pytestmark = pytest.mark.campaign
 Form = Callable[..., Rolling]
+FULL_RATE = 500  # requests a second, about what two cores serve
+
+
+@pytest.fixture
+def plan(seed: int, scale: float) -> Plan:
+    """SCALE lightens the load instead of leaving out steps: 0.1 sends about 50 requests a second."""
+    full = Plan(seed)
+    return replace(full, pause_seconds=full.pause_seconds + full.clients / FULL_RATE * max(0.0, 1 / scale - 1))
 
 
 def conclude(cluster: Rolling, workload: Workload, name: str) -> None:
@@ -29,11 +40,11 @@ def conclude(cluster: Rolling, workload: Workload, name: str) -> None:
 
 @pytest.mark.parametrize("way", ["stopped", "killed"])
 @pytest.mark.parametrize("order", ["the leader first", "the leader last"])
-def test_nodes_join_and_leave_between_the_steps(form: Form, order: str, way: str, seed: int) -> None:
+def test_nodes_join_and_leave_between_the_steps(form: Form, order: str, way: str, plan: Plan) -> None:
     cluster = form(**(SHORT_LOG if way == "killed" else {}))
     leader = cluster.leader()
     names = sorted(cluster.names, key=lambda name: (name == leader) == (order == "the leader last"))
-    with Workload(cluster, Plan(seed)) as workload:
+    with Workload(cluster, plan) as workload:
         for name in names:
             cluster.upgrade(name, is_killed=way == "killed")
             workload.also.append(sweep(cluster, workload.keys[-500:]))
@@ -55,10 +66,12 @@ def come_and_go(cluster: Rolling, software: Software, door: str) -> None:
 
 @pytest.mark.parametrize("age", ["old", "new"])
 @pytest.mark.parametrize("log", ["a long log", "a short log"])
-def test_a_node_that_was_away_comes_back_with_software_of_either_age(form: Form, log: str, age: str, seed: int) -> None:
+def test_a_node_that_was_away_comes_back_with_software_of_either_age(
+    form: Form, log: str, age: str, plan: Plan
+) -> None:
     cluster = form(**(SHORT_LOG if log == "a short log" else {}))
     away, *others = sorted(cluster.names, key=lambda name: name == cluster.leader())
-    with Workload(cluster, Plan(seed)) as workload:
+    with Workload(cluster, plan) as workload:
         cluster.end(away)
         for name in others:
             cluster.end(name)
@@ -83,17 +96,30 @@ def test_what_one_age_stores_the_other_one_answers(form: Form) -> None:
     keys = fill(at(cluster, "n2"), root_key)
     has_features = cluster.release.release != FIRST
     keys = fill_features(at(cluster, "n2"), keys) if has_features else keys
-    expected = answers(at(cluster, "n1"), keys, has_features)
+
+    def ask(name: str) -> Any:
+        return decoded(answers(at(cluster, name), keys, has_features))
+
+    expected = ask("n1")
     for name in cluster.names:
-        assert list(lost(expected, answers(at(cluster, name), keys, has_features))) == [], f"{name} answers otherwise"
+        assert list(lost(expected, ask(name))) == [], f"{name} answers otherwise"
     for name in ("n1", "n3"):
         cluster.upgrade(name)
     cluster.wait_until_upgraded()
     for name in cluster.names:
-        assert list(lost(expected, answers(at(cluster, name), keys, has_features))) == [], f"{name} answers otherwise"
+        assert list(lost(expected, ask(name))) == [], f"{name} answers otherwise"
     for promise in PROMISES if has_features else ():
         promise(at(cluster, "n1"), keys)
     assert cluster.crashes + cluster.complaints() == []
+
+
+def decoded(answer: Any, is_metadata: bool = False) -> Any:
+    """Metadata as its text: 0.1 and 0.2 send text beyond ASCII in the B form of RFC 2047, later ones in the Q form."""
+    if isinstance(answer, dict):
+        return {name: decoded(each, is_metadata or name == "Metadata") for name, each in answer.items()}
+    if isinstance(answer, list):
+        return [decoded(each) for each in answer]
+    return str(make_header(decode_header(answer))) if is_metadata else answer
 
 
 def at(cluster: Rolling, name: str) -> Node:
