@@ -86,7 +86,7 @@ class Probe:
     stop: threading.Event = field(default_factory=threading.Event)
 
     def run(self) -> None:
-        while not self.stop.wait(_PROBE_SECONDS):
+        while not self.stop.wait(_PROBE_SECONDS) or not self.latencies:  # also the shortest run has one sample
             self.rss_max = max(self.rss_max, resident_bytes(self.pid))
             before = time.perf_counter()
             try:
