@@ -256,13 +256,27 @@ class RocksStore:
 def _opened(path: Path, cache: Cache, *, is_read_only: bool) -> Rdict:
     refuse_strange_records(path)
     options = _options(cache)
-    families = {"default": options}  # or rocksdict reopens a store with a cache of its own, and without Bloom filters
+    families = {"default": _reopening(path, cache) or options}
     if is_read_only:
         return Rdict(str(path), options, families, AccessType.read_only(error_if_log_file_exist=False))
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
     rows = Rdict(str(path), options, families)
     rows.set_options(_PROTECTION)
     return rows
+
+
+def _reopening(path: Path, cache: Cache) -> Options | None:
+    """The options that a store was last used with. None: it is new, or they cannot be read.
+
+    Only they turn on `_PROTECTION` from the first row on. Loaded options have no Bloom filter and not our cache.
+    """
+    try:
+        options = Options.load_latest(str(path))[1]["default"]
+    except Exception:  # noqa: BLE001 # rocksdict has no narrower class
+        return None
+    options.set_write_buffer_size(limits.registry_buffer_bytes)
+    options.set_block_based_table_factory(_table_options(cache))
+    return options
 
 
 def _options(cache: Cache) -> Options:
@@ -279,6 +293,11 @@ def _options(cache: Cache) -> Options:
     # A page after 100,000 adjacent deletes takes 50 ms until they are compacted: a file with many deletes triggers a
     # compaction, and compaction.py flushes them into a file.
     options.add_compact_on_deletion_collector_factory(1024, 512, 0.0)
+    options.set_block_based_table_factory(_table_options(cache))
+    return options
+
+
+def _table_options(cache: Cache) -> BlockBasedOptions:
     table = BlockBasedOptions()
     table.set_block_cache(cache)
     table.set_cache_index_and_filter_blocks(True)
@@ -290,5 +309,4 @@ def _options(cache: Cache) -> Options:
     table.set_metadata_block_size(limits.registry_index_piece_bytes)
     table.set_pin_top_level_index_and_filter(True)
     table.set_bloom_filter(10, False)  # every command looks up an operation id, which almost never exists
-    options.set_block_based_table_factory(table)
-    return options
+    return table

@@ -39,11 +39,13 @@ def starts(data: bytes) -> list[int]:
     return found[:-1]
 
 
-def test_a_reopened_store_keeps_its_cache_and_writes_bloom_filters(registry: Path) -> None:
+def test_a_reopened_store_keeps_its_cache_its_bloom_filters_and_its_checksums(registry: Path) -> None:
     store = RocksStore(registry)
     store.write([(b"new", b"1")])
     store.flush()
-    assert "filter_policy: bloomfilter" in (registry / "LOG").read_text()
+    options = (registry / "LOG").read_text()
+    assert "filter_policy: bloomfilter" in options
+    assert "Options.paranoid_file_checks: 1" in options  # as it was opened, before any later change
     store.set_standby(True)
     assert store._rows.property_int_value("rocksdb.block-cache-capacity") == limits.standby_cache_bytes
     store.close()

@@ -51,6 +51,10 @@ class Options:
     def __init__(self, *_: object, **__: object) -> None:
         self.upper: bytes | None = None
 
+    @staticmethod
+    def load_latest(path: str) -> tuple["Options", dict[str, "Options"]]:
+        return Options(), {"default": Options()}
+
     def set_iterate_upper_bound(self, stop: bytes) -> None:
         self.upper = stop
 
