@@ -84,6 +84,7 @@ class Depots:
         self.newest_touch = GcEpoch(0)
         self.changing: Final = trio.Lock()
         self.suspicions_count = 0  # of those that may mean a lost copy
+        self.damaged_count = 0
         self.on_losses: Final[list[Callable[[], None]]] = []
         self.on_changes: Final[list[Callable[[], None]]] = []
         self.on_suspicions: Final[list[Suspicion]] = []
@@ -341,6 +342,7 @@ class Depots:
     def _on_damage(self, depot: Depot, digest: Digest) -> None:
         """Take a directory with many damaged records offline if the others can take its place. Otherwise it stays in
         service, for the sake of its good copies."""
+        self.damaged_count += 1
         self.suspect(partition_of(digest), 1)
         if not depot.damages_too_often() or depot.offline is not None:
             return

@@ -29,6 +29,7 @@ class MemoryBlobs:
         self._newest = GcEpoch(0)  # newest touch of any blob
         self._blobs: dict[Digest, bytes] = {}
         self._used_bytes = 0
+        self._damaged_count = 0
         self._listeners: list[Callable[[], None]] = []
 
     async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:
@@ -55,7 +56,7 @@ class MemoryBlobs:
         if whole is None:
             return None
         if digest_of(whole) != digest:
-            self.lose(digest)
+            self._quarantine(digest)
             raise Damaged(digest, found="other bytes than were put")
         assert 0 <= start <= stop, f"expected a range of bytes, found [{start}, {stop})"
         return whole[start:stop]
@@ -65,7 +66,7 @@ class MemoryBlobs:
         if not self.holds(digest):
             return False
         if digest_of(self._blobs[digest]) != digest:
-            self.lose(digest)
+            self._quarantine(digest)
             return False
         self.touch(digest, touch)
         self.disks_min[digest] = max(disks_min, self.disks_min.get(digest, 1))
@@ -95,7 +96,7 @@ class MemoryBlobs:
             whole = self._blobs[digest]
             count, size, after = count + 1, size + len(whole), digest.hex()
             if digest_of(whole) != digest:
-                self.lose(digest)
+                self._quarantine(digest)
                 damaged.append(BlobRef(digest, len(whole)))
         return Verification(None, count, size, tuple(damaged))
 
@@ -107,6 +108,13 @@ class MemoryBlobs:
         except Damaged:
             return Copy(CopyState.DAMAGED)
         return Copy(CopyState.GOOD)
+
+    def _quarantine(self, digest: Digest) -> None:
+        self._damaged_count += 1
+        self.lose(digest)
+
+    def damaged_count(self) -> int:
+        return self._damaged_count
 
     def subscribe_losses(self, listener: Callable[[], None]) -> None:
         self._listeners.append(listener)

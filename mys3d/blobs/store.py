@@ -295,6 +295,9 @@ class BlobStore:
                 bad.append(Copy(CopyState.UNREADABLE, folder))
         return good[0] if good else bad[-1]
 
+    def damaged_count(self) -> int:
+        return self._depots.damaged_count
+
     def subscribe_losses(self, listener: Callable[[], None]) -> None:
         self._depots.on_losses.append(listener)
 

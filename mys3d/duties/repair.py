@@ -62,6 +62,7 @@ class MissingCopies:
         self._due: Final[list[_Task]] = []  # a heap by time
         self._ready: Final[list[tuple[int, int, _Task]]] = []  # due already: a heap by copies left elsewhere, and order
         self._doubts_count = 0
+        self._overflows_count = 0  # those doubts that only a full queue has raised
         self._has_dropped = False  # since the last scan began, unfound blobs left the queue to make room
         self._is_level = False  # True once everything is applied that was committed before this start
         self._known: Final[set[Digest]] = set()  # queued or being fetched
@@ -69,7 +70,6 @@ class MissingCopies:
         self._in_flight: Final[OrderedDict[Digest, tuple[float, LogIndex]]] = OrderedDict()
         self._unfound: Final[dict[Digest, Unfound]] = {}  # of those known, the ones that no node that answered had
         self._partials: Final[dict[Digest, list[Bytes]]] = {}  # the first pieces of some whose fetch broke off
-        self._awaited: set[BlobRef] | None = None  # what `hold_all` waits for. None: it does not run
         self._order = 0
         self._changed = trio.Event()
         self._reconciling: Final = Duty(ports, "reconciling", self._reconcile, self._rest_seconds)
@@ -114,10 +114,7 @@ class MissingCopies:
 
     def want(self, blob: BlobRef) -> None:
         """Queue a blob that a read found missing or damaged here."""
-        was_known = self.is_wanted(blob)
         self._note(blob)
-        if self._awaited is not None and not was_known and self.is_wanted(blob):
-            self._awaited.add(blob)  # the scan may have counted it as held
 
     def is_wanted(self, blob: BlobRef) -> bool:
         """True while a copy is queued or being fetched."""
@@ -156,20 +153,21 @@ class MissingCopies:
         scan: while clients write, some copy is always on its way.
         """
         while True:
-            started, doubts_count = trio.current_time(), self._doubts_count
+            started, losses_count = trio.current_time(), self._losses_count()
             checked_at, _ = queries.applied(self._ports.registry.view())
             moving = frozenset(filter(present_scheme(self._ports).is_moving, partitions))
-            self._awaited = awaited = set()
-            try:
-                await self._scan(partitions, partial(self._hold, awaited, moving))
-                await self._wait_for(awaited, moving)
-            finally:
-                self._awaited = None
-            if self._doubts_count == doubts_count:  # else a held blob may be lost since
+            awaited: set[BlobRef] = set()
+            await self._scan(partitions, partial(self._hold, awaited, moving))
+            await self._wait_for(awaited, moving)
+            if self._losses_count() == losses_count:
                 return checked_at
             # Walking all references is expensive: rest longer than it took before looking again.
             rest_seconds = min(4 * (trio.current_time() - started), limits.repair_backoff_max_seconds)
             await trio.sleep(max(limits.repair_grace_seconds, rest_seconds))
+
+    def _losses_count(self) -> int:
+        """Grows whenever a blob that was held may have been lost."""
+        return self._doubts_count - self._overflows_count + self._ports.blobs.damaged_count()
 
     async def _hold(self, awaited: set[BlobRef], verified: frozenset[Partition], blobs: Sequence[BlobRef]) -> None:
         """Add the missing and damaged ones of `blobs` to `awaited`, and wait if it has grown too large."""
@@ -186,9 +184,8 @@ class MissingCopies:
             if all(blob.digest in lost for blob in awaited):
                 return
             await trio.sleep(limits.repair_grace_seconds)
-            blobs = list(awaited)
+            blobs = await self._ports.registry.scan(partial(_referenced, list(awaited)))
             awaited.clear()
-            blobs = await self._ports.registry.scan(partial(_referenced, blobs))
             lacking = [blob for blob in blobs if not self._ports.blobs.holds(blob.digest)]
             awaited.update(lacking, await self._queue_rotten(blobs, verified))
             for blob in lacking:
@@ -223,7 +220,11 @@ class MissingCopies:
         self._forget(blob.digest)
         self._has_dropped = True
         if not self.reconciling:
-            self.request_rescan()
+            self._note_overflow()
+
+    def _note_overflow(self) -> None:
+        self._overflows_count += 1
+        self.request_rescan()
 
     async def _forget_given_up(self) -> None:
         """Stop counting missing blobs that nothing names any more. Else they count until the next attempt to fetch
@@ -258,7 +259,7 @@ class MissingCopies:
             if self._overflows():  # scans are repeated anyway, and other nodes keep asking for what no one has
                 self._drop(blob)
             else:
-                self.request_rescan()
+                self._note_overflow()
             return
         self._known.add(blob.digest)
         delay = 0.0 if pushed_for is None else limits.repair_grace_seconds

@@ -232,6 +232,10 @@ class Blobs(ObjectBlobs, Protocol):
         from then on."""
         ...
 
+    def damaged_count(self) -> int:
+        """How many copies were quarantined since this store was opened."""
+        ...
+
     def subscribe_losses(self, listener: Callable[[], None]) -> None:
         """Call `listener` on the loop when blobs that were held are no longer, and not because of `forget`: a directory
         went offline. It must not raise, block or await."""

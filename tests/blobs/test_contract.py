@@ -197,6 +197,19 @@ async def test_an_unknown_cursor_is_accepted_and_the_round_ends(blobs: Blobs, bl
         assert (await blobs.verify(text, 1)).blobs_count <= 1
 
 
+async def test_a_damaged_copy_is_counted_once(blobs: Blobs, blob: Build, rot: Callable[..., None]) -> None:
+    name, data = blob(1)
+    await blobs.put(name, [data], EPOCH)
+    assert blobs.damaged_count() == 0
+    if isinstance(blobs, MemoryBlobs):
+        blobs.damage(name)
+    else:
+        rot(blobs, name)
+    for _ in range(2):
+        await blobs.verify("", limits.MIB)
+    assert (blobs.holds(name), blobs.damaged_count()) == (False, 1)
+
+
 def take_offline(blobs: Blobs) -> None:
     if isinstance(blobs, MemoryBlobs):
         blobs.take_offline()

@@ -257,7 +257,7 @@ async def test_hold_all_returns_only_when_every_referenced_blob_is_here(
     assert await grid[1].missing.hold_all([]) == checked_at
 
 
-@pytest.mark.parametrize("rows", [2, 1_000])
+@pytest.mark.parametrize("limit", ["repair_scan_rows", "repair_queue_max", None])
 async def test_hold_all_ends_while_new_objects_keep_arriving_before_their_copies(
     make_grid: MakeGrid,
     pieces: Any,
@@ -265,9 +265,10 @@ async def test_hold_all_ends_while_new_objects_keep_arriving_before_their_copies
     nursery: Any,
     autojump_clock: MockClock,
     monkeypatch: Any,
-    rows: int,
+    limit: str | None,
 ) -> None:
-    monkeypatch.setattr(limits, "repair_scan_rows", rows)
+    if limit is not None:
+        monkeypatch.setattr(limits, limit, 2)
     grid = await make_grid(3)
     blobs: list[BlobRef] = []
 
@@ -321,8 +322,8 @@ async def test_hold_all_notices_a_copy_that_is_lost_while_it_waits_for_another(
     if loss == "offline":
         grid[1].blobs.take_offline()
     else:
-        grid[1].blobs.lose(held.digest)
-        grid[1].missing.want(held)  # as the scrub does
+        grid[1].blobs.damage(held.digest)
+        await grid[1].blobs.verify("", limits.MIB)
     await grid[0].ports.registry.propose(DeleteObject(grid.bucket, ObjectKey("awaited")))
     await trio.sleep(5 * limits.repair_grace_seconds)
     assert nursery.child_tasks
