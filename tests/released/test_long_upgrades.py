@@ -98,7 +98,7 @@ def test_what_one_age_stores_the_other_one_answers(form: Form) -> None:
     keys = fill_features(at(cluster, "n2"), keys) if has_features else keys
 
     def ask(name: str) -> Any:
-        return decoded(answers(at(cluster, name), keys, has_features))
+        return comparable(answers(at(cluster, name), keys, has_features))
 
     expected = ask("n1")
     for name in cluster.names:
@@ -113,12 +113,16 @@ def test_what_one_age_stores_the_other_one_answers(form: Form) -> None:
     assert cluster.crashes + cluster.complaints() == []
 
 
-def decoded(answer: Any, is_metadata: bool = False) -> Any:
-    """Metadata as its text: 0.1 and 0.2 send text beyond ASCII in the B form of RFC 2047, later ones in the Q form."""
+def comparable(answer: Any, is_metadata: bool = False) -> Any:
+    """Metadata as its text: 0.1 and 0.2 send text beyond ASCII in the B form of RFC 2047, later ones in the Q form.
+
+    The last use of a key is left out: the nodes record it in the background, also between two questions.
+    """
     if isinstance(answer, dict):
-        return {name: decoded(each, is_metadata or name == "Metadata") for name, each in answer.items()}
+        fields = {name: each for name, each in answer.items() if name != "used_at"}
+        return {name: comparable(each, is_metadata or name == "Metadata") for name, each in fields.items()}
     if isinstance(answer, list):
-        return [decoded(each) for each in answer]
+        return [comparable(each) for each in answer]
     return str(make_header(decode_header(answer))) if is_metadata else answer
 
 
