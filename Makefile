@@ -250,7 +250,7 @@ syncs: setup ## Count the syncs of small PUTs and of idle nodes, and slow all sy
 	@$(BIN)/python -u -m bench.syncs $(ARGS)
 
 # How costs grow with the registry: 10^3 to 10^6 objects on one node, a quarter of an hour; ARGS="--sizes 1000,10000000" takes
-# others (ten million take an hour in all and 12 GB of disk).
+# others (ten million take one to two hours and 12 GB of disk).
 .PHONY: scale
 scale: setup ## Measure how costs grow from 10^3 to 10^6 objects
 	@$(BIN)/python -m bench.scale --out $(BENCH)/scale $(ARGS)
