@@ -15,6 +15,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Final
@@ -85,7 +86,17 @@ class Probe:
     failures_count: int = 0
     stop: threading.Event = field(default_factory=threading.Event)
 
-    def run(self) -> None:
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        thread = threading.Thread(target=self._run)
+        thread.start()
+        try:
+            yield
+        finally:
+            self.stop.set()
+            thread.join()
+
+    def _run(self) -> None:
         while not self.stop.wait(_PROBE_SECONDS) or not self.latencies:  # also the shortest run has one sample
             self.rss_max = max(self.rss_max, resident_bytes(self.pid))
             before = time.perf_counter()
@@ -178,13 +189,8 @@ def measure(target: Target, pid: int, admin: str, options: argparse.Namespace) -
     for connection, client in zip(phase.connections, clients, strict=True):
         connection.requests = client
     probe, meter = Probe(pid, admin), CpuMeter(target.pids)
-    thread = threading.Thread(target=probe.run)
-    thread.start()
-    try:
+    with probe.running():
         result = run(phase.connections, Bounds(options.seconds))
-    finally:
-        probe.stop.set()
-        thread.join()
     spent, after = sum(meter.spent().values()), resident_bytes(pid)
     still_open = sum(quiet.is_answered(small) for quiet in idle)
     for quiet in idle:

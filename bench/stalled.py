@@ -3,14 +3,13 @@
 python -m bench.stalled --ready-file F --clients 1000 --size 64M
 
 A node that holds the blobs reads them from its disk. A witness, or a node of a larger cluster, fetches ahead from the
-others, which takes more memory. The run lasts until the node's write deadline has closed the connections.
+others. The run lasts until the node's write deadline has closed the connections.
 """
 
 import argparse
 import socket
 import statistics
 import sys
-import threading
 import time
 from collections import Counter
 from collections.abc import Sequence
@@ -68,13 +67,8 @@ def main(arguments: Sequence[str]) -> int:
     keys = [f"{PREFIX}stalled/{number}" for number in range(_OBJECTS_COUNT)]
     upload_keys(target, keys, options.size)
     before, probe = resident_bytes(pid), Probe(pid, admin)
-    thread = threading.Thread(target=probe.run)
-    thread.start()
-    try:
+    with probe.running():
         statuses = stall(target, keys, options)
-    finally:
-        probe.stop.set()
-        thread.join()
     print("answers:", ", ".join(f"{count} x {status}" for status, count in sorted(statuses.items())))
     print(f"memory: {before >> 20} MiB before, at most {probe.rss_max >> 20}, {resident_bytes(pid) >> 20} afterwards")
     middle, longest = (1000 * of(probe.latencies) for of in (statistics.median, max))
