@@ -1,7 +1,7 @@
 """A cable that delays frames, between two TAP devices.        Floor: bench (a program). Called by: network.
 
 `python cable.py SECONDS FD FD` copies frames from each descriptor to the other until its standard input closes.
-Law: each frame is delayed by at least SECONDS, and frames are never reordered. It exists because many kernels are
+It adds a latency of at least SECONDS to each frame, and keeps their order. It exists because many kernels are
 built without netem. The devices hand over unsegmented TCP packets of up to 64 KiB, so a busy port costs little CPU.
 """
 

@@ -1,6 +1,6 @@
 """The report of large transfers on a network: a table, JSON and one page.        Floor: bench. Called by: cli.
 
-Law: utilisation is the total bytes of a load divided by its total time and the port's rate. The JSON keeps each round.
+Link utilisation is the average throughput of a load divided by the bandwidth of the port. The JSON keeps each round.
 """
 
 import sys
