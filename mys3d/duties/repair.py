@@ -175,16 +175,17 @@ class MissingCopies:
         awaited.update(await self._queue_rotten(blobs, verified))
         if len(awaited) > limits.repair_scan_rows:
             await self._wait_for(awaited, verified)
-            awaited.difference_update(list(awaited)[limits.repair_scan_rows :])  # too many lost ones to ask for again
+            awaited.difference_update(_by_digest(awaited)[limits.repair_scan_rows :])  # too many lost ones to ask for
 
     async def _wait_for(self, awaited: set[BlobRef], verified: frozenset[Partition]) -> None:
         """Remove blobs from `awaited` as they arrive or are deleted, until no member holds any of the rest."""
         while awaited:
-            lost = await self._lost(list(awaited))
+            blobs = _by_digest(awaited)
+            lost = await self._lost(blobs)
             if all(blob.digest in lost for blob in awaited):
                 return
             await trio.sleep(limits.repair_grace_seconds)
-            blobs = await self._ports.registry.scan(partial(_referenced, list(awaited)))
+            blobs = await self._ports.registry.scan(partial(_referenced, blobs))
             awaited.clear()
             lacking = [blob for blob in blobs if not self._ports.blobs.holds(blob.digest)]
             awaited.update(lacking, await self._queue_rotten(blobs, verified))
@@ -428,6 +429,11 @@ class MissingCopies:
         while len(self._known) >= limits.repair_queue_max:
             await self._changed.wait()
         self._note(blob)
+
+
+def _by_digest(blobs: Collection[BlobRef]) -> list[BlobRef]:
+    """The order of a set depends on the hash seed, and a simulation must repeat exactly."""
+    return sorted(blobs, key=lambda blob: blob.digest)
 
 
 def _referenced(blobs: Sequence[BlobRef], reader: Reader) -> list[BlobRef]:
