@@ -287,6 +287,10 @@ class SimulatedNode:
     def depots(self) -> list[Depot]:
         return [] if self.node is None else self.node.blobs.depots
 
+    def has_failed_directory(self) -> bool:
+        """As status reports it. A failed directory is closed once its copies are restored, and is then no depot."""
+        return self.node is not None and any(each.offline for each in self.node.blobs.usage().directories)
+
     def rot(self, digest: Digest, dice: Random) -> bool:
         """Flip a bit of the record of a blob. False: it is not held here."""
         for depot in self.depots() if self.disk.is_on else ():  # after a power cut the index may name wiped volumes

@@ -283,7 +283,7 @@ class World:
         while True:
             await self.hold.sleep(OPERATOR_SECONDS)
             for node in self.nodes:
-                if any(depot.offline for depot in node.depots()):
+                if node.has_failed_directory():
                     self.trace.note("operator", node.id)
                     node.stop.set()
 
