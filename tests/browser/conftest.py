@@ -5,9 +5,9 @@ import shutil
 from collections.abc import Iterator
 
 import pytest
-from selenium.webdriver import Chrome, ChromeOptions, ChromeService
+from selenium.webdriver import Chrome
 
-from tests.browser.driving import Person
+from tests.browser.driving import Person, start_chromium
 from tests.browser.provider import Provider, running
 from tests.free_ports import free_port_run
 from tests.system.conftest import DevCluster, start_dev
@@ -28,21 +28,10 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, provider: Provider) -> Ite
 
 @pytest.fixture(scope="session")
 def driver(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
-    chromium, chromedriver = shutil.which("chromium"), shutil.which("chromedriver")
-    if chromium is None or chromedriver is None:
+    if shutil.which("chromium") is None or shutil.which("chromedriver") is None:
         assert "CI" not in os.environ, "these tests need Chromium and its driver"
         pytest.skip("no Chromium here: on Debian, apt-get install chromium chromium-driver")
-    options = ChromeOptions()
-    options.binary_location = chromium
-    profile = tmp_path_factory.mktemp("profile")
-    for argument in (
-        "--headless=new", "--no-sandbox", "--disable-dev-shm-usage", "--window-size=1280,900", "--lang=en",
-        "--disable-background-networking", "--disable-component-update", "--no-first-run", f"--user-data-dir={profile}",
-        "--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1, EXCLUDE localhost",
-    ):  # fmt: skip
-        options.add_argument(argument)
-    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-    found = Chrome(options=options, service=ChromeService(chromedriver))
+    found = start_chromium(tmp_path_factory.mktemp("profile"))
     yield found
     found.quit()
 

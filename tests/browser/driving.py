@@ -1,24 +1,48 @@
 """A browser that looks at the console of a real cluster, for people who write down what they would do by hand."""
 
+import shutil
 import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from selenium.common.exceptions import StaleElementReferenceException, WebDriverException
-from selenium.webdriver import Chrome
+from selenium.webdriver import Chrome, ChromeOptions, ChromeService
 from selenium.webdriver.common.by import By
 from selenium.webdriver.remote.webelement import WebElement
+from selenium.webdriver.support.select import Select
 
 from tests.system.conftest import DevCluster
 
 WAIT_SECONDS = 20.0
 AXE = Path(__file__).parent / "axe" / "axe.min.js"  # axe-core 4.14.1, as its package in the npm registry has it
-# Candidates for `press`. Asking the driver about every link of a page takes two requests for each.
+# What `press` presses. Asking the driver about every link of a page takes two requests for each.
 WITH_WORDS = """
     const bare = text => text.replace(/\\s/g, "").toLowerCase(), wanted = bare(arguments[0]);
-    return [...document.querySelectorAll("button, a, summary")].filter(each => bare(each.innerText).includes(wanted));
+    const place = [...document.querySelectorAll("dialog[open], .popup:popover-open")].at(-1) ?? document;
+    const found = [...place.querySelectorAll("button, a, summary")].filter(each => each.checkVisibility()
+        && [each.innerText, each.ariaLabel ?? ""].some(text => bare(text) === wanted));
+    return found.find(each => each.closest("main")) ?? found[0];
 """
+WITH_LABEL = """
+    const place = [...document.querySelectorAll("dialog[open], .popup:popover-open")].at(-1) ?? document;
+    const says = field => (field.labels[0]?.innerText ?? field.ariaLabel ?? "").trim().split("\\n")[0].trim();
+    return [...place.querySelectorAll("input:not([type=hidden]), select, textarea")]
+        .find(field => field.checkVisibility() && says(field) === arguments[0]);
+"""
+
+
+def start_chromium(profile: Path) -> Chrome:
+    options = ChromeOptions()
+    options.binary_location = shutil.which("chromium")
+    for argument in (
+        "--headless=new", "--no-sandbox", "--disable-dev-shm-usage", "--window-size=1360,900", "--lang=en",
+        "--disable-background-networking", "--disable-component-update", "--no-first-run", f"--user-data-dir={profile}",
+        "--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1, EXCLUDE localhost",
+    ):  # fmt: skip
+        options.add_argument(argument)
+    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+    return Chrome(options=options, service=ChromeService(shutil.which("chromedriver")))
 
 
 class Person:
@@ -58,15 +82,37 @@ class Person:
         field.send_keys(text)
 
     def press(self, words: str) -> None:
-        """The first visible button or link with these words."""
+        """The first visible button or link with these words, in the open dialog or menu if there is one."""
         self.until(lambda: self._press(words), f"there is a button {words}")
 
     def _press(self, words: str) -> bool:
-        for element in self.driver.execute_script(WITH_WORDS, words):
-            if element.is_displayed() and element.text.strip() == words:
-                element.click()
-                return True
-        return False
+        element = self.driver.execute_script(WITH_WORDS, words)
+        if element is not None:
+            element.click()
+        return element is not None
+
+    def field(self, label: str) -> WebElement:
+        """The first visible field with this label; waits for it."""
+        return self.until(lambda: self.driver.execute_script(WITH_LABEL, label), f"there is a field {label}")
+
+    def fill(self, label: str, text: str) -> None:
+        field = self.field(label)
+        field.clear()
+        field.send_keys(text)
+
+    def choose(self, label: str, option: str) -> None:
+        Select(self.field(label)).select_by_visible_text(option)
+
+    def tick(self, label: str) -> None:
+        """Click a checkbox or a radio button."""
+        self.field(label).click()
+
+    def look(self, width: int = 1360, theme: str = "light") -> None:
+        """Show the page as a screen of this width does."""
+        size = {"width": width, "height": 900 if width > 500 else 844, "deviceScaleFactor": 1, "mobile": False}
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
+        scheme = {"features": [{"name": "prefers-color-scheme", "value": theme}]}
+        self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", scheme)
 
     def find(self, selector: str) -> WebElement:
         """The first visible element; waits for it."""
@@ -112,7 +158,7 @@ class Person:
             for each in found["violations"]
             if each["impact"] in ("serious", "critical")
         ]
-        assert serious == [], self.driver.current_url
+        assert serious == [], (self.driver.current_url, serious)
 
     def complaints(self) -> list[str]:
         """What the browser wrote to its console: errors of scripts, and what the content policy refused."""

@@ -6,11 +6,12 @@ elsewhere; only the S3 port may be asked for more.
 
 import hashlib
 import re
+import secrets
 from collections.abc import Iterator, Mapping
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, Final, Protocol
-from urllib.parse import unquote, urlencode, urlsplit
+from urllib.parse import quote, unquote, urlencode, urlsplit
 
 import segno
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
@@ -21,15 +22,18 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.model.admin_calls import is_loopback
 from mys3d.web.console import words
+from mys3d.web.console.forms import exact_size
 
 _HERE: Final = Path(__file__).parent
 _KINDS: Final = {
     ".js": "text/javascript; charset=utf-8",
     ".css": "text/css; charset=utf-8",
     ".svg": "image/svg+xml",
+    ".woff2": "font/woff2",
     ".LICENSE": "text/plain; charset=utf-8",
 }
 _TYPED: Final = re.compile(r"`([^`]*)`")  # what people type in a terminal
+_SVG_COMMENT: Final = re.compile(r"<!--.*?-->")
 _UNITS: Final = ("bytes", "KB", "MB", "GB", "TB", "PB")
 _UNITS_FRENCH: Final = ("octets", "Ko", "Mo", "Go", "To", "Po")
 
@@ -44,6 +48,8 @@ class Drawn(Protocol):
     def s3_origin(self) -> str: ...
 
     def t(self, text: str, **values: object) -> str: ...
+
+    def tn(self, count: int, one: str, many: str, **values: object) -> str: ...
 
 
 @cache
@@ -60,18 +66,44 @@ def _templates() -> Environment:
     found.filters["query"] = lambda fields: urlencode({name: text for name, text in fields.items() if text})
     found.tests["of_this_machine"] = is_of_this_machine
     found.globals.update(asset=asset, calls=calls, languages=words.NAMES, retold=words.retold, limits=limits)
+    found.globals.update(icon=icon, exact_size=exact_size, new_id=lambda: f"e{secrets.token_hex(5)}")
     return found
 
 
 def draw(template: str, visit: Drawn, values: Mapping[str, Any]) -> Iterator[str]:
     """The text of a page, or of a part of one, piece by piece."""
     found = _templates().get_template(template)
-    return found.generate(values, visit=visit, t=visit.t, size=lambda count: size(count, visit.language))
+    formats = {"size": partial(size, language=visit.language), "number": partial(count, language=visit.language)}
+    return found.generate(values, visit=visit, t=visit.t, tn=visit.tn, **formats)
+
+
+def count(number: int, language: str = words.ENGLISH) -> str:
+    """A whole number with its thousands separated."""
+    return f"{number:,}".replace(",", "\N{NARROW NO-BREAK SPACE}") if language == words.FRENCH else f"{number:,}"
+
+
+@cache
+def icon(name: str) -> Markup:
+    """One of the files in `icons`, in the colour and the size of the text around it."""
+    assert (_HERE / "icons" / f"{name}.svg").is_file(), f"there is no icon {name}"
+    return Markup('<span class="icon icon-{}" aria-hidden="true"></span>').format(name)
+
+
+def _icon_styles() -> bytes:
+    """A stylesheet with each icon as a custom property and a class, so that a long list does not repeat its paths."""
+    rules = []
+    for path in sorted((_HERE / "icons").glob("*.svg")):
+        picture = quote(" ".join(_SVG_COMMENT.sub("", path.read_text("utf-8")).split()), safe=" =:/<>")
+        rules.append(f':root {{ --icon-{path.stem}: url("data:image/svg+xml,{picture}"); }}')
+        rules.append(f".icon-{path.stem} {{ --icon: var(--icon-{path.stem}); }}")
+    return "\n".join(["/* Lucide, under the licence in lucide.LICENSE */", *rules]).encode()
 
 
 def size(count: float, language: str = words.ENGLISH) -> str:
     """A number of bytes, in words."""
     units = _UNITS_FRENCH if language == words.FRENCH else _UNITS
+    if count == 1:
+        return f"1 {units[0].removesuffix('s')}"
     place = 0
     while count >= 999.5 and place < len(units) - 1:
         count, place = count / 1000, place + 1
@@ -82,11 +114,10 @@ def size(count: float, language: str = words.ENGLISH) -> str:
 @cache
 def _files() -> dict[str, tuple[bytes, str, str]]:
     """The files beside the pages: content, kind and digest by name."""
-    found = {}
-    for path in (_HERE / "static").iterdir():
-        data = path.read_bytes()
-        found[path.name] = data, _KINDS[path.suffix], hashlib.sha256(data).hexdigest()[:12]
-    return found
+    files = {path.name: path.read_bytes() for path in (_HERE / "static").iterdir()} | {"icons.css": _icon_styles()}
+    return {
+        name: (data, _KINDS[Path(name).suffix], hashlib.sha256(data).hexdigest()[:12]) for name, data in files.items()
+    }
 
 
 def asset(name: str) -> str:
@@ -107,8 +138,9 @@ def headers_for(visit: Drawn) -> dict[str, str]:
     """What keeps a page to itself."""
     s3 = visit.s3_origin
     policy = (
-        "default-src 'none'; script-src 'self'; style-src 'self'; form-action 'self'; base-uri 'none'; "
-        f"frame-ancestors 'none'; connect-src 'self' {s3}; img-src 'self' data: {s3}; media-src {s3}; frame-src {s3}"
+        "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; form-action 'self'; "
+        f"base-uri 'none'; frame-ancestors 'none'; connect-src 'self' {s3}; "
+        f"img-src 'self' data: {s3}; media-src {s3}; frame-src {s3}"
     )
     return {
         "content-security-policy": policy,

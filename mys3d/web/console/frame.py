@@ -20,32 +20,31 @@ Source: OWASP, "Cross-Site Request Forgery Prevention"; CSP Level 3; RFC 6265, 8
 import hmac
 import os
 import re
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Final
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
-import structlog
 from quart import Blueprint, Response, request
 from werkzeug.datastructures import MultiDict
 from werkzeug.exceptions import RequestEntityTooLarge
 
 from mys3d import limits
-from mys3d.errors import OutcomeUnknown, Rejected, S3Error, Unavailable
+from mys3d.errors import Rejected, S3Error
 from mys3d.ports import Event
 from mys3d.registry import queries
-from mys3d.s3 import errors
-from mys3d.web.console import drawing, entry
+from mys3d.web.console import drawing, entry, messages
+from mys3d.web.console.forms import CONFIRMED, FieldError, Question, parse_size, parse_whole
 from mys3d.web.console.parts import Parts
 from mys3d.web.console.replies import Refusal
 from mys3d.web.console.slices import in_slices, pause
 from mys3d.web.console.visitor import Visitor
-from mys3d.web.console.words import language_of, translate
-
-log = structlog.get_logger("mys3d.console")
+from mys3d.web.console.words import is_singular, language_of, translate
 
 TOKEN: Final = "console-token"  # the field or header that every change brings along
+_ANSWER: Final = "console-answer"  # see forms
 _SAID: Final = "mys3d_said"
 _LANGUAGE: Final = "mys3d_language"
 _THEME: Final = "mys3d_theme"
@@ -70,6 +69,8 @@ class Visit:
     said: str  # what the page before left to say
     is_part: bool  # htmx asks for a piece of a page
     page: str = ""  # the name of this page, without the slash
+    is_form: bool = False  # forms.js sends a form, and stays on its page
+    address: str = ""  # the name of this page with its query
 
     @property
     def visitor(self) -> Visitor:
@@ -103,6 +104,11 @@ class Visit:
         """A text in the language of the reader."""
         return translate(self.language, text, values)
 
+    def tn(self, count: int, one: str, many: str, **values: object) -> str:
+        """The singular or the plural of a text. `{count}` in it becomes the number."""
+        text = one if is_singular(self.language, count) else many
+        return self.t(text, count=drawing.count(count, self.language), **values)
+
     def show(self, template: str, code: int = 200, **values: object) -> Response:
         """Draw a page, or a piece of one."""
         return self._html("".join(drawing.draw(template, self, values)), code)
@@ -113,6 +119,7 @@ class Visit:
 
     def _html(self, text: str, code: int) -> Response:
         response = Response(text, code, content_type="text/html; charset=utf-8")
+        response.headers[_ANSWER] = "content"
         if self.said and not self.is_part:
             response.delete_cookie(_SAID)
         return response
@@ -120,8 +127,9 @@ class Visit:
     def go(self, page: str, said: str = "", **query: str) -> Response:
         """Send the browser to another page, which then shows what is `said`."""
         address = f"{inner(page)}?{urlencode(query)}" if query else inner(page)
-        response = Response(b"", HTTPStatus.OK if self.is_part else HTTPStatus.SEE_OTHER)
-        response.headers["hx-redirect" if self.is_part else "location"] = address
+        by_script = self.is_part or self.is_form
+        response = Response(b"", HTTPStatus.OK if by_script else HTTPStatus.SEE_OTHER)
+        response.headers["hx-redirect" if by_script else "location"] = address
         if said:
             self.keep(response, _SAID, urlencode({"": said[:_SAID_CHARS_MAX]})[1:], 60)
         return response
@@ -131,14 +139,62 @@ class Visit:
         is_secure = self.is_secure or self.parts.address == f"https://{self.host}"
         response.set_cookie(name, value, max_age=seconds, path="/", httponly=True, samesite=same_site, secure=is_secure)
 
+    def explain(self, error: Exception) -> tuple[int, str]:
+        """The HTTP status of an error, and a sentence about it in the language of the reader."""
+        return messages.explain(error, self.language, self.page)
+
     def refused(self, error: Exception) -> Response:
         """Say what went wrong, and what to do."""
-        status, message = words_of(error)
-        request_id = error.request if isinstance(error, Refusal) else ""
+        status, message = self.explain(error)
+        cause = error.__cause__ if isinstance(error, FieldError) else error
+        request_id = cause.request if isinstance(cause, Refusal) and cause.code == "AccessDenied" else ""
         response = self.show("refused.html", status, message=message, request_id=request_id)
+        response.headers[_ANSWER] = "error"
+        if isinstance(error, FieldError):
+            response.headers["console-field"], response.headers["console-index"] = quote(error.field), str(error.index)
         if self.is_part:
             response.headers["hx-retarget"], response.headers["hx-reswap"] = "#notice", "innerHTML"
         return response
+
+    @contextmanager
+    def field(self, name: str, index: int = 0) -> Iterator[None]:
+        """Show a refusal by S3 or by an admin call next to this field."""
+        try:
+            yield
+        except (S3Error, Rejected) as error:
+            status, message = self.explain(error)
+            raise FieldError(name, message, index, status) from error
+
+    def size_in(self, name: str) -> int | None:
+        """The bytes that a field such as `1,5 GB` means. None: it is empty. Raises FieldError."""
+        text = self.given.get(name, "").strip()
+        try:
+            return parse_size(text) if text else None
+        except ValueError as error:
+            raise FieldError(name, self.t("Enter a size above 0 with its unit, such as 500 MB or 1.5 TB.")) from error
+
+    def whole_in(self, name: str, least: int, most: int) -> int | None:
+        """The whole number in a field. None: it is empty. Raises FieldError."""
+        text = self.given.get(name, "").strip()
+        if not text:
+            return None
+        with suppress(ValueError):
+            if least <= (number := parse_whole(text)) <= most:
+                return number
+        bounds = {"least": drawing.count(least, self.language), "most": drawing.count(most, self.language)}
+        raise FieldError(name, self.t("Enter a whole number from {least} to {most}.", **bounds))
+
+    def is_confirmed(self, name: str = "") -> bool:
+        """Whether the form comes with the answer to `confirm`. Use it to skip the work of counting the effects."""
+        return self.given.get(CONFIRMED, "").strip() == (name or "yes")
+
+    def confirm(self, title: str, *effects: str, button: str, name: str = "", is_dangerous: bool = True) -> None:
+        """Return if the reader has confirmed this form. Otherwise raise Question, which shows the effects and asks.
+
+        `name`: what the reader has to type, for the changes that cost the most.
+        """
+        if not self.is_confirmed(name):
+            raise Question(title, effects, button, name, is_dangerous)
 
 
 def inner(page: str) -> str:
@@ -188,7 +244,7 @@ def console_routes(parts: Parts) -> Blueprint:
 
 
 async def _nothing_there(visit: Visit) -> Response:
-    return visit.show("refused.html", 404, message="There is no such page.", request_id="")
+    raise FieldError("", visit.t("There is no such page."), status=HTTPStatus.NOT_FOUND)
 
 
 def _answering(parts: Parts, found: Page) -> Callable[[], Awaitable[Response]]:
@@ -196,6 +252,9 @@ def _answering(parts: Parts, found: Page) -> Callable[[], Awaitable[Response]]:
         visit = await _visit(parts)
         try:
             response = await _answer(visit, found)
+        except Question as question:
+            response = visit.show("question.html", question=question)
+            response.headers[_ANSWER] = "question"
         except Exception as error:  # noqa: BLE001 (a page never takes the node down)
             response = visit.refused(error)
         response.headers.extend(drawing.headers_for(visit))
@@ -212,8 +271,7 @@ async def _answer(visit: Visit, found: Page) -> Response:
     if visit.who is None:
         if _is_change() or visit.is_part or not visit.page:
             return visit.go("sign-in")
-        query = request.query_string.decode()
-        return visit.go("sign-in", to=f"{visit.page}?{query}" if query else visit.page)
+        return visit.go("sign-in", to=visit.address)
     if _is_change():
         token = request.headers.get(TOKEN) or visit.given.get(TOKEN, "")
         if not hmac.compare_digest(token.encode(), visit.form_token.encode()):
@@ -243,6 +301,7 @@ async def _fields() -> MultiDict[str, str]:
 async def _visit(parts: Parts) -> Visit:
     fields = await _fields()
     cookies, remote = request.cookies, request.remote_addr or ""
+    name, query = request.path.lstrip("/"), request.query_string.decode(errors="replace")
     visit = Visit(
         parts,
         None,
@@ -255,7 +314,9 @@ async def _visit(parts: Parts) -> Visit:
         cookies.get(_THEME, "") if cookies.get(_THEME) in ("dark", "light") else "",
         drawing.unquoted(cookies.get(_SAID, "")[: 3 * _SAID_CHARS_MAX]),
         request.headers.get("hx-request") == "true",
-        request.path.lstrip("/"),
+        name,
+        request.headers.get("console-form") == "true",
+        f"{name}?{query}" if query else name,
     )
     ticket = cookies.get(visit.cookie)
     if ticket:
@@ -286,29 +347,6 @@ def note_refusal(visit: Visit, why: str) -> None:
     if visit.who is not None:
         event.caller = visit.who.principal
     visit.parts.services.ports.audit.note(event)
-
-
-def words_of(error: Exception) -> tuple[int, str]:
-    match error:
-        case Refusal():
-            return error.status, error.message or error.code
-        case S3Error():
-            return errors.status_of(error), error.message or errors.CATALOGUE[error.code].message
-        case Rejected():
-            return HTTPStatus.CONFLICT, error.detail if " " in error.detail else str(error)  # a sentence, or a name
-        case Unavailable():
-            return HTTPStatus.SERVICE_UNAVAILABLE, str(error)
-        case OutcomeUnknown():
-            return HTTPStatus.SERVICE_UNAVAILABLE, "It is not known whether this took effect: load the page again."
-        case KeyError():
-            return HTTPStatus.BAD_REQUEST, f"The form lacks the field {error}."
-        case ValueError():
-            log.warning(
-                "a page could not read its form", page=request.path, why=str(error)[: limits.audit_text_chars_max]
-            )
-            return HTTPStatus.BAD_REQUEST, "A field of the form says what it cannot say: load the page again."
-    log.error("a page failed", page=request.path, exc_info=error)
-    return HTTPStatus.INTERNAL_SERVER_ERROR, "An internal error: its details are in the log of the node."
 
 
 @page("/settings", "POST", is_public=True)

@@ -11,7 +11,7 @@ from mys3d.admin.calls import DeletePolicy, ListPolicies, PutPolicy
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.web.console.access import BUCKETS_SHOWN_MAX, asked, bucket_names
 from mys3d.web.console.clicks import RIGHTS, Clicks, rows_of, text_of
-from mys3d.web.console.frame import Visit, page, words_of
+from mys3d.web.console.frame import Visit, page
 
 ROWS_MAX: Final = 20  # of boxes
 
@@ -53,7 +53,7 @@ async def change_policy(visit: Visit) -> Response:
     try:
         await _save(visit, name, before, text)
     except (Rejected, S3Error) as error:
-        status, said = words_of(error)
+        status, said = visit.explain(error)
         return await _drawn(visit, status, name=name, before=before, text=text, rows=rows, fault=said)
     return visit.go("policies", visit.t("The policy {name} is saved. Attach it to users and groups.", name=name))
 

@@ -21,7 +21,7 @@ from mys3d.registry import queries
 from mys3d.s3.errors import CATALOGUE
 from mys3d.s3.table import TABLE
 from mys3d.web.console.access import asked, bucket_names, user_names
-from mys3d.web.console.frame import Visit, page, words_of
+from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.remedies import S3Change, deed_of
 
 _REFUSALS_SHOWN: Final = 15
@@ -103,7 +103,7 @@ async def _of_question(visit: Visit) -> Response:
             Simulate(asks["user"] or "anonymous", asks["action"], place, visit.visitor.remote)
         )
     except (Rejected, S3Error) as error:
-        return await _drawn(visit, asks=asks, fault=words_of(error)[1])
+        return await _drawn(visit, asks=asks, fault=visit.explain(error)[1])
     return await _drawn(visit, why=why, asks=asks)
 
 

@@ -37,6 +37,10 @@ def translate(language: str, text: str, values: dict[str, object]) -> str:
     return text.format_map(values) if values else text
 
 
+def is_singular(language: str, count: int) -> bool:
+    return count == 1 or (count == 0 and language == FRENCH)
+
+
 def language_of(chosen: str, accepted: str) -> str:
     """`chosen`: by the reader, or empty; `accepted`: what the browser says (Accept-Language)."""
     if chosen in NAMES:

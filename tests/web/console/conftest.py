@@ -53,6 +53,16 @@ class Answer:
         return " ".join(unescape(re.sub(r"<[^>]+>", " ", self.html)).split())
 
     @property
+    def field(self) -> str:
+        """The field next to which a refusal is shown."""
+        return str(self.headers.get("console-field", ""))
+
+    @property
+    def is_question(self) -> bool:
+        """The form has to be sent again with `confirmed`."""
+        return bool(self.headers.get("console-answer") == "question")
+
+    @property
     def to(self) -> str:
         return str(self.headers.get("location", ""))
 

@@ -1,6 +1,7 @@
 """Sizes, and the files beside the pages."""
 
 import hashlib
+import re
 from pathlib import Path
 from typing import Any
 
@@ -37,7 +38,7 @@ def test_a_size_has_its_unit(count: int, english: str, french: str) -> None:
 def test_the_files_of_others_are_as_they_published_them() -> None:
     found = {name: hashlib.sha256((STATIC / name).read_bytes()).hexdigest() for name in VENDORED}
     assert found == VENDORED
-    assert {path.name for path in STATIC.glob("*.LICENSE")} == {"htmx.LICENSE", "uPlot.LICENSE"}
+    assert {path.stem for path in STATIC.glob("*.LICENSE")} == {"htmx", "uPlot", "lucide", "inter"}
 
 
 async def test_a_file_changes_its_address_with_its_content(stranger: Any) -> None:
@@ -68,3 +69,19 @@ async def test_what_is_typed_in_a_terminal_looks_so_and_stays_text(stranger: Any
     assert "<code>mys3d console</code>" in (await stranger.get("sign-in")).html
     typed = drawing._templates().filters["typed"]
     assert typed("`<b>` & `x`") == "<code>&lt;b&gt;</code> &amp; <code>x</code>"
+
+
+def test_every_icon_is_used_and_every_icon_of_a_stylesheet_exists() -> None:
+    here = STATIC.parent
+    files = [path for kind in ("*.py", "templates/*", "static/*.css", "static/*.js") for path in here.glob(kind)]
+    source = "".join(path.read_text("utf-8") for path in files if ".min." not in path.name)
+    icons = {path.stem for path in (here / "icons").iterdir()}
+    styled = set(re.findall(r"\bicon-([a-z][a-z0-9-]*)", source))
+    assert styled - icons == set()
+    assert icons - styled - set(re.findall(r"""(?=["']([a-z0-9-]+)["'])""", source)) == set()
+
+
+async def test_icons_come_in_one_stylesheet(stranger: Any) -> None:
+    styles = (await stranger.get(drawing.asset("icons.css"))).html
+    assert '--icon-menu: url("data:image/svg+xml,<svg' in styles
+    assert 'class="icon icon-menu" aria-hidden="true"' in drawing.icon("menu")

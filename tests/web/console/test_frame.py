@@ -67,8 +67,8 @@ async def test_an_unknown_page_says_so(root: Any) -> None:
         (Rejected(Reason.NO_SUCH_MEMBER, "there is no node n9"), 409, "there is no node n9"),
         (Unavailable("n1 has no leader"), 503, "n1 has no leader"),
         (OutcomeUnknown(b"1"), 503, "not known"),
-        (KeyError("name"), 400, "lacks the field"),
-        (ValueError("a secret"), 400, "A field of the form"),
+        (KeyError("name"), 400, "could not be read"),
+        (ValueError("a secret"), 400, "could not be read"),
         (RuntimeError("a secret"), 500, "internal error"),
     ],
 )
@@ -123,4 +123,4 @@ async def test_a_refusal_is_in_the_language_of_its_reader(root: Any) -> None:
     await root.sign_in(*await root.new_key("ann"))
     french = {"accept-language": "fr"}
     assert "Il vous faut l’autorisation mys3d:Status." in (await root.get("nodes", **french)).text
-    assert "Accès refusé" in (await root.get("objects?bucket=secrets", **french)).text
+    assert "pas l’autorisation" in (await root.get("objects?bucket=secrets", **french)).text

@@ -7,26 +7,30 @@ from pathlib import Path
 
 import pytest
 
-from mys3d.web.console import words
+from mys3d.web.console import messages, words
 from mys3d.web.console.frame import PAGES
 from mys3d.web.console.pages import console_routes  # noqa: F401 (it fills the table of pages)
 from mys3d.web.console.words import CATALOGUES, language_of, retold, translate
 
 HERE = CATALOGUES.parent
 _COMMENT = re.compile(r"{#.*?#}", re.DOTALL)
-_CALL = re.compile(r"""\bt\(\s*("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')""")
+_TEXT = r"""("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')"""
+_CALL = re.compile(rf"\bt\(\s*{_TEXT}")
+_PLURAL = re.compile(rf"\btn\([^,]+,\s*{_TEXT},\s*{_TEXT}")
 
 
 def said() -> set[str]:
     """Every text that templates and pages translate."""
-    found = set()
+    found = set(messages.TEXTS)
     for path in HERE.rglob("*.html"):
-        found |= {str(ast.literal_eval(text)) for text in _CALL.findall(_COMMENT.sub("", path.read_text("utf-8")))}
+        source = _COMMENT.sub("", path.read_text("utf-8"))
+        texts = _CALL.findall(source) + [text for pair in _PLURAL.findall(source) for text in pair]
+        found |= {str(ast.literal_eval(text)) for text in texts}
     for path in HERE.rglob("*.py"):
         for node in ast.walk(ast.parse(path.read_text("utf-8"))):
-            is_call = isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) and node.func.attr == "t"
-            if is_call and node.args and isinstance(node.args[0], ast.Constant):
-                found.add(node.args[0].value)
+            if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute):
+                arguments = {"t": node.args[:1], "tn": node.args[1:3]}.get(node.func.attr, [])
+                found |= {each.value for each in arguments if isinstance(each, ast.Constant)}
     return found
 
 

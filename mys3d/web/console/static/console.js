@@ -2,23 +2,35 @@
 // It contains no words: templates give them in data attributes.
 "use strict";
 
-const say = (text, kind = "error") => {
+const noticeOf = (text, kind = "error") => {
   const notice = document.createElement("p");
   notice.className = `notice ${kind}`;
   notice.textContent = text;
+  return notice;
+};
+
+const say = (text, kind) => {
+  const notice = noticeOf(text, kind);
   document.getElementById("notice").replaceChildren(notice);
   notice.scrollIntoView({ block: "nearest" });
+};
+
+const openDialog = (dialog) => {
+  dialog.showModal();
+  if (!dialog.querySelector("[autofocus]")) dialog.querySelector(".field :is(input, select, textarea):enabled")?.focus();
 };
 
 document.addEventListener("click", (event) => {
   const button = event.target.closest("button, [data-back]");
   if (!button) return;
+  if (button.matches(".popup .item")) setTimeout(() => button.closest(".popup").hidePopover());
   if (button.ariaDisabled === "true") {
     event.preventDefault();
     event.stopImmediatePropagation();
+    button.closest("dialog")?.close();
     say(button.dataset.missing);
   } else if (button.dataset.opens) {
-    document.getElementById(button.dataset.opens).showModal();
+    openDialog(document.getElementById(button.dataset.opens));
   } else if ("closes" in button.dataset) {
     button.closest("dialog").close();
   } else if (button.dataset.toggles) {
@@ -40,11 +52,55 @@ const copy = async (source, button) => {
     getSelection().selectAllChildren(source);
     document.execCommand("copy");
   }
-  button.textContent = button.dataset.done;
+  const before = [...button.childNodes];
+  if (button.textContent === button.dataset.done) return;
+  button.replaceChildren(Object.assign(document.createElement("span"), { className: "icon icon-check" }), button.dataset.done);
+  setTimeout(() => button.replaceChildren(...before), 2000);
 };
 
 document.addEventListener("change", (event) => {
   if ("sends" in event.target.dataset) event.target.form.requestSubmit();
+  showConditional();
+});
+
+// A fieldset with data-when="name=a b" counts only while that field of its form has one of the values.
+const showConditional = () => {
+  for (const part of document.querySelectorAll("form fieldset[data-when]")) {
+    const [name, values] = part.dataset.when.split("=");
+    const chosen = new FormData(part.closest("form")).getAll(name);
+    part.hidden = part.disabled = !values.split(" ").some((value) => chosen.includes(value));
+  }
+};
+
+// A menu opens below its button, or above it where there is no room.
+document.addEventListener("toggle", ({ target: menu, newState }) => {
+  if (!menu.matches(".popup") || newState !== "open") return;
+  const button = document.querySelector(`[popovertarget="${menu.id}"]`).getBoundingClientRect();
+  const { width, height } = menu.getBoundingClientRect();
+  const left = button.right - width < 8 ? button.left : button.right - width;
+  menu.style.left = `${Math.max(8, Math.min(left, innerWidth - width - 8))}px`;
+  menu.style.top = `${Math.max(8, button.bottom + height + 12 < innerHeight ? button.bottom + 4 : button.top - height - 4)}px`;
+}, true);
+
+document.addEventListener("keydown", (event) => {
+  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key], menu = step && document.querySelector(".popup:popover-open");
+  if (!menu || event.target.matches("select")) return;
+  event.preventDefault();
+  const items = [...menu.querySelectorAll(".item")].filter((item) => item.checkVisibility());
+  const index = items.indexOf(document.activeElement);
+  items.at((index < 0 ? Math.min(step, 0) : index + step) % items.length)?.focus();
+});
+
+// A part of the page that refreshes itself waits while the reader has a dialog or a menu open in it, or types there.
+document.addEventListener("htmx:before:request", (event) => {
+  const part = event.target;
+  if (!part.matches?.("[hx-trigger^='every']")) return;
+  if (document.hidden || part.querySelector("dialog[open], :popover-open, form[aria-busy], :is(input, select, textarea):focus")) event.preventDefault();
+});
+
+// "Back" must not show a secret again.
+addEventListener("pagehide", () => {
+  for (const secret of document.querySelectorAll("[data-secret]")) secret.remove();
 });
 
 const showTimes = (root) => {
@@ -57,16 +113,27 @@ const showTimes = (root) => {
   }
 };
 
-const start = () => {
+// Runs for the page, and for each piece that is put into it.
+const prepare = () => {
   showTimes(document);
-  new MutationObserver(() => showTimes(document)).observe(document.body, { childList: true, subtree: true });
-  const opened = document.querySelector("[data-opened]");
-  if (opened) document.getElementById(opened.dataset.opened).showModal();
-  const byLink = document.getElementById("by-link");
-  if (byLink && location.hash.length > 1) {
-    byLink.elements.link.value = location.hash.slice(1);
-    history.replaceState(null, "", location.pathname);
-    byLink.submit();
+  showConditional();
+  for (const dialog of document.querySelectorAll("dialog[data-open]")) {
+    delete dialog.dataset.open;
+    openDialog(dialog);
   }
 };
-start();
+
+// The secret of a sign-in link stands behind the #, which is all that changes when the link is opened in this tab.
+const signInByLink = () => {
+  const byLink = document.getElementById("by-link");
+  if (!byLink || location.hash.length <= 1 || location.hash === "#main") return;
+  byLink.elements.link.value = location.hash.slice(1);
+  history.replaceState(null, "", location.pathname);
+  byLink.submit();
+};
+
+prepare();
+new MutationObserver(prepare).observe(document.body, { childList: true, subtree: true });
+document.querySelector(".tabs [aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+signInByLink();
+addEventListener("hashchange", signInByLink);
