@@ -32,7 +32,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
 from mys3d.cli.output import echo
 from mys3d.cli.schedule import record_manual, schedule
-from mys3d.cli.subcommands import WithSubcommands
+from mys3d.cli.subcommands import WithSubcommands, subcommand_names
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.verify import verify
 from mys3d.errors import Unavailable
@@ -52,7 +52,7 @@ class _Backup(WithSubcommands):
 
 
 @click.group(cls=_Backup, no_args_is_help=False)
-@click.argument("target", metavar="TO")
+@click.argument("target", metavar="TO", shell_complete=subcommand_names)
 @data_option
 @click.option("--metadata", is_flag=True, help="Leave out the contents of the objects.")
 @click.option(

@@ -22,6 +22,7 @@ from mys3d.cli import admin_client
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask_yes, echo
+from mys3d.cli.subcommands import OnDemand
 from mys3d.model.declarations import without_secrets
 
 data_option = click.option("--data", metavar="DIR", help="The node's directory [MYS3D_DATA, ./mys3d-data].")
@@ -92,7 +93,7 @@ def confirm_plan(yes: bool) -> None:
         raise Failure("nothing was begun", "to begin without a question: --yes", Exit.REFUSED)
 
 
-class Calls(click.Group):
+class Calls(OnDemand):
     """One command for each call."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:

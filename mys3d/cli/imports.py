@@ -32,7 +32,7 @@ from mys3d.cli.import_lines import Finding, Job, Pace, next_steps, plan_lines, p
 from mys3d.cli.import_source import request_for, with_keys
 from mys3d.cli.output import echo, progress_display
 from mys3d.cli.rights import json_option
-from mys3d.cli.subcommands import WithSubcommands
+from mys3d.cli.subcommands import WithSubcommands, subcommand_names
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.trash import local_time
 from mys3d.model.imports import WRONG_KEY, WRONG_SECRET, Phase
@@ -63,7 +63,7 @@ class Run:
 
 
 @click.group("import", cls=WithSubcommands, no_args_is_help=False)
-@click.argument("source")
+@click.argument("source", shell_complete=subcommand_names)
 @click.option("--bucket", "buckets", metavar="NAME", multiple=True, help="Only this bucket; may be repeated [all].")
 @click.option("--no-users", is_flag=True, help="Leave out users, groups, service accounts and policies.")
 @click.option("--keep-deleted", is_flag=True, help="Keep imported objects that the source has deleted since.")

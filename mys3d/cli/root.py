@@ -6,14 +6,22 @@ Law: `mys3d --help` stays quick, so nothing here imports the server.
 import errno
 import importlib
 import io
+import os
 import sys
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from mys3d import __version__
 from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.cli.output import echo, echo_document
+from mys3d.cli.overview import full_lines, overview_lines
+from mys3d.cli.subcommands import OnDemand, did_you_mean
+
+if TYPE_CHECKING:
+    from click.shell_completion import CompletionItem
+
+COMPLETION_VARIABLE: Final = "_MYS3D_COMPLETE"  # set by a shell that asks for completions
 
 # name -> (module, attribute, line of help): help is repeated here so that listing commands imports none of them.
 COMMANDS: Final = {
@@ -76,12 +84,13 @@ COMMANDS: Final = {
     "remove": ("mys3d.cli.members", "remove", "Remove a node that will not come back."),
     "kubernetes": ("mys3d.cli.kubernetes.commands", "kubernetes", "Run the helpers of the Helm chart, in its pods."),
     "admin": ("mys3d.cli.calling", "admin", "Make any call of the admin API."),
+    "completion": ("mys3d.cli.completion", "completion", "Print the script that completes commands in a shell."),
     "version": ("mys3d.cli.root", "version", "Print the version."),
     "help": ("mys3d.cli.root", "help_command", "Show the help of a command."),
 }
 
 
-class LazyGroup(click.Group):
+class LazyGroup(OnDemand):
     """A group whose commands live in modules that are not imported until they are needed."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
@@ -97,6 +106,8 @@ class LazyGroup(click.Group):
 
     def main(self, *given: Any, **more: Any) -> Any:
         """Run the command line and exit. Click's own errors quote arguments, so they are printed as all other text."""
+        if COMPLETION_VARIABLE in os.environ:
+            importlib.import_module("mys3d.cli.completion").register_shells()
         try:
             sys.exit(super().main(*given, **more | {"standalone_mode": False}) or 0)
         except click.ClickException as error:
@@ -119,17 +130,19 @@ class LazyGroup(click.Group):
                 raise
             raise failure from error
 
-    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, words) for name, (_, _, words) in COMMANDS.items()])
+    def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        formatter.write("\n".join(overview_lines()))
+
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list["CompletionItem"]:
+        """Click would import every command for its line of help."""
+        from click.shell_completion import CompletionItem
+
+        names = [CompletionItem(name, help=words) for name, (_, _, words) in COMMANDS.items()]
+        options = click.Command.shell_complete(self, ctx, incomplete)
+        return [each for each in names if each.value.startswith(incomplete)] + options
 
 
-@click.group(
-    cls=LazyGroup,
-    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
-    epilog="Exit codes: 0 ok, 1 failed, 2 usage, 3 configuration, 4 unreachable, 5 denied, 6 not found, 7 refused, "
-    "8 degraded, 9 timeout, 130 interrupted.",
-)
+@click.group(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
 @click.version_option(__version__, "-V", "--version", prog_name="mys3d", message="%(prog)s %(version)s")
 def root() -> None:
     """mys3d: a self-hosted, distributed, S3-compatible object store."""
@@ -142,15 +155,21 @@ def version() -> None:
 
 
 @click.command("help")
+@click.option("--all", "lists_all", is_flag=True, help="List every command with a line of its own, and the exit codes.")
 @click.argument("words", nargs=-1)
 @click.pass_context
-def help_command(context: click.Context, words: tuple[str, ...]) -> None:
+def help_command(context: click.Context, lists_all: bool, words: tuple[str, ...]) -> None:
     """Show the help of a command."""
+    if lists_all and not words:
+        echo(*full_lines({name: summary for name, (_, _, summary) in COMMANDS.items()}))
+        return
     assert context.parent is not None
     parent, command = context.parent, context.parent.command
     for word in words:
         found = command.get_command(parent, word) if isinstance(command, click.Group) else None
         if found is None:
-            raise Failure(f"there is no command {' '.join(words)}", "mys3d help", Exit.USAGE)
+            names = command.list_commands(parent) if isinstance(command, click.Group) else []
+            hint = did_you_mean(word, names) or "mys3d help"
+            raise Failure(f"there is no command {' '.join(words)}", hint, Exit.USAGE)
         parent, command = click.Context(found, info_name=word, parent=parent), found
     echo_document(command.get_help(parent))

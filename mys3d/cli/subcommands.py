@@ -1,12 +1,36 @@
-"""A command that has an argument of its own, and subcommands.        Floor: top. Called by: backup, imports."""
+"""Groups of commands that Click does not have.        Floor: top. Called by: root, calling, backup, imports."""
 
 import difflib
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import click
 
 from mys3d.cli.failure import Exit, Failure
+
+
+def did_you_mean(word: str, names: Iterable[str]) -> str:
+    """A hint with the most similar name. Empty: none is similar."""
+    similar = difflib.get_close_matches(word, list(names), n=1)
+    return f"did you mean {similar[0]}?" if similar else ""
+
+
+def subcommand_names(context: click.Context, _argument: click.Parameter, incomplete: str) -> list[str]:
+    """Complete the argument of a `WithSubcommands`, in whose place a subcommand may stand."""
+    assert isinstance(context.command, WithSubcommands)
+    return [name for name in context.command.commands if name.startswith(incomplete)]
+
+
+class OnDemand(click.Group):
+    """A group that makes a command only when it is asked for, and still suggests one for a mistyped name."""
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        try:
+            return super().resolve_command(ctx, args)
+        except click.NoSuchCommand as error:
+            raise click.NoSuchCommand(error.command_name, possibilities=self.list_commands(ctx), ctx=ctx) from error
 
 
 class WithSubcommands(click.Group):
@@ -24,9 +48,9 @@ class WithSubcommands(click.Group):
         """The context of the subcommand, if the first argument names one."""
         positions = self._argument_positions(args)
         word = args[positions[0]] if positions else ""
-        similar = difflib.get_close_matches(word, self.commands, n=1)
-        if similar and word not in self.commands and len(positions) > 1:
-            raise Failure(f"`mys3d {self.name}` has no command {word}", f"did you mean {similar[0]}?", Exit.USAGE)
+        hint = did_you_mean(word, self.commands)
+        if hint and word not in self.commands and len(positions) > 1 and not extra.get("resilient_parsing"):
+            raise Failure(f"`mys3d {self.name}` has no command {word}", hint, Exit.USAGE)
         if word not in self.commands or (len(positions) == 1 and self.is_own_argument(word)):
             return super().make_context(info_name, args, parent, **extra)
         others = args[: positions[0]] + args[positions[0] + 1 :]

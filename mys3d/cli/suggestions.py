@@ -12,7 +12,13 @@ from typing import Final
 import click
 
 COMMAND: Final = re.compile(r"""\bmys3d(?: (?:'[^']*'|"'"|(?![.:,](?:[\s"]|$))[^\s`;|()'"])+)+""")
-_WITHOUT_DATA: Final = ("export", "help", "join", "version")  # they have no such option, or are typed elsewhere
+_WITHOUT_DATA: Final = (
+    "completion",
+    "export",
+    "help",
+    "join",
+    "version",
+)  # they have no such option, or are typed elsewhere
 _OF_A_NEW_NODE: Final = ("join", "restore", "server", "start")  # their advice is about other nodes, or is complete
 
 

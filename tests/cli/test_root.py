@@ -25,6 +25,23 @@ def test_an_unknown_command_is_a_usage_error(mys3d: Any) -> None:
     assert "No such command 'strat'" in result.stderr
 
 
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("stauts", "status"),
+        ("bucket lsit", "list"),
+        ("admin stauts", "status"),
+        ("backup verfy here", "verify"),
+        ("help stauts", "status"),
+        ("help key craete", "create"),
+    ],
+)
+def test_a_mistyped_command_gets_a_suggestion(mys3d: Any, typed: str, meant: str) -> None:
+    result = mys3d(*typed.split())
+    assert result.exit_code == 2
+    assert meant in result.stderr.lower().partition("did you mean")[2]
+
+
 def test_help_imports_no_room_of_the_server() -> None:
     code = (
         "import sys; sys.argv = ['mys3d', '--help']\n"

@@ -114,7 +114,7 @@ def fault_of(command: str) -> str:
     if found is None:
         return "there is no such command"
     if found.name == "help":
-        return fault_of(shlex.join(["mys3d", *words]))
+        return fault_of(shlex.join(["mys3d", *(word for word in words if word != "--all")]))
     given = [__file__ if word == "FILE" else word for word in words if word != "--help"]
     try:
         found.make_context(found.name, given, context).close()
