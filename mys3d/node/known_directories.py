@@ -7,7 +7,6 @@ by itself. The notes are kept outside the directories. They are optional: a node
 import shlex
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
 
 import msgspec
 import structlog
@@ -18,21 +17,10 @@ from mys3d.config import NodeConfig
 from mys3d.devices import missing_mount, mount_of
 from mys3d.durable import Folder, write_aside
 from mys3d.errors import Unavailable
+from mys3d.node.machine_notes import FORMAT, Note, existing_nodes, may_be_there, read_note, read_notes
 from mys3d.node.mirror_lists import finding
-from mys3d.peers import identity as identities
-
-FORMAT: Final = 1
 
 log = structlog.get_logger("mys3d.node")
-
-
-class Note(msgspec.Struct, frozen=True):
-    """One node that this machine had."""
-
-    format: int
-    data: str  # its directory, without links
-    name: str
-    mount: str  # the mount point of the file system that the directory lay on
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +40,7 @@ def remember(config: NodeConfig) -> None:
     note = Note(FORMAT, str(data), config.name, str(mount_of(data)))
     path = _path_of(config.state, data)
     try:
-        if _read(path) != note:
+        if read_note(path) != note:
             config.state.mkdir(mode=0o700, parents=True, exist_ok=True)
             write_aside(path, msgspec.json.encode(note) + b"\n")
             _forget_some(config.state)
@@ -69,7 +57,7 @@ def doubt_of(config: NodeConfig) -> Doubt | None:
     otherwise = f"to begin a new cluster there all the same: mys3d start --new-cluster {_option(config.data)}"
     if config.remembered:  # options were given that the command would lack
         otherwise = "to begin a new cluster there all the same, add --new-cluster to this command"
-    missing, note = missing_disk(config), _read(_path_of(config.state, data))
+    missing, note = missing_disk(config), read_note(_path_of(config.state, data))
     if note is None and (owner := owner_of(data, config.state)) is not None:
         why = f"{config.data} is the place of a disk of the node in {owner}"
         return Doubt(why, f"start that one: mys3d start {_option(owner)}", otherwise)
@@ -93,14 +81,14 @@ def doubt_of(config: NodeConfig) -> Doubt | None:
 
 def nodes_here(config: NodeConfig) -> list[Path]:
     """The directories of this machine that hold nodes now."""
-    notes = [] if config.state is None else _notes(config.state)
+    notes = [] if config.state is None else read_notes(config.state)
     places = [finding.best_place(Path(note.data), config.state) for note in notes]
     return [place for place in places if finding.node_in(place)]
 
 
 def owner_of(disk: Path, state: Path) -> Path | None:
     """The data directory of the node of this machine that keeps blobs at `disk`, mounted or not. None: no node."""
-    for data in (Path(note.data) for note in _notes(state)):
+    for data in (Path(note.data) for note in read_notes(state)):
         try:
             if Roster(Folder(finding.best_place(data, state))).knows(disk):
                 return data
@@ -114,7 +102,7 @@ def missing_disk(config: NodeConfig) -> Path | None:
     if config.state is None:
         return None
     data = config.data.resolve()
-    note, mount = _read(_path_of(config.state, data)), mount_of(data)
+    note, mount = read_note(_path_of(config.state, data)), mount_of(data)
     if note is not None and Path(note.mount) != mount and Path(note.mount).is_relative_to(mount):
         return Path(note.mount)
     return missing_mount(data)
@@ -122,7 +110,7 @@ def missing_disk(config: NodeConfig) -> Path | None:
 
 def _doubt_of_unnamed(data: Path, state: Path) -> Doubt | None:
     """No directory was given: the one that this machine has may be meant."""
-    other = next((note for note in _notes(state) if _may_be_there(note, state)), None)
+    other = next(iter(existing_nodes(state)), None)
     if other is None:
         return None
     why = f"this machine has the node {other.name} in {other.data}, and no directory was named"
@@ -134,35 +122,16 @@ def _option(data: Path | str) -> str:
     return f"--data {shlex.quote(str(data))}"
 
 
-def _may_be_there(note: Note, state: Path) -> bool:
-    """False when its directory was deleted: the file system is there, and neither it nor a mirror of it is."""
-    data = Path(note.data)
-    return identities.exists(finding.best_place(data, state)) or mount_of(data) != Path(note.mount)
-
-
 def _path_of(state: Path, data: Path) -> Path:
     return state / f"{finding.note_name(data)}.json"
-
-
-def _read(path: Path) -> Note | None:
-    """None: there is none, or none that this software can read."""
-    try:
-        note = msgspec.json.decode(path.read_bytes(), type=Note)
-    except (OSError, msgspec.DecodeError, UnicodeDecodeError):
-        return None
-    return note if note.format == FORMAT else None
-
-
-def _notes(state: Path) -> list[Note]:
-    return [note for path in sorted(state.glob("*.json")) if (note := _read(path)) is not None]
 
 
 def _forget_some(state: Path) -> None:
     """Keep a bounded number of notes: first those of existing nodes, then the newest."""
 
     def worth(path: Path) -> tuple[bool, float]:
-        note = _read(path)
-        return note is not None and _may_be_there(note, state), path.stat().st_mtime
+        note = read_note(path)
+        return note is not None and may_be_there(note, state), path.stat().st_mtime
 
     paths = list(state.glob("*.json"))
     if len(paths) <= limits.known_directories_max:
