@@ -35,14 +35,15 @@ def token(data: str | None, as_json: bool, replace: str) -> None:
 @click.command()
 @data_option
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
+@click.option("-v", "--verbose", is_flag=True, help="Also show Raft, the layout, blobs and garbage collection.")
 @click.pass_context
-def status(context: click.Context, data: str | None, as_json: bool) -> None:
-    """Show the nodes, the copies, and what can be lost now. Exit code 8: not healthy."""
+def status(context: click.Context, data: str | None, as_json: bool, verbose: bool) -> None:
+    """Show health, space, problems and what may fail. Exit code 8: not healthy."""
     answer = call_node(data_directory(data), calls.Status())
     if as_json:
         echo(json.dumps(answer))
     else:
-        _print_status(answer)
+        _print_status(answer, verbose)
     context.exit(Exit.OK if answer["health"] == "healthy" else Exit.DEGRADED)
 
 
@@ -53,10 +54,10 @@ def console(data: str | None) -> None:
     echo(call_node(data_directory(data), calls.NewConsoleLink())["link"])
 
 
-def _print_status(answer: dict[str, Any]) -> None:
+def _print_status(answer: dict[str, Any], is_verbose: bool) -> None:
     from mys3d.cli.status_table import status_view
 
-    rich_console().print(status_view(answer), crop=False)
+    rich_console().print(status_view(answer, is_verbose=is_verbose), crop=False)
 
 
 @click.command()

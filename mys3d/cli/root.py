@@ -30,7 +30,7 @@ COMMANDS: Final = {
     "server": ("mys3d.cli.server", "server", "Run one node, with the arguments of `minio server`."),
     "token": ("mys3d.cli.cluster", "token", "Print a join token: one line, used once, valid for one hour."),
     "join": ("mys3d.cli.start", "join", "Join this machine to a cluster and run its node."),
-    "status": ("mys3d.cli.cluster", "status", "Show the nodes, the copies, and what can be lost now."),
+    "status": ("mys3d.cli.cluster", "status", "Show health, space, problems and what may fail."),
     "alerts": ("mys3d.cli.alerts", "alerts", "Send all problems to a webhook: ntfy, Slack, Discord and others."),
     "doctor": ("mys3d.cli.damage", "doctor", "Look for damage, and compare the registries of all nodes."),
     "console": ("mys3d.cli.cluster", "console", "Print a link that signs in to the console."),

@@ -55,7 +55,7 @@ def sentence(report: Report, now: float) -> str:
 def summary(reports: Sequence[Report], now: float) -> str:
     """The scrubs of all nodes that answered, in one line."""
     if not reports:
-        return "scrub: no node told"
+        return "scrub: no node has reported"
     oldest = min(report["finished_at"] for report in reports)
     running = [report for report in reports if report["state"] == "running"]
     words = [f"scrub: last full round of all nodes {_ago(oldest, now)}", _found(reports)]

@@ -20,64 +20,59 @@ from mys3d.model.units import counted, size, span
 
 _MARKS = {"healthy": ("●", "green"), "degraded": ("▲", "yellow"), "unavailable": ("✗", "red")}
 _SEVERITIES = {"critical": ("✗", "red"), "degraded": ("▲", "yellow"), "warning": ("!", "yellow")}
+_NUMBER_COLUMNS = ("TERM", "APPLIED", "LAG", "DISK FREE", "BLOBS", "MISSING")
+_COLUMNS = ("NODE", "ZONE", "STATE", "RAFT", *_NUMBER_COLUMNS, "VERSION", "S3")
+_VERBOSE_COLUMNS = ("RAFT", "TERM", "APPLIED", "LAG", "BLOBS", "MISSING")
 
 
-def status_view(status: dict[str, Any]) -> RenderableType:
-    """Return the headline, one row per node, the disks, the problems, and the lines about space, copies and scrubs."""
+def status_view(status: dict[str, Any], *, is_verbose: bool = False) -> RenderableType:
+    """Return health, space and problems, then the nodes and their disks, then the work in the background.
+
+    `is_verbose` adds the state of Raft, of the layout and of garbage collection.
+    """
     nodes = sorted(status["nodes"], key=lambda node: (len(node["name"]), node["name"]))
     events = (rich_text(backlog_line(waiting)) for waiting in status.get("events", ()))
-    lines = (*_import(status), *events, *_space(status), _garbage(status["garbage"]), _copies(status), _scrubs(nodes))
-    return Group(_headline(status), _table(nodes), *_disks(nodes), *_problems(status), *lines, *_backups(status))
+    summary_lines = (_headline(status), *_space(status), *_problems(status), rich_text(""))
+    tables = (_table(nodes, is_verbose), *_disks(nodes), rich_text(""))
+    work = (*_import(status), *events, _copies(status), _scrubs(nodes), *_backups(status))
+    return Group(*summary_lines, *tables, *work, *(_internals(status) if is_verbose else ()))
 
 
 def _headline(status: dict[str, Any]) -> Text:
     mark, colour = _MARKS.get(status["health"], ("?", "red"))
     writable = "yes" if status["writable"] else "no"
-    text = rich_text(f"cluster {status['cluster']['id'][:8]}  ")
-    text.append(rich_text(f"{mark} {status['health']}", colour))
-    return text.append(rich_text(f"   writable: {writable}   {status['sentence']}"))
+    health = rich_text(f"{mark} {status['health']}", colour)
+    return rich_text("").append(health).append(rich_text(f"   writable: {writable}   {status['sentence']}"))
 
 
-def _table(nodes: list[dict[str, Any]]) -> Table:
+def _table(nodes: list[dict[str, Any]], is_verbose: bool) -> Table:
+    titles = [title for title in _COLUMNS if is_verbose or title not in _VERBOSE_COLUMNS]
+    titles += ["MACHINE"] if any(node.get("machine") for node in nodes) else []
     table = Table(box=None, pad_edge=False, header_style="bold")
-    for title in ("NODE", "ZONE", "STATE", "RAFT"):
-        table.add_column(title, no_wrap=True)
-    for title in ("TERM", "APPLIED", "LAG", "DISK FREE", "BLOBS", "MISSING"):
-        table.add_column(title, justify="right", no_wrap=True)
-    for title in ("VERSION", "S3"):
-        table.add_column(title, no_wrap=True)
-    has_machines = any(node.get("machine") for node in nodes)
-    if has_machines:
-        table.add_column("MACHINE", no_wrap=True)
-    for node in nodes:
-        machine = [node["machine"] or "-"] if has_machines else []
-        table.add_row(*map(rich_text, _row(node) + machine))
+    for title in titles:
+        table.add_column(title, justify="right" if title in _NUMBER_COLUMNS else "left", no_wrap=True)
+    for cells in map(_row, nodes):
+        table.add_row(*(rich_text(_cell(cells.get(title))) for title in titles))
     return table
 
 
-def _row(node: dict[str, Any]) -> list[str]:
+def _row(node: dict[str, Any]) -> dict[str, object]:
+    """The cells that are known, by the title of their column."""
     state = f"{node['state']} witness" if node.get("is_witness") else node["state"]
     state += "" if node["reachable"] else ", not reachable"
     state += ", not serving" if node["reachable"] and not node.get("serving", True) else ""
     state += ", rows differ" if node.get("rows_differ") else ""
-    role = "leader ★" if node["role"] == "leader" else str(node["role"])
+    cells = {"NODE": node["name"], "ZONE": node["zone"], "STATE": state, "S3": node["s3"]}
+    cells["MACHINE"] = node.get("machine") or None
     if not node["reachable"]:
-        role = "learner" if node["role"] == "learner" else "follower"  # a leader always answers
-        return [node["name"], node["zone"], state, role, *["-"] * 7, node["s3"]]
+        return cells | {"RAFT": "learner" if node["role"] == "learner" else "follower"}  # a leader always answers
+    cells |= {"RAFT": "leader ★" if node["role"] == "leader" else node["role"], "VERSION": node["version"]}
+    cells |= {"TERM": node["term"], "APPLIED": node["applied_index"], "LAG": node["lag"]}
+    if node.get("is_witness"):
+        return cells
     disk = node["disk"]
     free = f"{size(disk['free_bytes'])} of {size(disk['size_bytes'])}"
-    numbers = [node["term"], node["applied_index"], node["lag"], free, disk["blobs_count"], node["blobs_missing"]]
-    if node.get("is_witness"):
-        numbers[3:] = [None] * 3
-    return [
-        node["name"],
-        node["zone"],
-        state,
-        role,
-        *(_cell(number) for number in numbers),
-        node["version"],
-        node["s3"],
-    ]
+    return cells | {"DISK FREE": free, "BLOBS": disk["blobs_count"], "MISSING": node["blobs_missing"]}
 
 
 def _disks(nodes: list[dict[str, Any]]) -> list[RenderableType]:
@@ -130,7 +125,7 @@ def _problems(status: dict[str, Any]) -> list[Text]:
         remedy = rich_text(f"    {with_data(problem['remedy'])}")
         remedy.no_wrap, remedy.overflow = True, "ignore"  # a line break of ours would end a command that is copied
         lines.append(remedy)
-    return [rich_text(""), *lines, rich_text("")] if lines else []
+    return [rich_text(""), *lines] if lines else []
 
 
 def _import(status: dict[str, Any]) -> list[Text]:
@@ -143,9 +138,8 @@ def _space(status: dict[str, Any]) -> list[Text]:
         return []
     space = status["space"]
     stored = "still counting" if space["stored_bytes"] is None else f"{size(space['stored_bytes'])} stored"
-    reclaimable = size(space["reclaimable_bytes"])
-    line = f"space: {stored}, {size(space['usable_bytes'])} usable free, {reclaimable} reclaimable"
-    return [rich_text(f"{line} (without what was deleted since the last garbage collection)")]
+    reclaimable = f", at least {size(space['reclaimable_bytes'])} reclaimable" if space["reclaimable_bytes"] else ""
+    return [rich_text(f"space: {stored}, {size(space['usable_bytes'])} usable free{reclaimable}")]
 
 
 def _backups(status: dict[str, Any]) -> list[Text]:
@@ -174,21 +168,26 @@ def _copies(status: dict[str, Any]) -> Text:
             if least >= per_node
             else f"; some are on only {least}, or not checked yet"
         )
-    return rich_text(f"{text}; layout {layout['epoch']}{_moving(layout)}")
+    return rich_text(f"{text}{_moving(layout)}")
 
 
 def _moving(layout: dict[str, Any]) -> str:
     """A node of an earlier release reports no progress."""
     progress = layout.get("progress")
     if not layout["in_transition"] or progress is None:
-        return ", moving" if layout["in_transition"] else ""
+        return "; moving" if layout["in_transition"] else ""
     waits_for = f", waits for {', '.join(progress['waits_for'])}" if progress["waits_for"] else ""
-    return f", moving: about {progress['percent']} %{waits_for}"
+    return f"; moving: about {progress['percent']} %{waits_for}"
 
 
 def _scrubs(nodes: list[dict[str, Any]]) -> Text:
     reports = [node["scrub"] for node in nodes if node.get("scrub") is not None]
     return rich_text(summary(reports, time.time()))
+
+
+def _internals(status: dict[str, Any]) -> list[Text]:
+    cluster = rich_text(f"cluster {status['cluster']['id'][:8]}, layout {status['layout']['epoch']}")
+    return [_garbage(status["garbage"]), cluster]
 
 
 def _garbage(garbage: dict[str, Any]) -> Text:

@@ -66,4 +66,4 @@ def test_the_summary_counts_all_nodes_and_names_the_oldest_round_and_the_slowest
     assert summary([report(found_count=1, healed_count=1)], NOW) == (
         "scrub: last full round of all nodes 2 h ago; 1 damaged copy found, 1 healed"
     )
-    assert summary([], NOW) == "scrub: no node told"
+    assert summary([], NOW) == "scrub: no node has reported"

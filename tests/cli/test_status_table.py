@@ -20,7 +20,7 @@ def node(name: str, **changes: Any) -> dict[str, Any]:
     return facts | {"s3": "10.0.0.1:9000", "admin": "10.0.0.1:9001", "peers": "10.0.0.1:9002", "version": "0"} | changes
 
 
-def shown(**changes: Any) -> str:
+def shown(is_verbose: bool = False, **changes: Any) -> str:
     status: dict[str, Any] = {
         "cluster": {"id": "c0ffee00" * 4, "region": "us-east-1"},
         "health": "healthy",
@@ -34,9 +34,8 @@ def shown(**changes: Any) -> str:
         "problems": [],
     }
     console = Console(file=io.StringIO(), width=200)
-    console.print(
-        status_view({name: value for name, value in (status | changes).items() if value is not None}), crop=False
-    )
+    given = {name: value for name, value in (status | changes).items() if value is not None}
+    console.print(status_view(given, is_verbose=is_verbose), crop=False)
     output = console.file
     assert isinstance(output, io.StringIO)
     return output.getvalue()
@@ -44,36 +43,37 @@ def shown(**changes: Any) -> str:
 
 def test_the_first_line_says_what_can_be_lost() -> None:
     first = shown().splitlines()[0]
-    assert first == "cluster c0ffee00  ● healthy   writable: yes   can lose 1 node"
+    assert first == "● healthy   writable: yes   can lose 1 node"
 
 
 def test_every_node_has_a_row_with_its_numbers() -> None:
-    rows = shown().splitlines()
+    assert " ".join(shown().splitlines()[4].split()) == "n1 home active 1.5 TB of 2.0 TB 0 10.0.0.1:9000"
+    rows = shown(is_verbose=True).splitlines()
     wanted = "n1 home active leader ★ 3 77 2 1.5 TB of 2.0 TB 402 0 0 10.0.0.1:9000"
-    assert " ".join(rows[2].split()) == wanted
+    assert " ".join(rows[4].split()) == wanted
 
 
 def test_machines_have_a_column_once_one_is_named() -> None:
     rows = shown(nodes=[node("n1", machine="host-1"), node("n2", machine="")]).splitlines()
-    assert [row.split()[-1] for row in rows[1:4]] == ["MACHINE", "host-1", "-"]
+    assert [row.split()[-1] for row in rows[3:6]] == ["MACHINE", "host-1", "-"]
 
 
 def test_a_node_that_cannot_be_reached_shows_no_numbers() -> None:
-    row = shown(nodes=[node("n2", reachable=False, disk=None)]).splitlines()[2]
+    row = shown(nodes=[node("n2", reachable=False, disk=None)]).splitlines()[4]
     assert "active, not reachable" in row
     assert "1.5 TB" not in row
 
 
 def test_a_leader_that_cannot_be_reached_is_not_shown_as_leading() -> None:
-    rows = shown(nodes=[node("n1", role="leader", reachable=False, disk=None)]).splitlines()
-    assert "leader" not in rows[2]
-    assert "follower" in rows[2]
+    rows = shown(True, nodes=[node("n1", role="leader", reachable=False, disk=None)]).splitlines()
+    assert "leader" not in rows[4]
+    assert "follower" in rows[4]
 
 
 def test_a_line_counts_copies_and_tells_of_moves() -> None:
-    assert shown().splitlines()[-2] == "3 copies of every blob wanted, 0 under-replicated; layout 4"
+    assert shown().splitlines()[-2] == "3 copies of every blob wanted, 0 under-replicated"
     moving = shown(layout={"epoch": 5, "sealed": 4, "in_transition": True}, copies={"target": 1, "missing_blobs": 9})
-    assert moving.splitlines()[-2] == "1 copy of every blob wanted, 9 under-replicated; layout 5, moving"
+    assert moving.splitlines()[-2] == "1 copy of every blob wanted, 9 under-replicated; moving"
 
 
 def test_copies_on_the_disks_of_a_node_do_not_pass_for_complete_before_they_are() -> None:
@@ -84,7 +84,7 @@ def test_copies_on_the_disks_of_a_node_do_not_pass_for_complete_before_they_are(
 
 
 def test_the_last_line_tells_of_the_scrubs() -> None:
-    assert shown().splitlines()[-1] == "scrub: no node told"
+    assert shown().splitlines()[-1] == "scrub: no node has reported"
     told = {"state": "waiting", "finished_at": 0, "found_count": 1, "healed_count": 1, "open_count": 0}
     last = shown(nodes=[node("n1", scrub=told), node("n2", scrub=None)]).splitlines()[-1]
     assert last == "scrub: last full round of all nodes never; 1 damaged copy found, 1 healed"
@@ -97,7 +97,7 @@ def test_an_unknown_health_is_still_shown() -> None:
 def test_a_problem_has_its_age_and_its_remedy() -> None:
     problem = LOST.problem("n2", int(time.time() - 300) * 1000, word="n2")
     lines = shown(problems=[msgspec.to_builtins(problem)]).splitlines()
-    assert lines[5:7] == ["▲ degraded (for 5 min): n2 does not answer.", f"    {problem.remedy}"]
+    assert lines[3:5] == ["▲ degraded (for 5 min): n2 does not answer.", f"    {problem.remedy}"]
 
 
 def test_a_node_that_answers_and_serves_nothing_is_marked() -> None:
@@ -106,7 +106,7 @@ def test_a_node_that_answers_and_serves_nothing_is_marked() -> None:
 
 
 def test_a_line_says_what_is_stored_and_what_fits() -> None:
-    assert "space: 12.0 GB stored, 500 GB usable free, 45.0 MB reclaimable (without what was deleted" in shown()
+    assert shown().splitlines()[1] == "space: 12.0 GB stored, 500 GB usable free, at least 45.0 MB reclaimable"
     assert "space: still counting" in shown(space={"stored_bytes": None, "usable_bytes": 0, "reclaimable_bytes": 0})
 
 
@@ -114,10 +114,12 @@ def test_the_status_of_an_older_node_does_not_pass_for_one_without_problems() ->
     assert "runs older software, which lists no problems" in shown(problems=None, space=None)
 
 
-def test_a_line_says_how_much_garbage_there_is() -> None:
-    assert shown().splitlines()[-3].rstrip() == "garbage: 7 blobs, 3.4 MB, looked at within 42 s"
+def test_raft_the_layout_and_garbage_are_shown_only_on_request() -> None:
+    assert not [word for word in ("TERM", "APPLIED", "leader", "layout", "garbage") if word in shown()]
+    lines = shown(is_verbose=True).splitlines()
+    assert lines[-2:] == ["garbage: 7 blobs, 3.4 MB, looked at within 42 s", "cluster c0ffee00, layout 4"]
     fresh = {"blobs_count": 0, "bytes_count": 0, "walked_ago_seconds": None}
-    assert "not looked at by all nodes yet" in shown(garbage=fresh).splitlines()[-3]
+    assert "not looked at by all nodes yet" in shown(True, garbage=fresh).splitlines()[-2]
 
 
 def test_a_remedy_is_not_broken_into_lines_so_its_commands_can_be_copied() -> None:
@@ -131,7 +133,7 @@ def disks_of(**fields: Any) -> list[dict[str, Any]]:
 
 def test_several_disks_are_listed_and_a_single_one_that_is_well_is_not() -> None:
     nodes = [node("n1", disks=disks_of(**machine(3, 2, 3, out=[1]))), node("n2", disks=disks_of(**machine(1)))]
-    assert [" ".join(line.split()) for line in shown(nodes=nodes).splitlines()[5:9]] == [
+    assert [" ".join(line.split()) for line in shown(nodes=nodes).splitlines()[7:11]] == [
         "NODE DISK PATH STATE METADATA FREE BLOBS ERRORS",
         "n1 1 /d1/blobs offline failed - - 0",
         "n1 2 /d2/blobs ok yes 100 GB of 1.0 TB 0 0",
@@ -142,11 +144,11 @@ def test_several_disks_are_listed_and_a_single_one_that_is_well_is_not() -> None
 
 def test_directories_on_one_disk_have_one_number_and_a_path_is_plain_text() -> None:
     listed = disks_of(disk=disk(directory(path="/a [red]\x1b[2J"), directory(path="/b")))
-    rows = shown(nodes=[node("n1", disks=listed)]).splitlines()[5:7]
+    rows = shown(nodes=[node("n1", disks=listed)]).splitlines()[7:9]
     assert [row.split()[1] for row in rows] == ["1", "1"]
     assert "[red]" in rows[0] and "\x1b" not in rows[0]
 
 
 def test_a_witness_is_shown_as_such_and_without_space() -> None:
-    row = shown(nodes=[node("w", is_witness=True)]).splitlines()[2]
+    row = shown(True, nodes=[node("w", is_witness=True)]).splitlines()[4]
     assert " ".join(row.split()) == "w home active witness follower 3 77 2 - - - 0 10.0.0.1:9000"
