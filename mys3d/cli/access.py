@@ -350,6 +350,8 @@ def env(data: str | None) -> None:
 def endpoint_of(data: Path) -> str:
     """Where this machine reaches S3. Ends the command when no node runs."""
     node = running_nodes(data)[0]
+    if node.s3_url:
+        return node.s3_url
     scheme = "http" if config_of({"data": str(data)}).certificate is None else "https"
     return f"{scheme}://{node.s3}"
 

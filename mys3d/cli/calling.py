@@ -25,7 +25,9 @@ from mys3d.cli.output import ask_yes, echo
 from mys3d.cli.subcommands import OnDemand
 from mys3d.model.declarations import without_secrets
 
-data_option = click.option("--data", metavar="DIR", help="The node's directory [MYS3D_DATA, ./mys3d-data].")
+data_option = click.option(
+    "--data", metavar="DIR", help="The node's directory [MYS3D_DATA, ./mys3d-data, the only one here]."
+)
 NO_ANSWER: Final = (Exit.UNREACHABLE, Exit.TIMEOUT)
 _PLANS: Final = "dry_run"  # the field of calls that can return a plan
 

@@ -4,13 +4,14 @@ import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
-from mys3d.cli.output import echo
+from mys3d.cli.output import echo, escape
+from mys3d.cli.suggestions import data_words
 from mys3d.config import (
     ConfigurationInvalid,
     NodeConfig,
@@ -22,12 +23,19 @@ from mys3d.config import (
 )
 from mys3d.config.sources import Sources, state_directory
 from mys3d.model.names import parse_bucket_name
+from mys3d.node.machine_notes import Note, existing_nodes
 from mys3d.node.mirror_lists import finding
 
 if TYPE_CHECKING:
     from mys3d.admin.declared_file import DeclaredFile
 
 Command = TypeVar("Command", bound=Callable[..., Any])
+
+# These commands only read. Every other one says which node it has found by itself.
+_READING: Final = frozenset(
+    {"audit", "console", "count", "doctor", "env", "health", "list", "show", "status", "trace", "usage", "why", "xray"}
+)
+_ANNOUNCED: Final = "mys3d.announced_node"  # in the context of a command
 
 _OPTIONS = (
     ("--data", "DIR", "Where everything of this node is kept [MYS3D_DATA, ./mys3d-data]."),
@@ -96,17 +104,48 @@ def _mirrors_of(settings: dict[str, Any], sources: Sources) -> finding.Found | N
         return None
 
 
-def data_directory(flag: str | None) -> Path:
-    """The directory of a command: the flag, else MYS3D_DATA, else the configuration found here.
+def data_directory(flag: str | None, *, searches: bool = True) -> Path:
+    """The directory of a command: the flag, MYS3D_DATA, the configuration, ./mys3d-data, or the machine's only node.
 
-    Any disk of a node stands for the one with its newest mirror.
+    Any disk of a node stands for the one with its newest mirror. `searches` False: never the machine's only node.
     """
     named = flag or os.environ.get("MYS3D_DATA")
     if named:
         state = os.environ.get("MYS3D_STATE")
         return _place_of(Path(named).expanduser().absolute(), Path(state) if state else state_directory())
     config = config_of({})
-    return _data_in_image(config) if "MYS3D_DEFAULT_DATA" in os.environ else config.data
+    if "MYS3D_DEFAULT_DATA" in os.environ:
+        return _data_in_image(config)
+    node = only_node(config, Exit.NOT_FOUND) if searches else None
+    if node is None:
+        return config.data
+    announce(node)
+    return finding.best_place(Path(node.data), config.state)
+
+
+def only_node(config: NodeConfig, code: Exit) -> Note | None:
+    """The node of this machine, if no directory is configured and the default one does not exist.
+
+    Ends the command with `code` when there are several.
+    """
+    if config.is_data_named or config.state is None or os.path.lexists(config.data):
+        return None
+    nodes = existing_nodes(config.state)
+    if any(Path(node.data) == config.data.resolve() for node in nodes):  # the disk of the default one is away
+        return None
+    if len(nodes) > 1:
+        listed = "\n".join(escape(f"  {node.name}  {data_words(node.data)}") for node in nodes)
+        message = f"this machine has {len(nodes)} nodes, and no directory was named"
+        raise Failure(message, "add one of these options, or set MYS3D_DATA", code, listed)
+    return nodes[0] if nodes else None
+
+
+def announce(node: Note) -> None:
+    """Say once which node was found, before the command can change it."""
+    context = click.get_current_context(silent=True)
+    if context is not None and context.command.name not in _READING and _ANNOUNCED not in context.meta:
+        context.meta[_ANNOUNCED] = True
+        echo(f"mys3d: using the node {node.name} in {node.data}", err=True)
 
 
 def _place_of(disk: Path, state: Path | None) -> Path:

@@ -30,6 +30,7 @@ class RunningNode:
     run: str | None = None  # names this run of the node in signed calls. None: it is of the first release
     advertised: str = ""  # the admin port as other machines reach it; empty: as `admin`
     certificate: Path | None = None  # that the admin port shows. None: it is plain HTTP
+    s3_url: str = ""  # with the scheme that it serves. Empty: releases up to 0.9 do not say
 
 
 def is_dev_directory(data: Path) -> bool:
@@ -60,6 +61,7 @@ def _node_of(facts: dict[str, Any], data: Path) -> RunningNode:
         run=facts.get("run"),
         advertised=facts.get("admin_advertised", ""),
         certificate=None if certificate is None else Path(certificate),
+        s3_url=facts.get("s3_url", ""),
     )
 
 

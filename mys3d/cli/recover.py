@@ -37,7 +37,9 @@ _ON_A_WITNESS: Final = (
 
 
 @click.command()
-@click.option("--data", metavar="DIR", help="The stopped node's directory [MYS3D_DATA, ./mys3d-data].")
+@click.option(
+    "--data", metavar="DIR", help="The stopped node's directory [MYS3D_DATA, ./mys3d-data, the only one here]."
+)
 @click.option("--dry-run", is_flag=True, help="Report what the node holds, and do not recover it.")
 @click.option("--force", is_flag=True, help="Although something listens where another member did.")
 @click.option("--from-witness", is_flag=True, help="Although this is a witness: it becomes a storage node.")

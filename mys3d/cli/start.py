@@ -19,7 +19,7 @@ from typing import Any, Final
 import click
 
 from mys3d.cli.busy_ports import refuse_busy_ports
-from mys3d.cli.configuration import config_of, node_options
+from mys3d.cli.configuration import announce, config_of, node_options, only_node
 from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, failure_of
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import echo
@@ -61,14 +61,22 @@ def start(
     until_stdin_closes: bool,
     **flags: Any,
 ) -> None:
-    """Run one node. One node is already a cluster; on a new directory it becomes a new one."""
+    """Run one node. One node is already a cluster; on a new directory it becomes a new one.
+
+    Without options it runs the node in ./mys3d-data, or else the only node that this machine has.
+    """
     if temporary:
         if member or new_cluster or peers:
             raise Failure("--temporary contradicts --member, --new-cluster and --peer", code=Exit.USAGE)
         run_temporary(_config_of(flags, until_stdin_closes), until_stdin_closes=until_stdin_closes)
         return
     hints = _addresses_of(peers)
-    config = replace(_config_of(flags, until_stdin_closes), peer_hints=hints, accepted_loss=accepted_loss)
+    config = _config_of(flags, until_stdin_closes)
+    # Options such as --port may be meant for a second node, and must not change the existing one.
+    if not new_cluster and not config.remembered and (node := only_node(config, Exit.REFUSED)) is not None:
+        announce(node)
+        config = config_of(flags | {"data": node.data})
+    config = replace(config, peer_hints=hints, accepted_loss=accepted_loss)
     run_here(config, is_member=member or bool(hints), is_new=new_cluster, until_stdin_closes=until_stdin_closes)
 
 
@@ -275,6 +283,7 @@ def _serve(
 ) -> None:
     with uncollected():
         from mys3d.cli.account import settle
+        from mys3d.cli.console_link import console_line, offering_link
         from mys3d.cli.serving import run_until_stopped
         from mys3d.node.life import RunningNode
         from mys3d.node.mirrors.starting import Unproven
@@ -282,8 +291,8 @@ def _serve(
 
     settle(config)
 
-    def say_ready(node: RunningNode) -> None:
-        echo(f"mys3d: {node.name} serves S3 at {config.endpoint}")
+    def say_ready(offer_link: Callable[[], None], node: RunningNode) -> None:
+        echo(f"mys3d: {node.name} serves S3 at {config.endpoint}", f"mys3d: {console_line(config)}")
         if (config.data / CREDENTIALS_NAME).exists():
             echo(
                 f"mys3d: its root key is in {config.data / CREDENTIALS_NAME}; see `mys3d env {data_words(config.data)}`"
@@ -292,17 +301,22 @@ def _serve(
             echo(*(f"mys3d: {with_data(line, str(config.named_data))}" for line in node.greeting))
         for line in words:
             echo(line, err=True)
+        offer_link()
+
+    async def run(chosen: NodeConfig) -> None:
+        async with offering_link(chosen) as offer_link:
+            try:
+                await run_node(chosen, on_ready=partial(say_ready, offer_link))
+            except Unproven as doubt:
+                raise Failure(doubt.risk, doubt.remedy, Exit.REFUSED) from doubt
 
     async def live() -> None:
         if joining is None:
-            try:
-                await run_node(config, on_ready=say_ready)
-            except Unproven as doubt:
-                raise Failure(doubt.risk, doubt.remedy, Exit.REFUSED) from doubt
+            await run(config)
             return
         joined = await joining()
         echo(f"mys3d: {joined.name} has joined; it catches up while it serves")
-        await run_node(joined, on_ready=say_ready)
+        await run(joined)
 
     run_until_stopped(live, until_stdin_closes=until_stdin_closes)
 

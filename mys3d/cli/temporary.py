@@ -26,7 +26,6 @@ temporary_option: Final = click.option(
 _IN_IMAGE: Final = "MYS3D_DEFAULT_DATA"
 _KEY: Final = "minioadmin"  # both words of it, as the clients of tests for MinIO have them
 
-_DEFAULT: Final = " not set, "  # in notes on defaults: they name the directory and the keys of a node that lasts
 _EVERYWHERE: Final = ("0.0.0.0", "::")
 _LOOPBACK: Final = "127.0.0.1"
 
@@ -45,7 +44,7 @@ def keeping_nothing(config: NodeConfig) -> Iterator[NodeConfig]:
             access_key=config.access_key or _KEY,
             secret_key=config.secret_key or _KEY,
             state=config.state if is_contained else None,  # for commands that are typed in a container
-            notes=tuple(note for note in config.notes if _DEFAULT not in note),
+            notes=config.notable,  # the others name the directory and the keys of a node that lasts
         )
         yield emptied if is_contained or emptied.secret_key != _KEY else _on_loopback(emptied)
 

@@ -144,6 +144,11 @@ class NodeConfig:
         return replace(self, minio_compatible=True, cors_origins=self.cors_origins or ("*",))
 
     @property
+    def notable(self) -> tuple[str, ...]:
+        """The notes that say more than that a default or a remembered value applies."""
+        return tuple(note for note in self.notes if " not set, " not in note and not note.endswith(", as before"))
+
+    @property
     def encrypts_all(self) -> bool:
         return self.cluster.get("auto_encryption") is AutoEncryption.ON
 

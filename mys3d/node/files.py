@@ -28,6 +28,7 @@ async def announced(config: NodeConfig, files: Files, addresses: Addresses, run:
         "name": config.name,
         "pid": os.getpid(),
         "s3": addresses.s3,
+        "s3_url": _s3_url(config, addresses),
         "admin": str(config.admin_bind),  # every interface: readers take loopback
         "admin_advertised": addresses.admin,
         "admin_certificate": str(config.admin_certificate[0]) if config.admin_certificate else None,
@@ -41,6 +42,13 @@ async def announced(config: NodeConfig, files: Files, addresses: Addresses, run:
     finally:
         with trio.CancelScope(shield=True), suppress(OSError):  # commands see that the process has ended
             await trio.to_thread.run_sync(files.remove, NODE_FILE)
+
+
+def _s3_url(config: NodeConfig, addresses: Addresses) -> str:
+    """Where a client on this machine reaches S3. A certificate is issued for the public name, if there is one."""
+    if config.certificate is None:
+        return f"http://{addresses.s3}"
+    return config.public_endpoint if config.public_endpoint.startswith("https://") else f"https://{addresses.s3}"
 
 
 SCRUB_FILE: Final = "scrub.json"

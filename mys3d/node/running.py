@@ -212,8 +212,8 @@ async def files_can_be_opened(stop: trio.Event) -> None:
 
 
 def log_remarks(config: NodeConfig) -> None:
-    """Log at each start which defaults were chosen, and what should be changed."""
+    """Log at each start what has changed and what should be changed; at the level debug also the defaults."""
     for note in config.notes:
-        log.info(note)
+        (log.info if note in config.notable else log.debug)(note)
     for warning in config.warnings:
         log.warning(warning)

@@ -25,6 +25,14 @@ def umask_as_it_was() -> Iterator[None]:
     os.umask(before)
 
 
+@pytest.fixture(autouse=True)
+def state(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The machine's list of nodes. Commands without --data must not find the nodes of other tests."""
+    folder = tmp_path_factory.mktemp("state")
+    monkeypatch.setenv("MYS3D_STATE", str(folder))
+    return folder
+
+
 @pytest.fixture
 def plan(tmp_path: Path) -> DevPlan:
     """Three stand-in nodes."""

@@ -128,6 +128,13 @@ def test_a_shell_can_evaluate_the_environment(mys3d: Any, node: Path) -> None:
     assert found["AWS_ENDPOINT_URL"].startswith("http://127.0.0.1:")
 
 
+def test_the_environment_has_the_address_that_the_node_serves(mys3d: Any, node: Path) -> None:
+    write_credentials(node / "credentials", Credentials("KEY", "secret-key"))
+    facts = json.loads((node / "node.json").read_text())
+    (node / "node.json").write_text(json.dumps(facts | {"s3_url": "https://s3.example.com"}))
+    assert "export AWS_ENDPOINT_URL=https://s3.example.com\n" in mys3d("env", "--data", node).stdout
+
+
 @pytest.mark.parametrize("shell", ["sh", "bash"])
 @pytest.mark.parametrize("words", ["--data nowhere", "--no-such-option"])
 def test_a_shell_stops_when_there_is_no_environment_to_evaluate(tmp_path: Path, shell: str, words: str) -> None:
@@ -166,7 +173,7 @@ def test_a_file_that_holds_no_credentials_is_named(mys3d: Any, node: Path) -> No
 
 def test_help_shows_a_commands_help(mys3d: Any) -> None:
     assert "Usage: mys3d dev kill" in mys3d("help", "dev", "kill").stdout
-    assert "Usage: mys3d [OPTIONS] COMMAND" in mys3d("help").stdout
+    assert "Usage: mys3d COMMAND" in mys3d("help").stdout
     result = mys3d("help", "nothing")
     assert result.exit_code == 2
 

@@ -8,8 +8,10 @@ from typing import Any
 
 import pytest
 
+from mys3d.cli import start
 from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.failure import Exit, Failure
+from tests.node.test_machine_notes import note_node
 
 
 @pytest.fixture(autouse=True)
@@ -41,6 +43,46 @@ def test_a_command_is_about_the_named_directory_first(tmp_path: Path, monkeypatc
     monkeypatch.setenv("MYS3D_DATA", "/srv/other")
     assert data_directory(None) == Path("/srv/other")
     assert data_directory("flagged") == tmp_path / "flagged"
+
+
+def test_the_only_node_of_a_machine_is_found_where_nothing_else_is_meant(tmp_path: Path, state: Path) -> None:
+    node = note_node(state, tmp_path / "n1")
+    assert data_directory(None) == node
+    assert data_directory(None, searches=False) == tmp_path / "mys3d-data"
+    (tmp_path / "cluster.toml").write_text('[node]\ndata = "missing"\n')
+    assert data_directory(None) == tmp_path / "missing"
+    (tmp_path / "cluster.toml").unlink()
+    (tmp_path / "mys3d-data").mkdir()
+    assert data_directory(None) == tmp_path / "mys3d-data"
+
+
+def test_a_command_that_can_change_something_says_which_node_it_has_found(
+    mys3d: Any, tmp_path: Path, state: Path
+) -> None:
+    node = note_node(state, tmp_path / "n1")
+    assert mys3d("bucket", "delete", "photos", "--yes").stderr.startswith(f"mys3d: using the node n1 in {node}\n")
+    assert mys3d("status").stderr.startswith(f"mys3d: no node runs in {node}\n")
+
+
+@pytest.mark.parametrize(("command", "code"), [("status", Exit.NOT_FOUND), ("start", Exit.REFUSED)])
+def test_several_nodes_are_listed_and_none_is_chosen(
+    mys3d: Any, tmp_path: Path, state: Path, command: str, code: Exit
+) -> None:
+    first, second = note_node(state, tmp_path / "n1"), note_node(state, tmp_path / "n2", mount=tmp_path / "n2")
+    (second / "identity").unlink()  # its disk is not mounted
+    result = mys3d(command)
+    assert result.exit_code == code
+    assert f"  n1  --data {first}\n  n2  --data {second}\n" in result.stderr
+
+
+def test_start_runs_the_only_node_unless_options_describe_another_one(
+    mys3d: Any, tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    node, started = note_node(state, tmp_path / "n1"), []
+    monkeypatch.setattr(start, "run_here", lambda config, **_: started.append(config.data))
+    for options in ((), ("--port", "9100"), ("--new-cluster",)):
+        mys3d("start", *options)
+    assert started == [node, tmp_path / "mys3d-data", tmp_path / "mys3d-data"]
 
 
 def test_what_a_node_would_use_is_shown_and_defaults_are_noted(mys3d: Any) -> None:

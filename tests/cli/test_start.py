@@ -41,7 +41,7 @@ def test_an_empty_directory_that_held_a_node_begins_no_cluster(
     data = tmp_path / "data"
     identities.create_cluster(data, MachineEntropy(), MachineClock().now(), "127.0.0.1:1")
     known_directories.remember(config_of({"data": str(data), "name": "n1"}))
-    unnamed, renewed = mys3d("start"), mys3d("start", "--new-cluster", "--data", data)
+    unnamed, renewed = mys3d("start", "--zone", "attic"), mys3d("start", "--new-cluster", "--data", data)
     assert (unnamed.exit_code, renewed.exit_code) == (7, 7)
     assert f"-> start that one: mys3d start --data {data}; another node has a directory of its own" in unnamed.stderr
     assert "holds a node already" in renewed.stderr

@@ -3,6 +3,7 @@
 import json
 import os
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -32,6 +33,7 @@ async def test_the_file_tells_name_process_addresses_and_run(config: NodeConfig,
         "name": "n1",
         "pid": os.getpid(),
         "s3": "10.0.0.1:9000",
+        "s3_url": "http://10.0.0.1:9000",
         "admin": "0.0.0.0:9001",
         "admin_advertised": "10.0.0.1:9001",
         "admin_certificate": None,
@@ -39,6 +41,15 @@ async def test_the_file_tells_name_process_addresses_and_run(config: NodeConfig,
         "peers": "10.0.0.1:9002",
         "run": RUN,
     }
+
+
+@pytest.mark.parametrize(("is_named", "url"), [(False, "https://10.0.0.1:9000"), (True, "https://s3.example.com")])
+async def test_with_a_certificate_the_file_has_the_https_address(config: NodeConfig, is_named: bool, url: str) -> None:
+    secure = replace(
+        config, certificate=(Path("a"), Path("b")), endpoint="https://s3.example.com", is_endpoint_named=is_named
+    )
+    async with announced(secure, Folder(config.data), ADDRESSES, RUN):
+        assert json.loads((config.data / NODE_FILE).read_text())["s3_url"] == url
 
 
 async def test_the_file_goes_with_the_node_also_when_it_fails(config: NodeConfig, tmp_path: Path) -> None:

@@ -13,6 +13,7 @@ from mys3d.config import NodeConfig
 from mys3d.durable import Folder
 from mys3d.node import founding, known_directories
 from mys3d.node.known_directories import Doubt, doubt_of, missing_disk
+from mys3d.node.machine_notes import read_notes
 from mys3d.node.world import MachineClock, MachineEntropy
 
 Build = Callable[..., NodeConfig]
@@ -112,7 +113,7 @@ def test_notes_of_nodes_that_are_gone_are_forgotten_first(
     for number in range(3):
         known_directories.remember(noted(f"gone{number}"))
     begin(noted("last"))
-    names = sorted(note.name for note in known_directories._notes(tmp_path / "state"))
+    names = sorted(note.name for note in read_notes(tmp_path / "state"))
     assert names == ["kept", "last"]
 
 

@@ -409,3 +409,9 @@ def test_what_should_be_changed_is_said_louder_than_what_was_chosen(config_of: C
     with capture_logs() as logs:
         log_remarks(config_of(notes=("port is 9000",), warnings=("close it",)))
     assert [(line["log_level"], line["event"]) for line in logs] == [("info", "port is 9000"), ("warning", "close it")]
+
+
+def test_defaults_and_remembered_settings_are_logged_only_for_debugging(config_of: Callable[..., NodeConfig]) -> None:
+    with capture_logs() as logs:
+        log_remarks(config_of(notes=("S3_PORT is not set, port is 9000", "zone is attic, as before")))
+    assert [line["log_level"] for line in logs] == ["debug", "debug"]

@@ -166,7 +166,7 @@ def _all_targets(wanted: Wanted) -> Iterator[list[Target]]:
         targets += [stack.enter_context(served(text, sources, wanted.bucket)) for text in wanted.serve]
         targets += [stack.enter_context(started(name, wanted.nodes, wanted.bucket)) for name in wanted.beside]
         if not targets:
-            targets = [of_directory("mys3d", data_directory(None), wanted.bucket)]
+            targets = [of_directory("mys3d", data_directory(None, searches=False), wanted.bucket)]
         refuse_duplicates(targets, sources)
         yield targets
 

@@ -47,8 +47,8 @@ def dev(
     if context.invoked_subcommand is not None:
         return
     modes.keep_private()
-    plan, config = plan_of(data, nodes, port)
-    run_dev(plan, config, ready_file, until_stdin_closes)
+    plan = plan_of(data, nodes, port)
+    run_dev(plan, ready_file, until_stdin_closes)
 
 
 @dev.command()
@@ -79,7 +79,7 @@ def _data_of(data: str | None) -> Path:
     return config_of({"data": given}).data
 
 
-def plan_of(data: str | None, nodes: int | None, port: str | None) -> tuple[DevPlan, NodeConfig]:
+def plan_of(data: str | None, nodes: int | None, port: str | None) -> DevPlan:
     """Return the cluster to run: what the options say, else what this directory had, else the defaults."""
     where = config_of({"data": data}).data
     if (where / "identity").exists():
@@ -93,7 +93,7 @@ def plan_of(data: str | None, nodes: int | None, port: str | None) -> tuple[DevP
     _refuse_high_port(config.s3_bind.port, count)
     where.mkdir(mode=0o700, parents=True, exist_ok=True)
     modes.close(where, OURS.fullmatch)  # what cannot be closed is reported by the doctor
-    plan = DevPlan(
+    return DevPlan(
         data=where,
         nodes=plan_nodes(where, config.s3_bind.port, count),
         credentials=_credentials(where, config),
@@ -111,7 +111,6 @@ def plan_of(data: str | None, nodes: int | None, port: str | None) -> tuple[DevP
         sandbox_pages=config.sandbox_pages,
         kms=config.kms,
     )
-    return plan, config
 
 
 def _refuse_high_port(port: int, count: int) -> None:
@@ -138,10 +137,11 @@ def _credentials(data: Path, config: NodeConfig) -> Credentials:
     return found
 
 
-def run_dev(plan: DevPlan, config: NodeConfig, ready_file: Path | None, until_stdin_closes: bool = False) -> None:
+def run_dev(plan: DevPlan, ready_file: Path | None, until_stdin_closes: bool = False) -> None:
     """Run the supervisor to its end."""
     import trio
 
+    from mys3d.cli.console_link import sign_in_link
     from mys3d.cli.dev.process import end_leftovers, only_supervisor
     from mys3d.cli.dev.supervisor import Supervisor
 
@@ -149,11 +149,8 @@ def run_dev(plan: DevPlan, config: NodeConfig, ready_file: Path | None, until_st
         echo(f"mys3d: {sentence}", err=True)
 
     def announce(seconds: float, is_settled: bool) -> None:
-        echo_document(banner(plan, _surroundings(), seconds, is_settled, _console_link(plan)))
+        echo_document(banner(plan, _surroundings(), seconds, is_settled, sign_in_link(plan.nodes[0].data)))
 
-    for note in [] if is_dev_directory(plan.data) else config.notes:
-        if note.startswith(("S3_PORT", "S3_ACCESSKEY")):
-            say(note)
     with only_supervisor(plan.data):
         end_leftovers(plan.nodes, say)
         _refuse_ports(plan)
@@ -164,17 +161,6 @@ def run_dev(plan: DevPlan, config: NodeConfig, ready_file: Path | None, until_st
             if failure is None:
                 raise
             raise failure from error
-
-
-def _console_link(plan: DevPlan) -> str:
-    """A link that signs in to the console of the first node. Empty: it gave none."""
-    from mys3d.admin.calls import NewConsoleLink
-    from mys3d.cli.calling import call_node
-
-    try:
-        return str(call_node(plan.nodes[0].data, NewConsoleLink())["link"])
-    except Failure:  # the banner goes without it, and `mys3d console` says why
-        return ""
 
 
 def _refuse_ports(plan: DevPlan) -> None:
@@ -192,10 +178,11 @@ class Surroundings:
     directory: Path
     programs: Path  # the directory of mys3d's own programs
     on_path: frozenset[str] = frozenset()  # programs whose bare name already runs ours
+    missing: frozenset[str] = frozenset()  # programs that are not installed beside mys3d
 
     def word(self, program: str) -> str:
         """How `program` is typed here."""
-        if program in self.on_path:
+        if program in self.on_path | self.missing:
             return program
         return shlex.quote(str(shorter(self.programs / program, self.directory)))
 
@@ -205,7 +192,8 @@ def _surroundings() -> Surroundings:
     ours = frozenset(
         name for name in ("mys3d", "aws") if (found := shutil.which(name)) and Path(found) == programs / name
     )
-    return Surroundings(Path.cwd(), programs, ours)
+    missing = frozenset() if (programs / "aws").exists() else frozenset({"aws"})
+    return Surroundings(Path.cwd(), programs, ours, missing)
 
 
 def shorter(path: Path, directory: Path) -> Path:
@@ -239,7 +227,7 @@ def banner(plan: DevPlan, here: Surroundings, seconds: float, is_settled: bool, 
         f"  Nodes        {'  '.join(f'{node.name} {node.s3}' for node in plan.nodes)}",
         "",
         *([f"  Open the console (this link works once):\n    {console}", ""] if console else []),
-        "  Try it, in another terminal of this directory:",
+        f"  Try it{' with the AWS CLI' if 'aws' in here.missing else ''}, in another terminal of this directory:",
         f'    eval "$({mys3d} env{option})"',
         f"    {'echo hello | ' if source == '-' else ''}{copy}",
         f"    {here.word('aws')} s3 ls s3://{plan.bucket}/",

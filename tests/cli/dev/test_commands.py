@@ -13,7 +13,7 @@ from mys3d.config import read_credentials
 
 
 def test_a_new_cluster_has_three_nodes_and_its_own_key(mys3d: Any, tmp_path: Path) -> None:
-    plan, _ = plan_of(None, None, None)
+    plan = plan_of(None, None, None)
     assert plan.data == tmp_path / "mys3d-data"
     assert [node.port for node in plan.nodes] == [9000, 9010, 9020]
     assert (plan.bucket, plan.registry) == ("demo", None)
@@ -33,23 +33,23 @@ def test_a_directory_that_an_earlier_release_left_open_is_closed(mys3d: Any, tmp
 
 
 def test_a_cluster_keeps_its_key_its_port_and_its_size(mys3d: Any, tmp_path: Path) -> None:
-    first, _ = plan_of(None, 4, "9400")
+    first = plan_of(None, 4, "9400")
     (first.data / "dev.json").write_text(json.dumps({"nodes": 4, "port": 9400}))
-    again, _ = plan_of(None, None, None)
+    again = plan_of(None, None, None)
     assert again.credentials == first.credentials
     assert [node.port for node in again.nodes] == [9400, 9410, 9420, 9430]
-    assert len(plan_of(None, 2, None)[0].nodes) == 4
-    assert plan_of(None, None, "9500")[0].nodes[0].port == 9500
+    assert len(plan_of(None, 2, None).nodes) == 4
+    assert plan_of(None, None, "9500").nodes[0].port == 9500
 
 
 def test_the_older_variable_names_are_accepted(mys3d: Any, tmp_path: Path, capsys: Any) -> None:
     names = "S3_PORT= 9300\nS3_ACCESSKEY=ANCESTOR\nS3_SECRETKEY=ancestor-secret\nS3_BUCKET=photos\nDB_BOLT_PATH=my.db\n"
     (tmp_path / ".env").write_text(names)
-    plan, _ = plan_of(None, None, None)
+    plan = plan_of(None, None, None)
     assert (plan.nodes[0].port, plan.bucket, plan.credentials.access_key) == (9300, "photos", "ANCESTOR")
     assert plan.registry == tmp_path / "my.db"
     (tmp_path / ".env").write_text(names.replace("ANCESTOR", "OTHERKEY"))
-    assert plan_of(None, None, None)[0].credentials.access_key == "ANCESTOR"
+    assert plan_of(None, None, None).credentials.access_key == "ANCESTOR"
     assert "this cluster was made with key ANCESTOR, which it keeps" in capsys.readouterr().err
 
 
