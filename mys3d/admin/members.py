@@ -172,7 +172,8 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
     copies = replicas_count(len(staying) + member.is_storage())
     is_held = member.id in reports.connected and act is not Act.PAUSE
     copies_now = min(copies, len(up) + 1) if is_held else min(copies - (member.id in nodes_of(layout.base)), len(up))
-    copies_after = replicas_count(len(staying)) if moves else copies
+    returns = act is Act.STAY and not member.is_witness  # also one that is drained, and stores nothing now
+    copies_after = replicas_count(len(staying) + returns) if moves or returns else copies
     meanwhile = reports.resources if is_held else reports.resources.without(frozenset({member.id}))
     if moves:  # new blobs go to the new homes at once
         needed = write_quorum(copies_after, reports.settings.write_quorum)

@@ -72,6 +72,14 @@ async def test_a_plan_tells_what_moves_and_changes_nothing(make_settled: MakeGri
     assert homes(grid) == {0, 1, 2, 3}
 
 
+async def test_the_plan_to_undo_a_drain_counts_the_returning_node(
+    make_settled: MakeGrid, autojump_clock: MockClock
+) -> None:
+    grid = await make_settled(3)
+    await ask(grid, Act.DRAIN, 2)
+    assert (await ask(grid, Act.STAY, 2, dry_run=True)).copies_after == 3
+
+
 async def test_the_plan_to_shrink_names_what_it_lowers(make_settled: MakeGrid, autojump_clock: MockClock) -> None:
     plan = await ask(await make_settled(2), Act.DRAIN, 1, dry_run=True)
     assert "machines that may fail without loss of data: 0 instead of 1" in plan.lowers
