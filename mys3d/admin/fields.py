@@ -43,7 +43,8 @@ def expected(kind: inspect.Type) -> str:
             bounds = ("" if least is None else f" from {least}") + ("" if most is None else f" to {most}")
             return f"a whole number{bounds}"
         case inspect.StrType(min_length=least, max_length=most):
-            return "text" if most is None else f"{least or 0} to {most} characters"
+            unbounded = "text that is not empty" if least else "text"
+            return unbounded if most is None else f"{least or 0} to {most} characters"
         case inspect.VarTupleType(item_type=item, max_length=most):
             return f"a list of {expected(item)}" + ("" if most is None else f", at most {most}")
         case inspect.TupleType(item_types=items):

@@ -16,7 +16,7 @@ import click
 
 from mys3d.admin import calls
 from mys3d.cli import admin_client
-from mys3d.cli.calling import call_node, data_option
+from mys3d.cli.calling import call_node, data_option, policy_text
 from mys3d.cli.configuration import Command, config_of, data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
@@ -151,7 +151,7 @@ def _limits_wanted(buckets: tuple[str, ...], only: str | None, policy: IO[str] |
     return {
         "buckets": buckets,
         "only": None if only is None else ReadyMade(only),
-        "policy": "" if policy is None else policy.read(),
+        "policy": "" if policy is None else policy_text(policy),
     }
 
 

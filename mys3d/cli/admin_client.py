@@ -17,26 +17,13 @@ from typing import Any, Final
 
 from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, with_advice
 from mys3d.cli.nodes import RunningNode, running_nodes
+from mys3d.cli.refusals import refusal_words, unavailable_words
 from mys3d.errors import NO_MAJORITY, Reason
 from mys3d.model.admin_calls import API_PATH, NONCE_BYTES, AdminCall, admin_token, digest_of, is_loopback
 from mys3d.model.names import Instant
 
 HEALTH: Final = "/_mys3d/health"
 KEY_NAME: Final = "cluster.key"
-_REFUSALS: Final[dict[str, tuple[str, str]]] = {  # by their `Reason`: a sentence, and the command that helps
-    Reason.NO_SUCH_USER: ("there is no user {}", "mys3d user list"),
-    Reason.NO_SUCH_GROUP: ("there is no group {}", "mys3d group list"),
-    Reason.NO_SUCH_TARGET: ("there is no target {}", "mys3d target list"),
-    Reason.NO_SUCH_SCHEDULE: ("there is no backup schedule {}", "mys3d backup schedule list"),
-    Reason.NO_SUCH_POLICY: ("there is no policy {}", "mys3d policy list"),
-    Reason.NO_SUCH_ACCESS_KEY: ("there is no access key {}", "mys3d key list"),
-    Reason.USER_EXISTS: ("there is a user {} already", "mys3d user list"),
-    Reason.NO_SUCH_BUCKET: ("there is no bucket {}", "mys3d bucket list"),
-    Reason.BUCKET_EXISTS: ("there is a bucket {} already", "mys3d bucket list"),
-    Reason.BUCKET_OWNED_BY_YOU: ("there is a bucket {} already", "mys3d bucket list"),
-    Reason.NO_SUCH_KEY: ("there is no object {}", ""),
-    Reason.NO_SUCH_SNAPSHOT: ("there is no snapshot {}", "mys3d snapshot list"),
-}
 
 
 class NotKnown(Failure):
@@ -77,39 +64,39 @@ def ask_bytes(node: RunningNode, method: str, path: str, fields: object = None, 
     if status in (401, 403):
         message = f"{node.name} at {node.admin} refused what {node.data / KEY_NAME} proves: {_reason(answer)}"
         raise Failure(message, "does another cluster's node listen on this port?", Exit.DENIED)
-    if status == 404 or (status == 400 and b"unknown field" in answer):
-        raise NotKnown(f"{node.name} at {node.admin} answered {status}: {_reason(answer)}", "upgrade that node")
-    if status == 409 and (refusal := _in_words(_reason(answer))):
-        raise refusal
     if status != 200:
-        code, hint = (Exit.UNREACHABLE, _advice(_reason(answer))) if status == 503 else (Exit.FAILED, "")
-        raise Failure(f"{node.name} at {node.admin} answered {status}: {_reason(answer)}", hint, code)
+        raise _failure_of(node, status, _reason(answer))
     return answer
 
 
-def _advice(unavailable: str) -> str:
-    return WITHOUT_MAJORITY if NO_MAJORITY in unavailable else "look at: mys3d status"
+def _failure_of(node: RunningNode, status: int, text: str) -> Failure:
+    if status == 404 or (status == 400 and "unknown field" in text):
+        return NotKnown(f"{node.name} runs a release that cannot do this yet ({text})", "upgrade that node")
+    if status == 409:
+        return _refusal_of(text)
+    if status == 400:
+        return Failure(text)
+    if status == 503:
+        hint = WITHOUT_MAJORITY if NO_MAJORITY in text else "look at: mys3d status"
+        return Failure(f"{node.name} cannot complete this now: {unavailable_words(text)}", hint, Exit.UNREACHABLE)
+    return Failure(f"{node.name} at {node.admin} failed: {text or 'it gave no reason'}", "look at the log of that node")
 
 
-def _in_words(refused: str) -> Failure | None:
-    """A sentence for a name that is missing or taken. None: `refused` has another reason, or says more."""
-    reason, _, name = refused.partition(": ")
+def _refusal_of(text: str) -> Failure:
+    """`text`: a `Rejected`, as the node prints it."""
+    reason, _, detail = text.partition(": ")
+    sentence, hint = refusal_words(reason, detail)
     if reason == Reason.NOT_IN_TRASH:
-        return Failure(name, "mys3d trash list [BUCKET]", Exit.NOT_FOUND)
-    if reason == Reason.NO_SUCH_RESTORE and name:
-        return Failure(f"no restore of the bucket {name} was found", code=Exit.NOT_FOUND)
-    if reason in (Reason.STILL_NEEDED, Reason.NO_SUCH_MEMBER) and " " in name:
-        return with_advice(name, Exit.FAILED)
-    if reason in (Reason.INVALID_COMMAND, Reason.NO_SUCH_TARGET, Reason.NO_SUCH_IMPORT) and " " in name:
-        return Failure(name)
+        return Failure(sentence, "mys3d trash list [BUCKET]", Exit.NOT_FOUND)
+    if reason == Reason.NO_SUCH_RESTORE and detail:
+        return Failure(sentence, code=Exit.NOT_FOUND)
+    if reason in (Reason.STILL_NEEDED, Reason.NO_SUCH_MEMBER) and " " in detail:
+        return with_advice(sentence, Exit.FAILED)
     if reason == Reason.DESTINATION_UNFIT:
-        return Failure(name, code=Exit.REFUSED)
-    if reason == Reason.DISKS_UNFIT or (reason in (Reason.NAME_TAKEN, Reason.TOO_MANY) and "snapshot" in name):
-        return with_advice(name, Exit.REFUSED)
-    if reason not in _REFUSALS or not name or " " in name:
-        return None
-    sentence, hint = _REFUSALS[reason]
-    return Failure(sentence.format(name), hint)
+        return Failure(sentence, code=Exit.REFUSED)
+    if reason == Reason.DISKS_UNFIT or (reason in (Reason.NAME_TAKEN, Reason.TOO_MANY) and "snapshot" in detail):
+        return with_advice(sentence, Exit.REFUSED)
+    return Failure(sentence, hint)
 
 
 def authorization(node: RunningNode, method: str, target: str, body: bytes = b"") -> str:
@@ -184,7 +171,7 @@ def exchange(
     except TimeoutError as error:
         raise Failure(f"{address} did not answer within {seconds:g} s", code=Exit.TIMEOUT) from error
     except (OSError, http.client.HTTPException) as error:
-        raise Failure(f"{address} does not answer: {error}", code=Exit.UNREACHABLE) from error
+        raise Failure(f"{address} does not answer: {_cause(error)}", code=Exit.UNREACHABLE) from error
     finally:
         connection.close()
 
@@ -202,7 +189,7 @@ def _first_open(
         except OSError as error:
             connection.close()
             code = Exit.TIMEOUT if isinstance(error, TimeoutError) else Exit.UNREACHABLE
-            failures.append(Failure(f"{place} does not answer: {error}", code=code))
+            failures.append(Failure(f"{place} does not answer: {_cause(error)}", code=code))
             continue
         if only_here and not stays_here(connection.sock.getsockname()[0], connection.sock.getpeername()[0]):
             connection.close()
@@ -214,6 +201,11 @@ def _first_open(
         message = f"{place} does not show the certificate in {certificate}; nothing was sent"
         raise Failure(message, "a renewed one is shown within ten seconds: try again", Exit.DENIED)
     raise failures[0]
+
+
+def _cause(error: Exception) -> str:
+    """The words of the operating system, without its number for them."""
+    return (isinstance(error, OSError) and error.strerror) or str(error)
 
 
 def stays_here(source: str, target: str) -> bool:

@@ -51,8 +51,7 @@ def apply(data: str | None, dry_run: bool, as_json: bool, file: Path) -> None:
     if as_json:
         echo(json.dumps(answer))
         return
-    for line in _lines(answer, dry_run=dry_run):
-        echo(line)
+    echo(*_lines(answer, dry_run=dry_run) if declared.state.things else [f"{file} declares nothing"])
 
 
 def _save_secrets(declared: DeclaredFile, folder: Path, answer: dict[str, Any]) -> None:

@@ -60,6 +60,14 @@ def wire_of(request: Request) -> tuple[str, str, object]:
     return call.method, f"/{call.name}", None if call.method == "GET" else msgspec.to_builtins(request)
 
 
+def policy_text(file: IO[str]) -> str:
+    """The text of a file that an option names. An empty one would pass for an option that was not given."""
+    text = file.read()
+    if not text.strip():
+        raise Failure(f"{getattr(file, 'name', 'the file')} is empty: expected a policy in JSON")
+    return text
+
+
 def confirm(question: str, yes: bool) -> None:
     """Ask for confirmation; end the command without it."""
     if yes:

@@ -12,6 +12,7 @@ from typing import IO, Any, Final
 import click
 
 from mys3d.cli.output import echo, echo_document
+from mys3d.cli.refusals import refusal_words, unavailable_words
 from mys3d.cli.suggestions import named_directory, with_data
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 
@@ -105,12 +106,12 @@ def failure_of(error: BaseException) -> Failure | None:
             return Failure(f"another node is called {name}", "choose another name: --name NAME", Exit.REFUSED)
         case Rejected(reason=Reason.NAME_TAKEN | Reason.STILL_NEEDED, detail=detail):
             return with_advice(detail, Exit.REFUSED)
-        case Rejected():
-            return Failure(f"the cluster refused: {error}", code=Exit.REFUSED)
+        case Rejected(reason=reason, detail=detail):
+            return Failure(*refusal_words(reason, detail), Exit.REFUSED)
         case Unavailable():
-            return Failure(str(error), code=Exit.UNREACHABLE)
+            return Failure(unavailable_words(str(error)), code=Exit.UNREACHABLE)
         case OutcomeUnknown():
-            return Failure(f"{error}; look at `mys3d status` before trying again", code=Exit.TIMEOUT)
+            return Failure(unavailable_words(str(error)), "look at `mys3d status` before trying again", Exit.TIMEOUT)
         case OSError():
             where = f" ({error.filename})" if error.filename else ""
             is_closed = isinstance(error, PermissionError) and bool(where)

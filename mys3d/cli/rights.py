@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from mys3d.admin import calls
 from mys3d.cli.audit import simulate
-from mys3d.cli.calling import call_node, data_option
+from mys3d.cli.calling import call_node, data_option, policy_text
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, echo_document
@@ -91,7 +91,7 @@ def add_rights(commands: click.Group, kind: str) -> None:
     def attach(
         data: str | None, as_json: bool, buckets: tuple[str, ...], file: Any, name: str, policies: tuple[str, ...]
     ) -> None:
-        text = "" if file is None else file.read()
+        text = "" if file is None else policy_text(file)
         wanted = replace(_of(kind, name), attach=policies, buckets=buckets, text=text)
         _print(call_node(data_directory(data), wanted), as_json)
 
@@ -152,7 +152,7 @@ policy.add_command(simulate)
 def policy_create(data: str | None, is_minio: bool, name: str, file: Any) -> None:
     """Create a policy from a file, as IAM has them (-: standard input), or replace its text."""
     try:
-        text = minio.wrap(file.read()) if is_minio else file.read()
+        text = minio.wrap(file.read()) if is_minio else policy_text(file)
     except PolicyFault as fault:
         raise Failure(str(fault), "correct the file", Exit.USAGE) from fault
     echo(call_node(data_directory(data), calls.PutPolicy(name, text))["name"])

@@ -23,6 +23,7 @@ from mys3d.cli.configuration import announce, config_of, node_options, only_node
 from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, failure_of
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import echo
+from mys3d.cli.refusals import unavailable_words
 from mys3d.cli.suggestions import COMMAND, data_words, with_data
 from mys3d.cli.temporary import banner, keeping_nothing, temporary_option
 from mys3d.cli.witness import offer_single_machine_writes
@@ -352,7 +353,7 @@ async def _join(
         raise _refusal_of(error, config, replaces, is_rejoin) from error
     except Unavailable as error:
         if NO_MAJORITY in str(error):
-            raise Failure(str(error), WITHOUT_MAJORITY, Exit.UNREACHABLE) from error
+            raise Failure(unavailable_words(str(error)), WITHOUT_MAJORITY, Exit.UNREACHABLE) from error
         address = token.rpartition("@")[2]
         if address not in str(error):
             raise

@@ -3,6 +3,7 @@
 Law: every value is read before anything is refused, so an operator sees all mistakes at once.
 """
 
+import tomllib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -144,7 +145,19 @@ def _read_toml_value(setting: Setting, toml: TomlText, found: _Found) -> None:
     except ValueError:
         found.broken.add(setting.name)
         message = f"{setting.path} must be {setting.expected}, {_seen(setting, value)}"
-        found.problems.append(toml.problem_at(setting.path, message))
+        advice = ": remove the quotes" if _is_valid_without_quotes(setting, value) else ""
+        found.problems.append(toml.problem_at(setting.path, message + advice))
+
+
+def _is_valid_without_quotes(setting: Setting, value: object) -> bool:
+    """True for a number or a boolean that was written as a string."""
+    if not isinstance(value, str):
+        return False
+    try:
+        setting.read(tomllib.loads(f"value = {value}")["value"], True)
+    except ValueError:  # also that of tomllib
+        return False
+    return True
 
 
 def _go_on(found: _Found, sources: Sources, read_remembered: Callable[[Path], Mapping[str, object]]) -> None:

@@ -209,12 +209,12 @@ def test_nothing_to_list_prints_nothing(mys3d: Any, monkeypatch: pytest.MonkeyPa
 
 def test_a_refusal_is_reported(mys3d: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(*_: object) -> Any:
-        raise Failure("n1 answered 409: no-such-user: carl")
+        raise Failure("there is no user carl")
 
     monkeypatch.setattr(admin_client, "ask_any", refuse)
     result = mys3d("key", "create", "carl")
     assert result.exit_code == Exit.FAILED
-    assert "no-such-user: carl" in result.output
+    assert "there is no user carl" in result.output
 
 
 FOUND = {"access_key": "ROOT", "secret_key": "present", "region": "eu-west-3"}

@@ -114,10 +114,10 @@ def test_a_refusal_is_reported_in_the_words_of_the_node(node: RunningNode, answe
     answers.status, answers.body = 503, b'{"error":"no leader"}'
     with pytest.raises(Failure) as caught:
         admin_client.ask(node, "POST", "/token")
-    assert caught.value.message == f"n1 at {node.admin} answered 503: no leader"
+    assert caught.value.message == "n1 cannot complete this now: no leader"
     assert caught.value.hint == "look at: mys3d status"
     answers.status, answers.body = 500, b"plain words"
-    with pytest.raises(Failure, match="answered 500: plain words"):
+    with pytest.raises(Failure, match="failed: plain words"):
         admin_client.ask(node, "POST", "/token")
 
 
@@ -126,10 +126,10 @@ def test_a_refusal_is_reported_in_the_words_of_the_node(node: RunningNode, answe
     [
         ("no-such-user: bob", "there is no user bob", "mys3d user list"),
         ("user-exists: bob", "there is a user bob already", "mys3d user list"),
-        ("no-such-group: the user is not in team", "answered 409: no-such-group: the user is not in team", ""),
+        ("no-such-group: the user is not in team", "the user is not in team", ""),
         ("invalid-command: expected a bucket", "expected a bucket", ""),
         ("no-such-target: photos is not replicated", "photos is not replicated", ""),
-        ("access-key-exists", "answered 409: access-key-exists", ""),
+        ("access-key-exists", "this access key exists already", "mys3d key list"),
     ],
 )
 def test_a_missing_or_taken_name_is_reported_as_a_sentence(
@@ -138,7 +138,7 @@ def test_a_missing_or_taken_name_is_reported_as_a_sentence(
     answers.status, answers.body = 409, json.dumps({"error": refused}).encode()
     with pytest.raises(Failure) as caught:
         admin_client.ask(node, "POST", "/user")
-    assert caught.value.message.removeprefix(f"n1 at {node.admin} ") == message
+    assert caught.value.message == message
     assert (caught.value.hint, caught.value.code) == (hint, Exit.FAILED)
 
 

@@ -92,3 +92,8 @@ def test_the_check_of_a_configuration_reads_the_file(mys3d: Any, tmp_path: Path)
     result = mys3d("config", "check", "--apply", "declared.toml")
     assert result.exit_code == Exit.CONFIG
     assert "a bucket name has 3 to 63 characters" in result.output
+
+
+def test_an_empty_file_is_said_to_be_empty(mys3d: Any, answer: dict[str, Any], tmp_path: Path) -> None:
+    (tmp_path / "declared.toml").write_text("")
+    assert mys3d("apply", "declared.toml").stdout == "declared.toml declares nothing\n"

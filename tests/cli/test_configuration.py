@@ -132,3 +132,9 @@ def test_in_a_container_a_command_finds_the_usual_directory_without_loading_the_
     found, *modules = done.stdout.split()
     assert found == str(tmp_path)
     assert not {"mys3d.node.known_directories", "mys3d.peers", "trio"} & set(modules)
+
+
+@pytest.mark.parametrize(("value", "ending"), [("24700", '"24700": remove the quotes'), ("many", '"many"')])
+def test_a_number_in_quotes_gets_its_remedy(mys3d: Any, tmp_path: Path, value: str, ending: str) -> None:
+    (tmp_path / "cluster.toml").write_text(f'[s3]\nport = "{value}"\n')
+    assert f"found {ending}\n" in mys3d("config", "check").stderr

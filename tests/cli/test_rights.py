@@ -79,3 +79,10 @@ def test_what_is_missing_or_said_twice_is_refused(mys3d: Any, asked: list[Any]) 
     assert mys3d("user", "limit", "ann", "look", "--none").exit_code == Exit.USAGE
     assert mys3d("policy", "show", "other").exit_code == Exit.NOT_FOUND
     assert json.loads(mys3d("group", "list", "--json").stdout) == [TEAM]
+
+
+@pytest.mark.parametrize("words", ["policy create p", "user attach ann p --file", "key create ann --policy"])
+def test_an_empty_policy_file_is_named(mys3d: Any, tmp_path: Path, words: str) -> None:
+    (tmp_path / "p.json").write_text("\n")
+    result = mys3d(*words.split(), "p.json")
+    assert (result.exit_code, result.stderr) == (1, "mys3d: p.json is empty: expected a policy in JSON\n")

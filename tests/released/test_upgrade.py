@@ -69,7 +69,7 @@ def features_of_0_2_wait(cluster: Rolling) -> None:
     """What 0.1 does not know is refused, with the names of its nodes."""
     new = cluster.new[0]
     refused = cluster.run(TODAY, new, "key", "rotate", KEYS.access_key)
-    assert "503" in refused.stderr and all(name in refused.stderr for name in cluster.old), refused
+    assert refused.returncode == 4 and all(name in refused.stderr for name in cluster.old), refused
     # Old nodes would hang up when another node has them read a copy again.
     assert states_of_copies(cluster) == {new: "good"} | dict.fromkeys(cluster.old, "unknown")
     rights_wait(cluster)

@@ -50,7 +50,7 @@ def test_a_dead_voter_is_replaced_comes_back_as_a_learner_and_can_be_removed(too
     assert roles(four)[lost] == "learner"
 
     refused = four.command("remove", lost)
-    assert "still-needed" in refused.stderr
+    assert refused.returncode == 1 and "answers" in refused.stderr
     assert four.command("dev", "kill", lost).returncode == 0
     tools.eventually(lambda: not is_up(four, lost), 30, "it is gone", 0.3)
     assert four.command("remove", lost).returncode == 0
