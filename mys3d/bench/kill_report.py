@@ -35,8 +35,8 @@ def as_markdown(outcome: Outcome) -> str:
     return "\n".join([f"**{verdict(outcome)}**", "", *table, "", *_sentences(outcome), *keys]) + "\n"
 
 
-def write(outcome: Outcome, settings: Mapping[str, object], started_at: str, folder: Path) -> list[Path]:
-    """Write JSON, table, chart and page into a folder, which is made; return their paths."""
+def result_of(outcome: Outcome, settings: Mapping[str, object], started_at: str) -> bytes:
+    """The content of result.json."""
     document = {
         "format": 1,
         "started_at": started_at,
@@ -45,7 +45,12 @@ def write(outcome: Outcome, settings: Mapping[str, object], started_at: str, fol
         "is_sound": outcome.is_sound,
         "outcome": outcome,
     }
-    result = encode(document)
+    return encode(document)
+
+
+def write(outcome: Outcome, settings: Mapping[str, object], started_at: str, folder: Path) -> list[Path]:
+    """Write JSON, table, chart and page into a folder, which is made; return their paths."""
+    result = result_of(outcome, settings, started_at)
     files = {"result.json": result, "table.md": as_markdown(outcome).encode()}
     chart = chart_of(outcome) if has_matplotlib() else None
     if chart is not None:

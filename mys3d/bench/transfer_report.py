@@ -68,6 +68,17 @@ def as_markdown(turns: Sequence[Turn], bits_per_second: int) -> str:
     return "\n".join([*report.markdown_table(HEADS, _LEFT, rows_of(turns, bits_per_second)), "", _NOTE, ""])
 
 
+def result_of(turns: Sequence[Turn], settings: Mapping[str, object], versions: Mapping[str, str]) -> bytes:
+    """The content of result.json."""
+    return report.encode(
+        {"format": FORMAT, "machine": _machine(), "settings": settings, "targets": versions, "turns": turns}
+    )
+
+
+def _machine() -> dict[str, str | int]:
+    return report.machine() | {"python": sys.version.split()[0]}
+
+
 def write(
     turns: Sequence[Turn],
     bits_per_second: int,
@@ -76,10 +87,7 @@ def write(
     folder: Path,
 ) -> list[Path]:
     """Write all files into a folder, which is created, and return their paths."""
-    machine = report.machine() | {"python": sys.version.split()[0]}
-    result = report.encode(
-        {"format": FORMAT, "machine": machine, "settings": settings, "targets": versions, "turns": turns}
-    )
+    machine, result = _machine(), result_of(turns, settings, versions)
     table = report.table_of(HEADS, rows_of(turns, bits_per_second))
     sections = [
         report.facts_of(machine),

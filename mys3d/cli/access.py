@@ -20,8 +20,8 @@ from mys3d.cli.calling import call_node, data_option, policy_text
 from mys3d.cli.configuration import Command, config_of, data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
-from mys3d.cli.output import ask, echo, echo_export
-from mys3d.cli.rights import add_rights, json_option, limit
+from mys3d.cli.output import ask, echo, echo_export, echo_result, json_option
+from mys3d.cli.rights import add_rights, limit
 from mys3d.config import Credentials, read_credentials, write_credentials
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.model.access import ReadyMade
@@ -59,18 +59,21 @@ def user_list(data: str | None, as_json: bool) -> None:
 
 @user.command("delete")
 @data_option
+@json_option
 @click.argument("name", metavar="USER")
-def user_delete(data: str | None, name: str) -> None:
+def user_delete(data: str | None, as_json: bool, name: str) -> None:
     """Delete a user and all its keys. Refused while it owns buckets."""
-    echo(f"deleted {_line(call_node(data_directory(data), calls.DeleteUser(name)))}")
+    deleted = call_node(data_directory(data), calls.DeleteUser(name))
+    echo_result(deleted, as_json, f"deleted {_line(deleted)}")
 
 
 @user.command("password")
 @data_option
+@json_option
 @click.option("--remove", is_flag=True, help="Remove the password: the user cannot sign in with one any more.")
 @click.option("--must-change", is_flag=True, help="The user has to choose another one at the next sign-in.")
 @click.argument("name", metavar="USER")
-def user_password(data: str | None, remove: bool, must_change: bool, name: str) -> None:
+def user_password(data: str | None, as_json: bool, remove: bool, must_change: bool, name: str) -> None:
     """Give a user a password for the console. It is read from the terminal, or from standard input.
 
     Sessions that the previous password began end at once. Access keys stay as they are.
@@ -78,9 +81,9 @@ def user_password(data: str | None, remove: bool, must_change: bool, name: str) 
     password = "" if remove else _new_password(name)
     found = call_node(data_directory(data), calls.ChangePassword(name, password, remove, must_change))
     if remove:
-        echo(f"{found['user']} has no password" + (" any more" if found["had_password"] else ""))
+        echo_result(found, as_json, f"{found['user']} has no password" + (" any more" if found["had_password"] else ""))
     else:
-        echo(f"{found['user']} can sign in to the console with this password")
+        echo_result(found, as_json, f"{found['user']} can sign in to the console with this password")
 
 
 def _new_password(name: str) -> str:
@@ -290,10 +293,12 @@ def key_root(data: str | None, as_json: bool, reset: bool, rotate: bool, keep: s
 
 @key.command("delete")
 @data_option
+@json_option
 @click.argument("access_key", metavar="ACCESS_KEY")
-def key_delete(data: str | None, access_key: str) -> None:
+def key_delete(data: str | None, as_json: bool, access_key: str) -> None:
     """Delete an access key. Every node refuses it at once."""
-    echo(f"deleted {call_node(data_directory(data), calls.DeleteKey(access_key))['access_key']}")
+    deleted = call_node(data_directory(data), calls.DeleteKey(access_key))
+    echo_result(deleted, as_json, f"deleted {deleted['access_key']}")
 
 
 def _line(user: dict[str, Any]) -> str:
@@ -323,13 +328,14 @@ class Evaluated(click.Command):
             is_done = True
             return answer
         finally:
-            if not is_done:
+            if not is_done and not ctx.params["as_json"]:
                 echo("false")
 
 
 @click.command(cls=Evaluated)
 @data_option
-def env(data: str | None) -> None:
+@json_option
+def env(data: str | None, as_json: bool) -> None:
     """Print what a client needs, as lines for a shell: eval "$(mys3d env)".
 
     It works on every node. The key is root's, as the cluster has it now. If it fails, eval fails as well.
@@ -343,6 +349,9 @@ def env(data: str | None) -> None:
         "AWS_ENDPOINT_URL": endpoint,
         "AWS_DEFAULT_REGION": credentials.region,
     }
+    if as_json:
+        echo(json.dumps(values))
+        return
     for name, value in values.items():
         echo_export(name, value)
 

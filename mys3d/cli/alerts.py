@@ -13,8 +13,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import ask, echo
-from mys3d.cli.rights import json_option
+from mys3d.cli.output import ask, echo, echo_result, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.model.webhooks import Format
 
@@ -69,22 +68,25 @@ def alerts_show(data: str | None, as_json: bool) -> None:
 
 @alerts.command("test")
 @data_option
-def alerts_test(data: str | None) -> None:
+@json_option
+def alerts_test(data: str | None, as_json: bool) -> None:
     """Send a test message."""
     tried = call_node(data_directory(data), calls.TryAlerts())
     if tried["trouble"]:
         failed = f"the webhook did not accept the message of {tried['node']}: {tried['trouble']}"
         raise Failure(failed, "check the receiver, or set another URL: mys3d alerts set", Exit.UNREACHABLE)
-    echo(f"the webhook accepted the message of {tried['node']}")
+    echo_result(tried, as_json, f"the webhook accepted the message of {tried['node']}")
 
 
 @alerts.command("remove")
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @data_option
-def alerts_remove(yes: bool, data: str | None) -> None:
+@json_option
+def alerts_remove(yes: bool, data: str | None, as_json: bool) -> None:
     """Remove the webhook. Messages that wait for it are discarded."""
     confirm("Stop sending problems to the webhook?", yes)
-    echo(f"problems are no longer sent to {call_node(data_directory(data), calls.RemoveAlerts())['server']}")
+    removed = call_node(data_directory(data), calls.RemoveAlerts())
+    echo_result(removed, as_json, f"problems are no longer sent to {removed['server']}")
 
 
 def _line(shown: dict[str, Any]) -> str:

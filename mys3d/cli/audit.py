@@ -16,17 +16,15 @@ from mys3d.cli import admin_client
 from mys3d.cli.calling import call_node, data_option, wire_of
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo
+from mys3d.cli.output import echo, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.model.audit import REFUSED_KEY
 from mys3d.model.units import parse_span
 
-_json = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
-
 
 @click.command()
 @data_option
-@_json
+@json_option
 @click.argument("request_id", required=False, metavar="REQUEST_ID")
 def why(data: str | None, as_json: bool, request_id: str | None) -> None:
     """Say why a request was refused, and what would allow it.
@@ -158,7 +156,7 @@ def _name_away(away: list[str]) -> None:
 
 @click.command()
 @data_option
-@_json
+@json_option
 @click.option("--key", "place", metavar="s3://BUCKET/KEY", default="", help="Of this object, or of all in s3://BUCKET.")
 @click.option("--user", default="", help="Of this user or access key.")
 @click.option("--refused", is_flag=True, help="Refusals alone.")
@@ -226,7 +224,7 @@ def _coverage(node: dict[str, Any]) -> Iterator[str]:
 
 @click.command()
 @data_option
-@_json
+@json_option
 @click.option("--source-ip", metavar="ADDRESS", default="", help="Where the request would come from.")
 @click.option("--tls", is_flag=True, help="It would come over https.")
 @click.option("--referer", metavar="URL", default="", help="Its header Referer.")

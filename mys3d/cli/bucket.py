@@ -13,8 +13,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo
-from mys3d.cli.rights import json_option
+from mys3d.cli.output import echo, echo_result, json_option
 from mys3d.model.units import size
 
 
@@ -84,8 +83,7 @@ def bucket_compression(data: str | None, as_json: bool, name: str, state: str | 
 def bucket_count(data: str | None, as_json: bool, place: str) -> None:
     """Count objects, versions, delete markers, unfinished uploads and bytes."""
     found = _counted(data_directory(data), *place_of(place))
-    shown = {name: value for name, value in found.items() if name not in ("after", "confirm", "trash_days")}
-    echo(json.dumps(shown) if as_json else _sentence(found))
+    echo_result(_counts(found), as_json, _sentence(found))
 
 
 @bucket.command("empty")
@@ -127,6 +125,10 @@ def _counted(directory: Path, name: str, prefix: str) -> dict[str, Any]:
     return found
 
 
+def _counts(found: dict[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in found.items() if name not in ("after", "confirm", "trash_days")}
+
+
 def _sentence(found: dict[str, Any]) -> str:
     place = f"{found['bucket']}/{found['prefix']}" if found["prefix"] else found["bucket"]
     counts = [f"{found['objects_count']} objects"]
@@ -143,12 +145,14 @@ def _empty(
     directory: Path, name: str, prefix: str = "", *, dry_run: bool, yes: bool, as_json: bool, with_bucket: bool = False
 ) -> None:
     found = _counted(directory, name, prefix)
-    echo(_sentence(found), err=not dry_run)
+    lines = [_sentence(found)]
     if found.get("has_snapshots"):
         fate = "are deleted with it, for good" if with_bucket else "stay, and keep the space of their objects"
-        echo(f"{name} has snapshots, which {fate}", err=not dry_run)
+        lines.append(f"{name} has snapshots, which {fate}")
     if dry_run:
+        echo_result(_counts(found), as_json, *lines)
         return
+    echo(*lines, err=True)
     what = "the bucket with all this" if with_bucket else "all this"
     days = found.get("trash_days")
     confirm(f"Move {what} to the trash for {days} days?" if days else f"Delete {what} for good?", yes)

@@ -21,7 +21,7 @@ from mys3d.admin.fields import fields_of, help_of, kind_of, refusal
 from mys3d.cli import admin_client
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import ask_yes, echo
+from mys3d.cli.output import ask_yes, echo, echo_result
 from mys3d.cli.subcommands import OnDemand
 from mys3d.model.declarations import without_secrets
 
@@ -174,7 +174,8 @@ def _run(
         request = msgspec.structs.replace(request, **{_PLANS: False})
     elif dry_run:
         shown = without_secrets(call.secrets, msgspec.to_builtins(request))
-        echo(f"{call.method} {call.name} {msgspec.json.encode(shown).decode()}")
+        line = f"{call.method} {call.name} {msgspec.json.encode(shown).decode()}"
+        echo_result({"method": call.method, "call": call.name, "fields": shown}, as_json, line)
     if dry_run:
         return
     confirm(f"{call.name}: go on?", yes or not call.changes(request))

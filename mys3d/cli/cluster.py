@@ -13,7 +13,7 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
-from mys3d.cli.output import echo, rich_console
+from mys3d.cli.output import echo, echo_result, json_option, rich_console
 from mys3d.cluster_settings import CLUSTER_SETTINGS
 
 
@@ -49,9 +49,11 @@ def status(context: click.Context, data: str | None, as_json: bool, verbose: boo
 
 @click.command()
 @data_option
-def console(data: str | None) -> None:
+@json_option
+def console(data: str | None, as_json: bool) -> None:
     """Print a link that signs in to the console, as root. It works once, within a day."""
-    echo(call_node(data_directory(data), calls.NewConsoleLink())["link"])
+    made = call_node(data_directory(data), calls.NewConsoleLink())
+    echo_result(made, as_json, made["link"])
 
 
 def _print_status(answer: dict[str, Any], is_verbose: bool) -> None:
@@ -62,22 +64,25 @@ def _print_status(answer: dict[str, Any], is_verbose: bool) -> None:
 
 @click.command()
 @data_option
+@json_option
 @click.argument("kind", type=click.Choice(["live", "ready", "cluster"]), default="ready")
-def health(data: str | None, kind: str) -> None:
+def health(data: str | None, as_json: bool, kind: str) -> None:
     """Ask the node of this machine whether it serves.
 
     KIND is live, ready (the default) or cluster. Exit code 0: yes, 8: no.
     """
     for node in running_nodes(data_directory(data)):
-        if not admin_client.health(node, kind):
+        is_well = admin_client.health(node, kind)
+        echo_result({"name": node.name, "kind": kind, "is_ok": is_well}, as_json, *[f"{node.name} {kind}"] * is_well)
+        if not is_well:
             raise Failure(f"{node.name} at {node.admin} is not {kind}", code=Exit.DEGRADED)
-        echo(f"{node.name} {kind}")
 
 
 @click.command()
 @data_option
+@json_option
 @click.argument("changes", nargs=-1, metavar="[NAME=VALUE]...")
-def settings(data: str | None, changes: tuple[str, ...]) -> None:
+def settings(data: str | None, as_json: bool, changes: tuple[str, ...]) -> None:
     """Show or change the settings of the whole cluster: write_quorum=all straggler_ms=250."""
     changed: dict[str, object] = {}
     for change in changes:
@@ -93,19 +98,19 @@ def settings(data: str | None, changes: tuple[str, ...]) -> None:
         if unknown:
             raise Failure(f"there is no setting {unknown[0]}", f"there are: {', '.join(CLUSTER_SETTINGS)}") from error
         raise
-    for name, value in answer.items():
-        echo(f"{name}={value}")
+    echo_result(answer, as_json, *(f"{name}={value}" for name, value in answer.items()))
 
 
 @click.command()
 @data_option
-def rotate(data: str | None) -> None:
+@json_option
+def rotate(data: str | None, as_json: bool) -> None:
     """Give the cluster another key, admin token and authority.
 
     Do it when someone may have seen cluster.key or a join token. Removing a node does it too, and is what helps
     against a copy of its directory. Earlier join tokens are refused. Access keys stay as they are: mys3d key rotate.
     """
     found = call_node(data_directory(data), calls.RotateKeys())
-    echo(f"the cluster has key number {found['generation']}")
+    echo_result(found, as_json, f"the cluster has key number {found['generation']}")
     if found["away"]:
         echo(f"{', '.join(found['away'])}: not here now, and given the key on return", err=True)

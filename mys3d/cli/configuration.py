@@ -10,7 +10,7 @@ import click
 
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
-from mys3d.cli.output import echo, escape
+from mys3d.cli.output import echo, echo_result, escape, json_option
 from mys3d.cli.suggestions import data_words
 from mys3d.config import (
     ConfigurationInvalid,
@@ -192,7 +192,8 @@ def config() -> None:
 
 @config.command()
 @node_options
-def check(**flags: Any) -> None:
+@json_option
+def check(as_json: bool, **flags: Any) -> None:
     """Read every source as `start` would; name all problems, or show what a node would use. Nothing is started."""
     found = config_of(flags)
     if found.apply is not None:
@@ -216,9 +217,35 @@ def check(**flags: Any) -> None:
         "log level": found.log_level,
         "log format": found.log_format,
     }
-    for name, value in shown.items():
-        echo(f"{name:<10} {value}")
+    echo_result(_facts_of(found), as_json, *(f"{name:<10} {value}" for name, value in shown.items()))
     for note in found.notes:
         echo(f"note: {note}", err=True)
     for warning in found.warnings:
         echo(f"warning: {warning}", err=True)
+
+
+def _facts_of(found: NodeConfig) -> dict[str, object]:
+    """What `check` shows, for programs. None: it is not set."""
+    return {
+        "data": str(found.named_data),
+        "registry": str(found.named_registry),
+        "blobs": [{"path": str(path), "capacity_bytes": capacity} for path, capacity in found.blobs],
+        "name": found.name,
+        "zone": found.zone,
+        "capacity_bytes": found.capacity_bytes,
+        "s3": str(found.s3_bind),
+        "endpoint": found.endpoint,
+        "admin": str(found.admin_bind),
+        "peers": str(found.peers_bind),
+        "advertise": found.advertise_host,
+        "bulk": found.peers_bulk,
+        "access_key": found.access_key,
+        "bucket": found.bucket,
+        "apply": found.apply and str(found.apply),
+        "region": found.region,
+        "log_keep_entries": found.log_keep_entries,
+        "log_level": found.log_level,
+        "log_format": found.log_format,
+        "notes": found.notes,
+        "warnings": found.warnings,
+    }

@@ -3,7 +3,7 @@
 Invariant: a link that signs in is root's secret, so `start` prints it only to a terminal, and never into a log.
 """
 
-import sys
+import os
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -50,4 +50,4 @@ def sign_in_link(data: Path) -> str:
 
 
 def _is_terminal() -> bool:
-    return sys.stdout is not None and sys.stdout.isatty()
+    return os.isatty(1)

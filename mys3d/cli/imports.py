@@ -30,8 +30,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.import_lines import Finding, Job, Pace, next_steps, plan_lines, progress_line, result_lines, source_words
 from mys3d.cli.import_source import request_for, with_keys
-from mys3d.cli.output import echo, progress_display
-from mys3d.cli.rights import json_option
+from mys3d.cli.output import echo, json_option, progress_display
 from mys3d.cli.subcommands import WithSubcommands, subcommand_names
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.trash import local_time

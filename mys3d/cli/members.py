@@ -15,7 +15,7 @@ from mys3d.admin.calls import Act
 from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options, warning_lines
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit
-from mys3d.cli.output import echo
+from mys3d.cli.output import echo, echo_result, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.model.units import size, span
 
@@ -85,15 +85,17 @@ def maintenance(switch: str, node: str, **chosen: Any) -> None:
 
 @click.command()
 @data_option
+@json_option
 @click.option("--force", count=True, help="Give it twice to remove a node that answers, or one of the last three.")
 @click.argument("node", metavar="NODE")
-def remove(data: str | None, force: int, node: str) -> None:
+def remove(data: str | None, as_json: bool, force: int, node: str) -> None:
     """Remove a node that will not come back.
 
     NODE is its name or id. It loses its vote, its partitions and its certificate, and the cluster gets other keys.
     """
     found = call_node(data_directory(data), calls.Remove(node, force))
-    echo(with_data(f"{found['name']} ({found['node']}) leaves; it is gone when `mys3d status` no longer shows it"))
+    done = f"{found['name']} ({found['node']}) leaves; it is gone when `mys3d status` no longer shows it"
+    echo_result(found, as_json, with_data(done))
     echo(
         f"keys of the cluster: {found.get('keys', 'not rotated')}. {found['name']} could read the secrets of all "
         f"access keys: if others can get at its disk, change them: {with_data('mys3d key rotate --all')}",

@@ -29,6 +29,8 @@ _IN_LINE: Final = re.compile(rf"[\t\n{_CONTROLS}]")
 _IN_DOCUMENT: Final = re.compile(rf"[{_CONTROLS}]")
 _PIPE_COLUMNS: Final = 200  # of a table that does not go to a terminal
 
+json_option: Final = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+
 
 def escape(line: str) -> str:
     """Return a line as it is printed. Needed only to measure its width: `echo` escapes."""
@@ -38,6 +40,11 @@ def escape(line: str) -> str:
 def echo(*lines: str, err: bool = False, file: IO[Any] | None = None) -> None:
     """Print each argument as exactly one line, and nothing without arguments."""
     click.echo("".join(f"{escape(line)}\n" for line in lines), file, nl=False, err=err)
+
+
+def echo_result(result: object, as_json: bool, *lines: str) -> None:
+    """Print what a command has found or done: as one line of JSON, or else as these lines."""
+    echo(*[json.dumps(result)] if as_json else lines)
 
 
 def echo_document(text: str, *, err: bool = False, file: IO[Any] | None = None) -> None:

@@ -17,8 +17,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, call_patiently, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import ask, echo
-from mys3d.cli.rights import json_option
+from mys3d.cli.output import ask, echo, echo_result, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.model.capabilities import KEY_SHAPES, OPTIONAL, Feature, Support
 from mys3d.model.units import size, span
@@ -214,22 +213,25 @@ def _total_lines(link: dict[str, Any], totals: Counter[str], suggests_repair: bo
 @_name_option
 @_yes_option
 @data_option
+@json_option
 @click.argument("bucket")
-def replicate_resync(name: str, yes: bool, data: str | None, bucket: str) -> None:
+def replicate_resync(name: str, yes: bool, data: str | None, as_json: bool, bucket: str) -> None:
     """Send everything again, after the target has lost its copies."""
     confirm(f"Send all of {bucket} again? A store that is not a mys3d keeps what it still has twice.", yes)
-    call_node(data_directory(data), calls.ResyncReplication(bucket, name or bucket))
-    echo(f"sending {bucket} to {name or bucket} again")
+    answer = call_node(data_directory(data), calls.ResyncReplication(bucket, name or bucket))
+    echo_result(answer, as_json, f"sending {bucket} to {name or bucket} again")
 
 
 @replicate.command("remove")
 @_name_option
 @_yes_option
 @data_option
+@json_option
 @click.argument("bucket")
-def replicate_remove(name: str, yes: bool, data: str | None, bucket: str) -> None:
+def replicate_remove(name: str, yes: bool, data: str | None, as_json: bool, bucket: str) -> None:
     """Stop copying BUCKET to a target. The copies stay there."""
     name = name or bucket
     confirm(f"Stop copying {bucket} to {name}, and discard the changes that wait?", yes)
-    call_node(data_directory(data), calls.RemoveReplication(bucket, name))
-    echo(with_data(f"{bucket} is no longer replicated to {name}; to forget its secret: mys3d target remove {name}"))
+    answer = call_node(data_directory(data), calls.RemoveReplication(bucket, name))
+    done = f"{bucket} is no longer replicated to {name}; to forget its secret: mys3d target remove {name}"
+    echo_result(answer, as_json, with_data(done))

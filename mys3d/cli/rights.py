@@ -14,11 +14,10 @@ from mys3d.cli.audit import simulate
 from mys3d.cli.calling import call_node, data_option, policy_text
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, echo_document
+from mys3d.cli.output import echo, echo_document, echo_result, json_option
 from mys3d.policy import minio
 from mys3d.policy.language import PolicyFault
 
-json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 _buckets = click.option("--bucket", "buckets", metavar="NAME", multiple=True, help="In this bucket alone.")
 
 
@@ -50,10 +49,12 @@ def group_list(data: str | None, as_json: bool) -> None:
 
 @group.command("delete")
 @data_option
+@json_option
 @click.argument("name", metavar="GROUP")
-def group_delete(data: str | None, name: str) -> None:
+def group_delete(data: str | None, as_json: bool, name: str) -> None:
     """Delete a group. Refused while it has members."""
-    echo(f"deleted {call_node(data_directory(data), calls.DeleteGroup(name))['name']}")
+    deleted = call_node(data_directory(data), calls.DeleteGroup(name))
+    echo_result(deleted, as_json, f"deleted {deleted['name']}")
 
 
 @group.command("add")
@@ -146,16 +147,18 @@ policy.add_command(simulate)
 
 @policy.command("create")
 @data_option
+@json_option
 @click.option("--minio", "is_minio", is_flag=True, help="Give the policy the meaning that it has at MinIO.")
 @click.argument("name")
 @click.argument("file", type=click.File())
-def policy_create(data: str | None, is_minio: bool, name: str, file: Any) -> None:
+def policy_create(data: str | None, as_json: bool, is_minio: bool, name: str, file: Any) -> None:
     """Create a policy from a file, as IAM has them (-: standard input), or replace its text."""
     try:
         text = minio.wrap(file.read()) if is_minio else policy_text(file)
     except PolicyFault as fault:
         raise Failure(str(fault), "correct the file", Exit.USAGE) from fault
-    echo(call_node(data_directory(data), calls.PutPolicy(name, text))["name"])
+    made = call_node(data_directory(data), calls.PutPolicy(name, text))
+    echo_result(made, as_json, made["name"])
 
 
 @policy.command("list")
@@ -170,22 +173,25 @@ def policy_list(data: str | None, as_json: bool) -> None:
 
 @policy.command("show")
 @data_option
+@json_option
 @click.argument("name", metavar="POLICY")
-def policy_show(data: str | None, name: str) -> None:
+def policy_show(data: str | None, as_json: bool, name: str) -> None:
     """Print the text of a policy."""
     found = call_node(data_directory(data), calls.ListPolicies())
-    text = next((each["text"] for each in found if each["name"] == name), None)
-    if text is None:
+    shown = next((each for each in found if each["name"] == name), None)
+    if shown is None:
         raise Failure(f"there is no policy {name}", "mys3d policy list", Exit.NOT_FOUND)
-    echo_document(text)
+    echo_document(json.dumps(shown) if as_json else shown["text"])
 
 
 @policy.command("delete")
 @data_option
+@json_option
 @click.argument("name", metavar="POLICY")
-def policy_delete(data: str | None, name: str) -> None:
+def policy_delete(data: str | None, as_json: bool, name: str) -> None:
     """Delete a policy. Refused while a user or group has it."""
-    echo(f"deleted {call_node(data_directory(data), calls.DeletePolicy(name))['name']}")
+    deleted = call_node(data_directory(data), calls.DeletePolicy(name))
+    echo_result(deleted, as_json, f"deleted {deleted['name']}")
 
 
 def _print(found: dict[str, Any], as_json: bool) -> None:

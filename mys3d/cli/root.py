@@ -14,7 +14,7 @@ import click
 
 from mys3d import __version__
 from mys3d.cli.failure import Exit, Failure, failure_of
-from mys3d.cli.output import echo, echo_document
+from mys3d.cli.output import echo, echo_document, echo_result, json_option
 from mys3d.cli.overview import full_lines, overview_lines
 from mys3d.cli.subcommands import OnDemand, did_you_mean
 
@@ -149,9 +149,11 @@ def root() -> None:
 
 
 @click.command()
-def version() -> None:
+@json_option
+def version(as_json: bool) -> None:
     """Print the version."""
-    echo(f"mys3d {__version__} (Python {'.'.join(map(str, sys.version_info[:3]))})")
+    python = ".".join(map(str, sys.version_info[:3]))
+    echo_result({"version": __version__, "python": python}, as_json, f"mys3d {__version__} (Python {python})")
 
 
 @click.command("help")

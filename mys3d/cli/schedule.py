@@ -20,8 +20,7 @@ from mys3d.cli.calling import call_node, confirm, data_option, wire_of
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.destinations import failing_plainly, location_of, scheduled
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, escape
-from mys3d.cli.rights import json_option
+from mys3d.cli.output import echo, escape, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.model.schedules import DEFAULT, is_bucket, mistake
 from mys3d.model.units import parse_span

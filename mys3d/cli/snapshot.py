@@ -15,8 +15,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo
-from mys3d.cli.rights import json_option
+from mys3d.cli.output import echo, json_option
 from mys3d.cli.snapshot_restore import COMMANDS as RESTORE_COMMANDS
 from mys3d.cli.snapshot_restore import bucket_argument, find_snapshot
 from mys3d.cli.trash import local_time, pages

@@ -12,8 +12,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo
-from mys3d.cli.rights import json_option
+from mys3d.cli.output import echo, echo_result, json_option
 from mys3d.model.targets import FORMS, Kind, mistake
 from mys3d.model.units import span
 
@@ -68,44 +67,50 @@ def target_list(data: str | None, as_json: bool) -> None:
 
 @target.command("test")
 @data_option
+@json_option
 @click.argument("name")
-def target_test(data: str | None, name: str) -> None:
+def target_test(data: str | None, as_json: bool, name: str) -> None:
     """Send an s3:TestEvent to a target."""
-    if trouble := call_node(data_directory(data), calls.TryTarget(name))["trouble"]:
+    tried = call_node(data_directory(data), calls.TryTarget(name))
+    if trouble := tried["trouble"]:
         raise Failure(f"{name} did not accept the event: {trouble}", "mys3d target list", Exit.UNREACHABLE)
-    echo(f"{name} accepted the event")
+    echo_result(tried, as_json, f"{name} accepted the event")
 
 
 @target.command("skip")
 @click.option("--count", type=int, default=1, metavar="N", help="How many [1].")
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @data_option
+@json_option
 @click.argument("name")
-def target_skip(count: int, yes: bool, data: str | None, name: str) -> None:
+def target_skip(count: int, yes: bool, data: str | None, as_json: bool, name: str) -> None:
     """Discard the oldest events that wait for a target, and print them."""
     confirm(f"Discard the oldest {count} of the events that wait for {name}?", yes)
-    for message in call_node(data_directory(data), calls.SkipEvents(name, count))["messages"]:
-        echo(message)
+    skipped = call_node(data_directory(data), calls.SkipEvents(name, count))
+    echo_result(skipped, as_json, *skipped["messages"])
 
 
 @target.command("acknowledge")
 @data_option
+@json_option
 @click.argument("name")
-def target_acknowledge(data: str | None, name: str) -> None:
+def target_acknowledge(data: str | None, as_json: bool, name: str) -> None:
     """Clear the warning about the events that were dropped for a target."""
-    dropped = call_node(data_directory(data), calls.AcknowledgeDropped(name))["dropped"]
-    echo(f"no events were dropped for {name}" if dropped is None else f"acknowledged: {_dropped_line(dropped)}")
+    answer = call_node(data_directory(data), calls.AcknowledgeDropped(name))
+    dropped = answer["dropped"]
+    line = f"no events were dropped for {name}" if dropped is None else f"acknowledged: {_dropped_line(dropped)}"
+    echo_result(answer, as_json, line)
 
 
 @target.command("remove")
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @data_option
+@json_option
 @click.argument("name")
-def target_remove(yes: bool, data: str | None, name: str) -> None:
+def target_remove(yes: bool, data: str | None, as_json: bool, name: str) -> None:
     """Remove a target. Events that wait for it are discarded."""
     confirm(f"Remove target {name}, and discard the events that wait for it?", yes)
-    call_node(data_directory(data), calls.RemoveTarget(name))
-    echo(f"removed {name}")
+    echo_result(call_node(data_directory(data), calls.RemoveTarget(name)), as_json, f"removed {name}")
 
 
 def backlog_line(waiting: dict[str, Any]) -> str:

@@ -20,8 +20,7 @@ from mys3d.cli.bucket import place_of
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo
-from mys3d.cli.rights import json_option
+from mys3d.cli.output import echo, echo_result, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.usage import print_table
 from mys3d.model.units import parse_span, size
@@ -35,20 +34,22 @@ def trash() -> None:
 @trash.command("on")
 @click.option("--days", type=click.IntRange(1, limits.trash_days_max), default=7, help="How long to keep it [7].")
 @data_option
+@json_option
 @click.argument("bucket")
-def trash_on(days: int, data: str | None, bucket: str) -> None:
+def trash_on(days: int, data: str | None, as_json: bool, bucket: str) -> None:
     """Keep what is deleted or overwritten in a bucket from now on, and the bucket if it is deleted."""
-    call_node(data_directory(data), calls.SetTrash(bucket, days))
-    echo(f"{bucket} keeps what is deleted or overwritten for {_count(days, 'day')}")
+    used = call_node(data_directory(data), calls.SetTrash(bucket, days))
+    echo_result(used, as_json, f"{bucket} keeps what is deleted or overwritten for {_count(days, 'day')}")
 
 
 @trash.command("off")
 @data_option
+@json_option
 @click.argument("bucket")
-def trash_off(data: str | None, bucket: str) -> None:
+def trash_off(data: str | None, as_json: bool, bucket: str) -> None:
     """Keep nothing more. What is in the trash stays until its last day."""
     used = call_node(data_directory(data), calls.SetTrash(bucket, 0))
-    echo(f"{bucket} keeps nothing more; still in its trash: {_count(used['trash_count'])}")
+    echo_result(used, as_json, f"{bucket} keeps nothing more; still in its trash: {_count(used['trash_count'])}")
 
 
 @trash.command("list")
@@ -86,8 +87,9 @@ def _print(found: list[Any], head: list[str], rows: list[list[str]], as_json: bo
 @click.option("--dry-run", is_flag=True, help="Only count what would be removed.")
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @data_option
+@json_option
 @click.argument("place", metavar="BUCKET[/PREFIX]")
-def trash_empty(dry_run: bool, yes: bool, data: str | None, place: str) -> None:
+def trash_empty(dry_run: bool, yes: bool, data: str | None, as_json: bool, place: str) -> None:
     """Remove what is in the trash for good, after a question. A deleted bucket goes with its trash."""
     directory, (name, prefix) = data_directory(data), place_of(place)
     first = call_node(directory, calls.ListTrash(name, limit=1))
@@ -95,12 +97,16 @@ def trash_empty(dry_run: bool, yes: bool, data: str | None, place: str) -> None:
     if prefix:
         count = sum(len(page["objects"]) for page in pages(directory, calls.ListTrash(first["bucket"], prefix)))
     more = f", and the deleted bucket {first['bucket']}" if first["is_deleted"] and not prefix else ""
-    echo(f"in the trash of {place}: {_count(count)}{more}", err=not dry_run)
+    facts = {"bucket": first["bucket"], "prefix": prefix, "objects_count": count, "with_bucket": bool(more)}
+    held = f"in the trash of {place}: {_count(count)}{more}"
     if dry_run:
+        echo_result(facts, as_json, held)
         return
+    echo(held, err=True)
     confirm("Remove all this for good?", yes)
     answers = pages(directory, calls.EmptyTrash(first["bucket"], first["listed_at"], prefix))
-    echo(f"removed {_count(sum(page['removed_count'] for page in answers))}{more}")
+    removed_count = sum(page["removed_count"] for page in answers)
+    echo_result(facts | {"removed_count": removed_count}, as_json, f"removed {_count(removed_count)}{more}")
 
 
 @click.command()

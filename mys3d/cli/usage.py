@@ -11,8 +11,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, escape
-from mys3d.cli.rights import json_option
+from mys3d.cli.output import echo, escape, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.config.values import read_size
 from mys3d.model.units import size

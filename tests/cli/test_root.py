@@ -1,8 +1,10 @@
 """The list of commands."""
 
+import json
 import resource
 import subprocess
 import sys
+from collections.abc import Iterator
 from typing import Any
 
 import click
@@ -42,6 +44,26 @@ def test_a_mistyped_command_gets_a_suggestion(mys3d: Any, typed: str, meant: str
     assert meant in result.stderr.lower().partition("did you mean")[2]
 
 
+def without_json(command: click.Command, words: str) -> Iterator[str]:
+    """The commands at and below this one that do something, and have no --json."""
+    context = click.Context(command)
+    only_groups = isinstance(command, click.Group) and not command.invoke_without_command and not command.params
+    if command is not root and not only_groups and not any("--json" in each.opts for each in command.params):
+        yield words
+    if isinstance(command, click.Group):
+        for name in command.list_commands(context):
+            inner = command.get_command(context, name)
+            assert inner is not None
+            yield from without_json(inner, f"{words} {name}".strip())
+
+
+def test_every_command_that_prints_a_result_has_json(mys3d: Any) -> None:
+    run_until_stopped, print_text = {"dev", "start", "join", "kubernetes rollout"}, {"help", "completion"}
+    assert set(without_json(root, "")) == run_until_stopped | print_text
+    assert json.loads(mys3d("version", "--json").stdout).keys() == {"version", "python"}
+    assert json.loads(mys3d("config", "check", "--json").stdout)["capacity_bytes"] is None
+
+
 def test_help_imports_no_room_of_the_server() -> None:
     code = (
         "import sys; sys.argv = ['mys3d', '--help']\n"
@@ -71,7 +93,7 @@ def test_help_is_quick() -> None:
 def test_ctrl_c_has_another_exit_code_than_a_declined_question(
     mys3d: Any, monkeypatch: pytest.MonkeyPatch, error: type[BaseException], code: int
 ) -> None:
-    def end() -> None:
+    def end(**_: object) -> None:
         raise error
 
     monkeypatch.setattr(root.get_command(click.Context(root), "version"), "callback", end)

@@ -77,6 +77,7 @@ class Wanted:
     tolerance: float
     allow_errors: bool
     quiet: bool
+    as_json: bool
 
 
 def measuring(operations: tuple[str, ...], about: str, concurrency: tuple[int, ...], duration: float) -> click.Command:
@@ -146,7 +147,7 @@ def run_bench(settings: Settings, wanted: Wanted) -> Exit:
                 facts = report.document_of(measured, software, _settings_facts(settings), started_at)
                 _report(facts, wanted)
     _refuse_errors(measured, wanted)
-    return Exit.OK if before is None else _compared(before, measured, wanted.tolerance)
+    return Exit.OK if before is None else _compared(before, measured, wanted)
 
 
 @contextmanager
@@ -172,7 +173,7 @@ def _all_targets(wanted: Wanted) -> Iterator[list[Target]]:
 
 
 def _report(facts: report.Document, wanted: Wanted) -> None:
-    echo_document(as_markdown(facts.rows))
+    echo_document(report.encode(facts).decode() if wanted.as_json else as_markdown(facts.rows))
     if wanted.out is not None:
         for path in report.write(facts, wanted.out):
             echo(f"wrote {path}", err=True)
@@ -198,12 +199,11 @@ def _earlier(path: Path) -> report.Document:
         raise Failure(str(error), "give it the result.json of an earlier run", Exit.USAGE) from error
 
 
-def _compared(before: report.Document, rows: Sequence[Measured], tolerance: float) -> Exit:
-    found = figures.changes(before.rows, rows, tolerance)
+def _compared(before: report.Document, rows: Sequence[Measured], wanted: Wanted) -> Exit:
+    found = figures.changes(before.rows, rows, wanted.tolerance)
     if not found:
         raise Failure("the two runs have no load in common", "repeat it with the same options", Exit.FAILED)
-    for line in figures.as_lines(found):
-        echo(line)
+    echo(*figures.as_lines(found), err=wanted.as_json)
     return Exit.DEGRADED if any(change.is_worse for change in found) else Exit.OK
 
 

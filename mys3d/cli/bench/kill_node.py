@@ -23,7 +23,7 @@ from mys3d.cli.bench.targets import fresh_cluster, of_directory
 from mys3d.cli.dev.control import ask_supervisor
 from mys3d.cli.dev.supervisor import is_settled
 from mys3d.cli.failure import Exit, Failure, as_failures
-from mys3d.cli.output import echo, echo_document
+from mys3d.cli.output import echo, echo_document, json_option
 from mys3d.errors import Unavailable
 
 START_SECONDS: Final = 120.0
@@ -108,6 +108,7 @@ class DevControl:
     "--out", type=click.Path(path_type=Path), metavar="DIR", help="result.json, table.md, chart, report.html."
 )
 @click.option("--keep", is_flag=True, help="Do not delete what the bench wrote.")
+@json_option
 @click.pass_context
 def kill_node_command(
     context: click.Context, /, data: Path | None, nodes: int, bucket: str, out: Path | None, keep: bool, **words: Any
@@ -117,6 +118,7 @@ def kill_node_command(
     Half of the load are uploads, half downloads of what was acknowledged; connections of the killed node go to the
     next one, as with a load balancer. Exit code 1 when anything that was acknowledged is lost or wrong.
     """
+    as_json = words.pop("as_json")
     plan, tell = Plan(**words), partial(echo, err=True)
     started_at = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
     with as_failures(Unavailable), _cluster(data, nodes) as where:
@@ -127,7 +129,8 @@ def kill_node_command(
         outcome = kill_node(target, list(target.pids), control, plan, tell)
         if data is not None and not keep:
             clean([target], tell)
-    echo_document(kill_report.as_markdown(outcome))
+    result = kill_report.result_of(outcome, asdict(plan), started_at)
+    echo_document(result.decode() if as_json else kill_report.as_markdown(outcome))
     if out is not None:
         for path in kill_report.write(outcome, asdict(plan), started_at, out):
             echo(f"wrote {path}", err=True)

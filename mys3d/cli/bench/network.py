@@ -23,7 +23,7 @@ from mys3d.cli.bench.others import launched, program_of
 from mys3d.cli.bench.targets import OWN_CHECKOUT, checkout_of, refuse_same_names
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.lifeline import ending_in_order
-from mys3d.cli.output import echo, echo_document
+from mys3d.cli.output import echo, echo_document, json_option
 from mys3d.errors import Unavailable
 
 _NODES: Final = ("1", "3", "5")
@@ -76,6 +76,7 @@ def _parse_delay(text: str) -> float:
 @click.option("--stream-size", type=SIZE, default="128M", show_default=True, help="Of the single stream.")
 @click.option("--rounds", type=click.IntRange(1, 100), default=2, show_default=True, help="Turns of each store.")
 @click.option("--out", type=click.Path(path_type=Path), metavar="DIR", help="result.json, table.md, report.html.")
+@json_option
 def network_command(
     net: int,
     delay: float,
@@ -108,7 +109,7 @@ def network_command(
                     turns.extend(run_turns(stores, plan, partial(echo, err=True)))
     finally:
         if turns:
-            _report(turns, plan, delay, versions, out)
+            _report(turns, plan, delay, versions, out, words["as_json"])
 
 
 def _refuse_long_turns(plan: Plan) -> None:
@@ -139,9 +140,13 @@ def _stores(
         yield stores
 
 
-def _report(turns: Sequence[Turn], plan: Plan, delay: float, versions: Mapping[str, str], out: Path | None) -> None:
-    echo_document(transfer_report.as_markdown(turns, plan.bits_per_second))
+def _report(
+    turns: Sequence[Turn], plan: Plan, delay: float, versions: Mapping[str, str], out: Path | None, as_json: bool
+) -> None:
+    network = {"round_trip_seconds": delay, "congestion_control": _CONGESTION_CONTROL.read_text().strip()}
+    settings = asdict(plan) | network
+    result = transfer_report.result_of(turns, settings, versions)
+    echo_document(result.decode() if as_json else transfer_report.as_markdown(turns, plan.bits_per_second))
     if out is not None:
-        network = {"round_trip_seconds": delay, "congestion_control": _CONGESTION_CONTROL.read_text().strip()}
-        for path in transfer_report.write(turns, plan.bits_per_second, asdict(plan) | network, versions, out):
+        for path in transfer_report.write(turns, plan.bits_per_second, settings, versions, out):
             echo(f"wrote {path}", err=True)

@@ -13,6 +13,7 @@ from mys3d.bench.body import BodyMode
 from mys3d.bench.kinds import KINDS
 from mys3d.bench.sizes import parse_seconds, parse_share, parse_size
 from mys3d.cli.bench.others import OTHERS
+from mys3d.cli.output import json_option
 
 CONCURRENCY_MAX: Final = 900  # the open loop waits with select(2), which knows 1,024 descriptors
 RATE_MAX: Final = 100_000.0  # a second; one process sends half as many at most
@@ -172,6 +173,7 @@ _REPORT: Final = (
     click.option("--tolerance", type=SHARE, default="5%", show_default=True, help="What --compare lets pass."),
     click.option("--allow-errors", is_flag=True, help="Failed requests do not fail the run."),
     click.option("--keep", is_flag=True, help="Do not delete what the bench wrote."),
+    json_option,
     click.option("--quiet", is_flag=True, help="Print the table alone."),
 )
 

@@ -19,7 +19,7 @@ from mys3d.cli.configuration import config_of
 from mys3d.cli.dev.plan import BUCKET, NODES_MAX, OURS, PORT_MAX, DevPlan, plan_nodes, read_dev_file
 from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.cli.nodes import is_dev_directory
-from mys3d.cli.output import echo, echo_document
+from mys3d.cli.output import echo, echo_document, echo_result, json_option
 from mys3d.config import Credentials, NodeConfig, generate_credentials, read_credentials, write_credentials
 
 _data = click.option("--data", metavar="DIR", help="Where the cluster is kept [MYS3D_DATA, ./mys3d-data].")
@@ -54,23 +54,26 @@ def dev(
 @dev.command()
 @click.argument("name")
 @_data
-def kill(name: str, data: str | None) -> None:
+@json_option
+def kill(name: str, data: str | None, as_json: bool) -> None:
     """Kill a node as a power cut would (SIGKILL). It stays down until `mys3d dev start NAME`."""
-    _tell(data, "kill", name)
+    _tell(data, "kill", name, as_json)
 
 
 @dev.command()
 @click.argument("name")
 @_data
-def start(name: str, data: str | None) -> None:
+@json_option
+def start(name: str, data: str | None, as_json: bool) -> None:
     """Start a node that was killed; returns once it serves."""
-    _tell(data, "start", name)
+    _tell(data, "start", name, as_json)
 
 
-def _tell(data: str | None, verb: str, name: str) -> None:
+def _tell(data: str | None, verb: str, name: str, as_json: bool) -> None:
     from mys3d.cli.dev.control import ask_supervisor
 
-    echo(ask_supervisor(_data_of(data), verb, name))
+    message = ask_supervisor(_data_of(data), verb, name)
+    echo_result({"name": name, "action": verb, "message": message}, as_json, message)
 
 
 def _data_of(data: str | None) -> Path:

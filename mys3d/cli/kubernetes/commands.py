@@ -15,7 +15,7 @@ import click
 from mys3d import limits
 from mys3d.cli.kubernetes.api import ApiServer, health_check
 from mys3d.cli.kubernetes.controller import Controller
-from mys3d.cli.output import echo
+from mys3d.cli.output import echo, echo_result, json_option
 from mys3d.errors import Unavailable
 from mys3d.model.digest import digest_of
 
@@ -49,14 +49,15 @@ def rollout(namespace: str, name: str, ready_file: Path) -> None:
 @kubernetes.command()
 @click.argument("machine")
 @click.option("--label", default=ZONE_LABEL, help="The label of the Kubernetes node that names its zone; empty: none.")
-def zone(machine: str, label: str) -> None:
+@json_option
+def zone(as_json: bool, machine: str, label: str) -> None:
     """Print the zone of a Kubernetes node: its label, or else its name.
 
     Nothing is printed when the API server does not answer.
     """
     labels = _labels_of(machine) if label else {}
-    if labels is not None:
-        echo(zone_name(labels.get(label) or machine))
+    found = None if labels is None else zone_name(labels.get(label) or machine)
+    echo_result({"zone": found}, as_json, *[] if found is None else [found])
 
 
 def zone_name(text: str) -> str:
