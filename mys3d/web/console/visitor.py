@@ -35,6 +35,7 @@ from mys3d.registry import queries
 from mys3d.registry.snapshot_buckets import real_bucket, snapshot_at
 from mys3d.s3.message import Request, Response
 from mys3d.s3.signer import Signer, path_of, query_of
+from mys3d.web.console.exposure import Exposure, exposure_of
 from mys3d.web.console.parts import Parts
 from mys3d.web.console.replies import Given, Refusal, Reply, reply_of
 
@@ -177,9 +178,19 @@ class Visitor:
                 break
         return allowed
 
+    def bucket(self, name: str) -> Bucket | None:
+        """The row of a bucket. A page shows a setting of it only if the visitor does not lack its permission."""
+        return queries.bucket(self.ports.registry.view(), BucketName(name))
+
+    def exposure(self, bucket: Bucket) -> Exposure | None:
+        """What is public in a bucket. None: the visitor may not know, or the budget of the page does not suffice."""
+        if self.lacks("s3:GetBucketPolicyStatus", bucket.name):
+            return None
+        return exposure_of(self.ports, bucket, self.page_budget(bucket))
+
     def has_trash(self, bucket: str) -> bool:
         """For the question before a delete."""
-        found = queries.bucket(self.ports.registry.view(), BucketName(bucket))
+        found = self.bucket(bucket)
         return found is not None and found.trash_days > 0
 
     def snapshot(self, name: str) -> tuple[Bucket, Snapshot] | None:
