@@ -5,7 +5,6 @@ before are removed, and none that an absent node may still hold. A warning chang
 """
 
 import json
-import time
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +19,7 @@ from mys3d.cli.failure import HOW_TO_REJOIN, Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, read_node
 from mys3d.cli.output import ask_yes, echo
 from mys3d.cli.suggestions import with_data
+from mys3d.cli.times import local_time
 from mys3d.errors import Unavailable
 from mys3d.model.names import VersionId
 from mys3d.model.snapshots import where_held
@@ -142,7 +142,7 @@ def lines_of(objects: list[dict[str, Any]], named_max: int) -> list[str]:
     """A line for each object, and one that counts those beyond `named_max`."""
     lines = []
     for each in objects[:named_max]:
-        since = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(each["missing_since"] / 1000))
+        since = local_time(each["missing_since"])
         words = f"version {_version(each)}  {size(each['size'])}  missed since {since}"
         words += "  in the trash" if each.get("trash_of") else ""
         words += where_held(each.get("snapshots", ()), each.get("is_only_in_snapshots", False))

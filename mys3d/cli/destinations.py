@@ -19,7 +19,7 @@ from mys3d.backup.manifests import manifests_in
 from mys3d.backup.places import Bucket, BucketAt, Folder, Place
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.output import echo
-from mys3d.cli.trash import parse_instant
+from mys3d.cli.times import parse_instant
 from mys3d.errors import Unavailable
 from mys3d.model.units import counted, size, span
 from mys3d.remote.address import Credentials

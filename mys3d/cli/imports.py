@@ -33,7 +33,7 @@ from mys3d.cli.import_source import request_for, with_keys
 from mys3d.cli.output import echo, json_option, progress_display
 from mys3d.cli.subcommands import WithSubcommands, subcommand_names
 from mys3d.cli.suggestions import with_data
-from mys3d.cli.trash import local_time
+from mys3d.cli.times import local_time
 from mys3d.model.imports import WRONG_KEY, WRONG_SECRET, Phase
 from mys3d.model.units import counted, span
 

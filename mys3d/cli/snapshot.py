@@ -18,7 +18,8 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_option
 from mys3d.cli.snapshot_restore import COMMANDS as RESTORE_COMMANDS
 from mys3d.cli.snapshot_restore import bucket_argument, find_snapshot
-from mys3d.cli.trash import local_time, pages
+from mys3d.cli.times import local_time
+from mys3d.cli.trash import pages
 from mys3d.cli.usage import print_table
 from mys3d.model.snapshot_schedules import Period, Retention, fault_of_manual_name
 from mys3d.model.snapshots import fault_of_name

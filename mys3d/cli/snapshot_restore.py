@@ -28,7 +28,8 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_option
 from mys3d.cli.suggestions import data_words, named_directory, with_data
-from mys3d.cli.trash import local_time, pages
+from mys3d.cli.times import local_time
+from mys3d.cli.trash import pages
 from mys3d.model.units import counted, size
 
 Answer = dict[str, Any]  # of admin.restores.RestorePlan or RestoreStatus

@@ -5,7 +5,6 @@ Law: nodes note fast requests only while this command asks.
 
 import json
 import time
-from datetime import datetime
 from typing import Any, Final
 
 import click
@@ -16,6 +15,7 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
+from mys3d.cli.times import local_time
 from mys3d.model.units import parse_span, size
 
 _PAUSE_SECONDS: Final = 1.0
@@ -57,7 +57,7 @@ def trace(data: str | None, as_json: bool, slow: bool, errors: bool, node: str |
 
 def _line(served: dict[str, Any]) -> str:
     """When, where, who, what, and what came of it."""
-    at = datetime.fromtimestamp(served["at"] / 1000).astimezone().isoformat(timespec="milliseconds")[11:23]
+    at = local_time(served["at"], "milliseconds").partition("T")[2]
     who = served.get("user") or served.get("access_key") or "unsigned"
     what = f"{served['operation']} {served.get('bucket', '')}" + (f"/{served['key']}" if served.get("key") else "")
     result = str(served.get("status") or "client left") + (f" {served['code']}" if served.get("code") else "")

@@ -4,10 +4,7 @@ Law: only emptying the trash destroys something, so only that asks. An interrupt
 """
 
 import json
-import time
 from collections.abc import Iterator
-from contextlib import suppress
-from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -22,8 +19,9 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, echo_result, json_option
 from mys3d.cli.suggestions import with_data
+from mys3d.cli.times import local_time, parse_instant
 from mys3d.cli.usage import print_table
-from mys3d.model.units import parse_span, size
+from mys3d.model.units import size
 
 
 @click.group()
@@ -183,22 +181,6 @@ def pages(directory: Path, request: calls.Request) -> Iterator[dict[str, Any]]:
     while page["after"]:
         page = call_node(directory, replace(request, after=page["after"]))
         yield page
-
-
-def parse_instant(text: str) -> int:
-    """Milliseconds since 1970. A date without a zone is local time, as in lists."""
-    with suppress(ValueError):
-        return int(1000 * (time.time() - parse_span(text)))
-    try:
-        return int(1000 * datetime.fromisoformat(text).timestamp())
-    except ValueError as error:
-        raise Failure(
-            f"expected a time such as 90m, 2d or 2026-05-01T14:30, found {text!r}", code=Exit.USAGE
-        ) from error
-
-
-def local_time(instant: int) -> str:
-    return time.strftime("%Y-%m-%dT%H:%M:%S", time.localtime(instant / 1000))
 
 
 def _count(count: int, noun: str = "object") -> str:

@@ -146,8 +146,8 @@ def test_a_list_of_keys_shows_limits_expiry_and_last_use(mys3d: Any, monkeypatch
     monkeypatch.setattr(admin_client, "ask_any", lambda *_: [ANN | {"keys": keys}])
     assert mys3d("key", "list").stdout.splitlines() == [
         "K1  ann",
-        "K2  ann  read-only in photos  expired 1970-01-01 00:00  last used 1970-01-01 01:00",
-        "K3  ann  disabled  expires 2109-05-15 07:35",
+        "K2  ann  read-only in photos  expired 1970-01-01 00:00 UTC  last used 1970-01-01 01:00 UTC",
+        "K3  ann  disabled  expires 2109-05-15 07:35 UTC",
     ]
     assert json.loads(mys3d("key", "list", "--json").stdout)[1] == keys[1] | {"user": "ann"}
 

@@ -47,8 +47,7 @@ def test_each_request_is_a_line_that_steers_no_terminal(trace: Any) -> None:
     assert result.exit_code == 0
     first, second = result.stdout.splitlines()
     assert first.endswith(
-        ".123  n2  bob 10.0.0.9  PutObject photos/k\\u001b[2J\\u202e  200  "
-        "12.5 ms (registry 10 rest 2.5)  in 5.0 MB  AB12"
+        "  n2  bob 10.0.0.9  PutObject photos/k\\u001b[2J\\u202e  200  12.5 ms (registry 10 rest 2.5)  in 5.0 MB  AB12"
     )
     assert "403 AccessDenied" in second
     assert "3 more are not shown" in result.stderr
