@@ -9,6 +9,7 @@ import time
 from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -30,7 +31,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.destinations import Telling, failing_plainly, place_of, say_plan, say_waiting
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
-from mys3d.cli.output import echo
+from mys3d.cli.output import ShowProgress, echo, progress_display
 from mys3d.cli.schedule import record_manual, schedule
 from mys3d.cli.subcommands import WithSubcommands, subcommand_names
 from mys3d.cli.suggestions import with_data
@@ -90,7 +91,8 @@ def backup(
         rows = stack.enter_context(stopped.scratch(folder))
         work = taking.Backup(source, rows, place, going, has_blobs=not metadata)
         if not dry_run and (read_data or reread_days):
-            work.reread(None if read_data else reread_days, _rereading)
+            with progress_display(limits.progress_shown_seconds) as show:
+                work.reread(None if read_data else reread_days, partial(_rereading, show))
         plan = work.plan()
         say_plan(plan.objects_count, plan.blobs_bytes, plan.new_bytes, f"to copy to {target}")
         if dry_run:
@@ -99,7 +101,9 @@ def backup(
             echo(json.dumps(asdict(plan) | gone) if as_json else "nothing was written")
             return
         openers = openers_of(queries.keyring(rows), admin_client.cluster_key(source.node.data))
-        made = work.write(plan, sealing.seal(openers, root.access_key, root.secret_key), Telling(plan.new_bytes))
+        secrets = sealing.seal(openers, root.access_key, root.secret_key)
+        with progress_display(limits.progress_shown_seconds) as show:
+            made = work.write(plan, secrets, Telling(show, plan.new_bytes))
     echo(f"backup {made.name} is {'written, but incomplete' if made.lost else 'complete'}", err=as_json)
     with failing_plainly():
         facts, is_whole = _tidy_up(place, made, work.repair, keep)
@@ -117,10 +121,10 @@ backup.add_command(verify)
 backup.add_command(schedule)
 
 
-def _rereading(total: int) -> Telling:
+def _rereading(show: ShowProgress, total: int) -> Telling:
     if total:
         echo(f"checking {size(total)} that earlier backups wrote", err=True)
-    return Telling(total)
+    return Telling(show, total)
 
 
 def _tidy_up(place: Place, made: Manifest, repair: Repair, keep: int | None) -> tuple[dict[str, object], bool]:

@@ -13,7 +13,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, echo_result, json_option
+from mys3d.cli.output import echo, echo_result, json_option, progress_display
 from mys3d.model.units import size
 
 
@@ -119,9 +119,10 @@ def place_of(text: str) -> tuple[str, str]:
 
 def _counted(directory: Path, name: str, prefix: str) -> dict[str, Any]:
     found: dict[str, Any] = call_node(directory, calls.CountContents(name, prefix))
-    while found["after"]:
-        echo(f"{found['versions_count']} versions so far", err=True)
-        found = call_node(directory, calls.CountContents(name, prefix, found["after"]))
+    with progress_display(0) as show:
+        while found["after"]:
+            show(f"{found['versions_count']} versions so far")
+            found = call_node(directory, calls.CountContents(name, prefix, found["after"]))
     return found
 
 
@@ -158,11 +159,13 @@ def _empty(
     confirm(f"Move {what} to the trash for {days} days?" if days else f"Delete {what} for good?", yes)
     done: dict[str, Any] = {"confirm": found["confirm"]}
     removed_count = 0
-    while done["confirm"]:
-        done = call_node(directory, calls.EmptyBucket(name, done["confirm"], prefix, with_bucket=with_bucket))
-        removed_count += done["removed_count"]
-        if done["confirm"]:
-            echo(f"{removed_count} deleted, {done['left_count']} left", err=True)
+    with progress_display(0) as show:
+        while done["confirm"]:
+            done = call_node(directory, calls.EmptyBucket(name, done["confirm"], prefix, with_bucket=with_bucket))
+            removed_count += done["removed_count"]
+            if done["confirm"]:
+                share = removed_count / max(1, removed_count + done["left_count"])
+                show(f"{removed_count} deleted, {done['left_count']} left", share)
     if as_json:
         echo(json.dumps(done | {"removed_count": removed_count}))
     else:

@@ -29,6 +29,7 @@ data_option = click.option(
     "--data", metavar="DIR", help="The node's directory [MYS3D_DATA, ./mys3d-data, the only one here]."
 )
 NO_ANSWER: Final = (Exit.UNREACHABLE, Exit.TIMEOUT)
+CONTINUES: Final = "this continues if you press Ctrl-C"
 _PLANS: Final = "dry_run"  # the field of calls that can return a plan
 
 

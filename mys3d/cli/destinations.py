@@ -18,7 +18,7 @@ from mys3d.backup.format import BackupDamaged
 from mys3d.backup.manifests import manifests_in
 from mys3d.backup.places import Bucket, BucketAt, Folder, Place
 from mys3d.cli.failure import Exit, Failure, as_failures
-from mys3d.cli.output import echo
+from mys3d.cli.output import ShowProgress, echo
 from mys3d.cli.times import parse_instant
 from mys3d.errors import Unavailable
 from mys3d.model.units import counted, size, span
@@ -27,7 +27,6 @@ from mys3d.remote.environment import Location, NoCredentials, resolve
 from mys3d.remote.errors import Refused
 
 _BYTES_PER_SECOND: Final = 50_000_000  # the first estimate; a running backup measures it
-_TELL_SECONDS: Final = 5.0
 _NAMES_SHOWN: Final = 20
 _CHECK_KEYS: Final = "set BACKUP_KEYS=ACCESS:SECRET to a key of that store; without it, those of the AWS CLI are used"
 _HINTS: Final = {  # by the error code of the store
@@ -122,17 +121,16 @@ def say_waiting(other: str) -> None:
 
 
 class Telling:
-    """Prints the progress every few seconds."""
+    """Shows how much of `total` bytes is done, and the time that is left."""
 
-    def __init__(self, total: int, noun: str = "blobs") -> None:
+    def __init__(self, show: ShowProgress, total: int, noun: str = "blobs") -> None:
+        self._show: Final = show
         self._noun: Final = noun
         self._total: Final = max(total, 1)
-        self._began = self._last = time.monotonic()
+        self._began: Final = time.monotonic()
 
     def __call__(self, count: int, done: int) -> None:
-        now = time.monotonic()
-        if now - self._last < _TELL_SECONDS or not done:
+        if not done:
             return
-        self._last = now
-        left = (self._total - done) * (now - self._began) / done
-        echo(f"{100 * done / self._total:.0f} %, {count:,} {self._noun}, {size(done)}; {span(left)} left", err=True)
+        share, left = done / self._total, (self._total - done) * (time.monotonic() - self._began) / done
+        self._show(f"{100 * share:.0f} %, {count:,} {self._noun}, {size(done)}; {span(left)} left", share)

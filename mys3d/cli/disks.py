@@ -17,10 +17,10 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options, warning_lines
+from mys3d.cli.calling import CONTINUES, call_node, confirm_plan, data_option, plan_options, warning_lines
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, rich_console
+from mys3d.cli.output import echo, progress_display, rich_console
 from mys3d.cli.suggestions import with_data
 from mys3d.config.minio_server import expanded
 from mys3d.model.units import counted, size, span
@@ -182,20 +182,20 @@ def _patiently(ask: Callable[[], Answer]) -> Answer:
 
 def _follow(ask: Callable[[], Answer]) -> Answer:
     """The answer once nothing goes on by itself any more. Progress goes to standard error."""
-    state, shown = ask(), ""
-    most_bytes, most_at, shown_at = 0, 0.0, time.monotonic()
+    state, most_bytes, most_at = ask(), 0, 0.0
     chances_count = limits.disks_obstacle_polls
-    while state["progress"]["waits_for"] or (state["progress"]["obstacles"] and chances_count):
-        progress, now = state["progress"], time.monotonic()
-        chances_count = limits.disks_obstacle_polls if progress["waits_for"] else chances_count - 1
-        if progress["left_bytes"] > most_bytes:
-            most_bytes, most_at = progress["left_bytes"], now
-        line = progress_line(progress, most_bytes, now - most_at)
-        if line not in ("", shown) and now - shown_at >= limits.disks_shown_seconds:
-            echo(*([] if shown else ["this continues if you press Ctrl-C"]), line, err=True)
-            shown, shown_at = line, now
-        time.sleep(limits.disks_poll_seconds)
-        state = ask()
+    if state["progress"]["waits_for"]:
+        echo(CONTINUES, err=True)
+    with progress_display(limits.disks_shown_seconds) as show:
+        while state["progress"]["waits_for"] or (state["progress"]["obstacles"] and chances_count):
+            progress, now = state["progress"], time.monotonic()
+            chances_count = limits.disks_obstacle_polls if progress["waits_for"] else chances_count - 1
+            if progress["left_bytes"] > most_bytes:
+                most_bytes, most_at = progress["left_bytes"], now
+            share = 1 - progress["left_bytes"] / most_bytes if progress["left_bytes"] else None
+            show(progress_line(progress, most_bytes, now - most_at), share)
+            time.sleep(limits.disks_poll_seconds)
+            state = ask()
     return state
 
 

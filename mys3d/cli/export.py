@@ -22,7 +22,7 @@ import click
 import msgspec
 import trio
 
-from mys3d import modes
+from mys3d import limits, modes
 from mys3d.auth.data_keys import KEY_BYTES
 from mys3d.auth.transit import Transit
 from mys3d.backup import format as form
@@ -37,7 +37,7 @@ from mys3d.cli.configuration import config_of
 from mys3d.cli.destinations import Telling, at_option, failing_plainly, place_at, say_plan
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory
-from mys3d.cli.output import echo
+from mys3d.cli.output import echo, progress_display
 from mys3d.cli.restore import choose_backup, open_secrets
 from mys3d.config import NodeConfig
 from mys3d.model.units import size
@@ -269,8 +269,9 @@ async def _write(plan: Plan, reader: ObjectReader, root: Path, options: _Options
                 _warn(f"{root} does not keep file modes: other accounts may be able to read the files")
             if not opened.keeps_times:
                 _warn(f"modification times cannot be set in {root}: they are only in {OBJECTS}")
-            run = job.Job(plan, reader, opened, Telling(plan.totals.pending_bytes, "objects"))
-            await run.run()
+            with progress_display(limits.progress_shown_seconds) as show:
+                run = job.Job(plan, reader, opened, Telling(show, plan.totals.pending_bytes, "objects"))
+                await run.run()
     except OSError as error:
         if error.errno in (errno.ENOSPC, errno.EDQUOT):
             raise Failure(f"the destination {root} is full", f"free some space, and {_AGAIN}") from error

@@ -63,6 +63,15 @@ def progress_line(job: Job) -> str:
     return f"copying: {percent} %, {versions}, {size(walk['copied_bytes'])}{of_bytes}"
 
 
+def share_done(job: Job) -> float | None:
+    """Of the phase or pass that is running. None: the size of the source is not known yet."""
+    if job["phase"] == Phase.PLANNING:
+        return None
+    if job["phase"] == Phase.COMPARING:
+        return float(job["walk"]["versions"] / max(1, job["plan"]["versions"]))
+    return _work(job, job["walk"]) / max(1, _work(job, job["plan"]))
+
+
 def plan_lines(job: Job, findings: Iterable[Finding], *, is_complete: bool) -> Iterator[str]:
     """`is_complete`: a line for each finding, and not a summary."""
     plan = job["plan"]

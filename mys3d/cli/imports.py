@@ -28,7 +28,17 @@ from mys3d.cli.calling import (
 )
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.import_lines import Finding, Job, Pace, next_steps, plan_lines, progress_line, result_lines, source_words
+from mys3d.cli.import_lines import (
+    Finding,
+    Job,
+    Pace,
+    next_steps,
+    plan_lines,
+    progress_line,
+    result_lines,
+    share_done,
+    source_words,
+)
 from mys3d.cli.import_source import request_for, with_keys
 from mys3d.cli.output import echo, json_option, progress_display
 from mys3d.cli.subcommands import WithSubcommands, subcommand_names
@@ -238,7 +248,7 @@ def _follow(run: Run, status: Status, until: Phase | None = None) -> Status:
         while Phase(job["phase"]).is_running and job["phase"] != until:
             now, problem = time.monotonic(), job["problem"]
             pace.add(now, job)
-            show(f"{progress_line(job)}{'; blocked' if problem else pace.words()}")
+            show(f"{progress_line(job)}{'; blocked' if problem else pace.words()}", share_done(job))
             if problem is None:
                 unblocked_at = now
             elif now - unblocked_at > limits.import_silence_seconds:

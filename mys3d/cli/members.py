@@ -6,16 +6,27 @@ this command.
 
 import json
 import shlex
+import time
+from pathlib import Path
 from typing import Any, Final
 
 import click
 
+from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
-from mys3d.cli.calling import call_node, confirm_plan, data_option, plan_options, warning_lines
+from mys3d.cli.calling import (
+    CONTINUES,
+    call_node,
+    call_through_restarts,
+    confirm_plan,
+    data_option,
+    plan_options,
+    warning_lines,
+)
 from mys3d.cli.configuration import data_directory
-from mys3d.cli.failure import Exit
-from mys3d.cli.output import echo, echo_result, json_option
+from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.output import echo, echo_result, json_option, progress_display
 from mys3d.cli.suggestions import with_data
 from mys3d.model.units import size, span
 
@@ -37,10 +48,20 @@ _NEXT: Final = {
     "mys3d maintenance off {name}",
     "stay": "{name} takes part again",
 }
+_DONE: Final = {
+    "drain": "{name} is drained, and may be stopped; to end its membership: mys3d remove {name}",
+    "replace": "{name} is replaced. Its disk holds the secrets of access keys: if others can get at it, "
+    "mys3d key rotate --all",
+    "stay": "{name} takes part again, and has its copies",
+}
+_wait_option: Final = click.option(
+    "--wait", is_flag=True, help="Show the progress until it is done. Exit code 8: something is in the way."
+)
 
 
 @click.command()
 @plan_options
+@_wait_option
 @click.option("--undo", is_flag=True, help="Let it hold copies and vote again.")
 @click.argument("node", metavar="NODE")
 def drain(node: str, undo: bool, **chosen: Any) -> None:
@@ -61,6 +82,7 @@ def leave(**chosen: Any) -> None:
 
 @click.command()
 @plan_options
+@_wait_option
 @click.argument("dead", metavar="DEAD")
 def replace(dead: str, **chosen: Any) -> None:
     """Give the copies of a dead node to the others.
@@ -123,7 +145,9 @@ def safe_to_stop(context: click.Context, data: str | None, as_json: bool, node: 
     context.exit(Exit.OK if found["is_safe"] else Exit.REFUSED)
 
 
-def _depart(act: Act, node: str | None, *, data: str | None, yes: bool, dry_run: bool, as_json: bool) -> None:
+def _depart(
+    act: Act, node: str | None, *, data: str | None, yes: bool, dry_run: bool, as_json: bool, wait: bool = False
+) -> None:
     directory = data_directory(data)
     plan = call_node(directory, calls.Depart(act, node))
     if not as_json:
@@ -132,10 +156,64 @@ def _depart(act: Act, node: str | None, *, data: str | None, yes: bool, dry_run:
         confirm_plan(yes)
         # The plan named one node: should names have changed since, it is still the one that was meant.
         plan = call_node(directory, calls.Depart(act, plan["node"], dry_run=False))
+    waits = wait and plan["is_begun"]
+    if waits:
+        _follow(directory, act, plan["node"])
     if as_json:
         echo(json.dumps(plan))
     elif plan["is_begun"]:
-        echo(with_data(_NEXT[plan["act"]].format(name=shlex.quote(plan["name"]))))
+        echo(with_data((_DONE if waits else _NEXT)[plan["act"]].format(name=shlex.quote(plan["name"]))))
+
+
+def _follow(directory: Path, act: Act, node: str) -> None:
+    """Return once the change is done. Ends the command when it was taken back, or stays blocked."""
+    echo(CONTINUES, err=True)
+    blocked_count = 0
+    with progress_display(limits.progress_shown_seconds) as show:
+        while True:
+            time.sleep(limits.departure_poll_seconds)
+            status = call_through_restarts(
+                directory, calls.Status(), limits.departure_silence_seconds, limits.departure_poll_seconds
+            )
+            if _is_done(status, act, node):
+                return
+            obstacle = _obstacle(status, act, node)
+            blocked_count = blocked_count + 1 if obstacle else 0
+            if blocked_count >= limits.departure_blocked_polls:
+                raise Failure(f"the change is not finished: {obstacle}", "look at: mys3d status", Exit.DEGRADED)
+            if moving := status["layout"].get("progress"):
+                show(f"moving copies: about {moving['percent']} %", moving["percent"] / 100)
+            else:
+                show("waiting for the nodes")
+
+
+def _state_of(status: dict[str, Any], node: str) -> str | None:
+    """None: it is not a member."""
+    return next((str(each["state"]) for each in status["nodes"] if each["id"] == node), None)
+
+
+def _is_done(status: dict[str, Any], act: Act, node: str) -> bool:
+    state = _state_of(status, node)
+    if act is Act.STAY:
+        homes = [each for each in status["nodes"] if each["state"] == "active" and not each.get("is_witness")]
+        has_homes = status["copies"]["target"] >= min(len(homes), limits.replicas_max)
+        return state == "active" and has_homes and not status["layout"]["in_transition"]
+    return state is None or (act is Act.DRAIN and state == "drained")
+
+
+def _obstacle(status: dict[str, Any], act: Act, node: str) -> str:
+    """What keeps the change from ending by itself. Empty: nothing."""
+    state = _state_of(status, node)
+    if (act is Act.STAY) != (state == "active"):
+        return "someone has taken it back"
+    if not status["writable"]:
+        return "the cluster accepts no writes"
+    if act is Act.STAY and not all(each["reachable"] for each in status["nodes"] if each["id"] == node):
+        return "the node does not answer"
+    awaited = (status["layout"].get("progress") or {}).get("waits_for", ())
+    subjects = {each["subject"] for each in status.get("problems", ()) if each["severity"] != "warning"}
+    troubled = [name for name in awaited if name in subjects]
+    return f"it waits for {', '.join(troubled)}, where there is a problem" if troubled else ""
 
 
 def _plan_lines(plan: dict[str, Any]) -> list[str]:

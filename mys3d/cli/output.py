@@ -12,10 +12,10 @@ import shlex
 import sys
 import time
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from types import TracebackType
-from typing import IO, TYPE_CHECKING, Any, Final
+from typing import IO, TYPE_CHECKING, Any, Final, Protocol
 
 import click
 
@@ -28,6 +28,8 @@ _CONTROLS: Final = r"\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\
 _IN_LINE: Final = re.compile(rf"[\t\n{_CONTROLS}]")
 _IN_DOCUMENT: Final = re.compile(rf"[{_CONTROLS}]")
 _PIPE_COLUMNS: Final = 200  # of a table that does not go to a terminal
+_BAR_COLUMNS: Final = 20
+_DRAWS_PER_SECOND: Final = 2  # hardly any CPU beside what the bench measures
 
 json_option: Final = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 
@@ -88,27 +90,60 @@ def rich_console(*, err: bool = False) -> "Console":
     return Console(stderr=err, width=width, highlight=False, markup=False, emoji=False)
 
 
+class ShowProgress(Protocol):
+    def __call__(self, line: str, share: float | None = None) -> None:
+        """`share`: how much is done, from 0 to 1. None: that is not known."""
+
+
 @contextmanager
-def progress_display(every_seconds: float) -> Iterator[Callable[[str], None]]:
-    """Yield a function that shows a line of progress on standard error.
+def progress_display(every_seconds: float) -> Iterator[ShowProgress]:
+    """Yield a function that shows progress on standard error.
 
-    A terminal has one line that changes in place, and is erased at the end. A file gets a line every so many seconds.
+    A terminal has a bar and a line that change in place, and are erased at the end. A file gets no bar, and the line
+    every so many seconds if it has changed.
     """
-    console, shown_at = rich_console(err=True), time.monotonic()
+    if sys.stderr.isatty() and (console := rich_console(err=True)).is_interactive:
+        with _progress_bar(console) as show:
+            yield show
+        return
+    shown, shown_at = "", time.monotonic()
 
-    def log(line: str) -> None:
-        nonlocal shown_at
-        if time.monotonic() - shown_at >= every_seconds:
-            shown_at = time.monotonic()
+    def log(line: str, share: float | None = None) -> None:
+        nonlocal shown, shown_at
+        if line not in ("", shown) and time.monotonic() - shown_at >= every_seconds:
+            shown, shown_at = line, time.monotonic()
             echo(line, err=True)
 
-    if not (sys.stderr.isatty() and console.is_interactive):
-        yield log
-        return
-    from rich.live import Live
+    yield log
 
-    with Live(console=console, auto_refresh=False, transient=True, redirect_stdout=False) as live:
-        yield lambda line: live.update(rich_text(line), refresh=True)
+
+@contextmanager
+def _progress_bar(console: "Console") -> Iterator[ShowProgress]:
+    """A thread of rich draws the latest state, so a report costs next to nothing. Other output appears above it."""
+    from rich.live import Live
+    from rich.progress_bar import ProgressBar
+    from rich.table import Table
+
+    latest: tuple[str, float | None] = ("", None)
+
+    def show(line: str, share: float | None = None) -> None:
+        nonlocal latest
+        latest = line, share
+
+    def drawn() -> Table:
+        (line, share), row = latest, Table.grid(padding=(0, 1))
+        row.add_column(width=_BAR_COLUMNS, no_wrap=True)
+        row.add_row(ProgressBar(None if share is None else 1.0, share or 0.0, _BAR_COLUMNS), rich_text(line))
+        return row
+
+    with Live(
+        console=console,
+        get_renderable=drawn,
+        refresh_per_second=_DRAWS_PER_SECOND,
+        transient=True,
+        redirect_stdout=sys.stdout.isatty(),
+    ):
+        yield show
 
 
 def _sequence(found: re.Match[str]) -> str:

@@ -16,7 +16,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo
+from mys3d.cli.output import echo, progress_display
 from mys3d.model.units import counted, size
 
 Progress = dict[str, Any]  # of duties.reclaim.Progress
@@ -44,17 +44,15 @@ def reclaim(context: click.Context, purges: bool, data: str | None, as_json: boo
 def _follow(data: Path, purges: bool) -> Progress:
     """Begin a run and return its result. Progress goes to standard error."""
     progress: Progress = call_node(data, calls.Reclaim(all=purges))
-    shown, shown_at = "", time.monotonic()
-    while progress["phase"] != "done":
-        time.sleep(limits.reclaim_poll_seconds)
-        progress = call_node(data, calls.Reclaim(only_show=True))
-        if progress["phase"] == "none" or (purges and not progress["purges"]):
-            again = "mys3d reclaim --all" if purges else "mys3d reclaim"
-            raise Failure("the node that led this run has stopped; what was freed stays free", again, Exit.FAILED)
-        line = progress_line(progress)
-        if progress["waits_for"] and line != shown and time.monotonic() - shown_at >= limits.reclaim_shown_seconds:
-            echo(line, err=True)
-            shown, shown_at = line, time.monotonic()
+    with progress_display(limits.reclaim_shown_seconds) as show:
+        while progress["phase"] != "done":
+            time.sleep(limits.reclaim_poll_seconds)
+            progress = call_node(data, calls.Reclaim(only_show=True))
+            if progress["phase"] == "none" or (purges and not progress["purges"]):
+                again = "mys3d reclaim --all" if purges else "mys3d reclaim"
+                raise Failure("the node that led this run has stopped; what was freed stays free", again, Exit.FAILED)
+            if progress["waits_for"]:
+                show(progress_line(progress))
     return progress
 
 

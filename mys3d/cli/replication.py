@@ -17,7 +17,7 @@ from mys3d.admin import calls
 from mys3d.cli.calling import call_node, call_patiently, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import ask, echo, echo_result, json_option
+from mys3d.cli.output import ask, echo, echo_result, json_option, progress_display
 from mys3d.cli.suggestions import with_data
 from mys3d.model.capabilities import KEY_SHAPES, OPTIONAL, Feature, Support
 from mys3d.model.units import size, span
@@ -179,17 +179,19 @@ def replicate_verify(
     """
     totals: Counter[str] = Counter(dict.fromkeys((*_SUMMED, "differences_count", "queued_count"), 0))
     cursor, can_repair = "", False
-    while True:
-        request = calls.VerifyReplication(bucket, name or bucket, read_data, repair, cursor)
-        page = call_patiently(data_directory(data), request, limits.replication_call_seconds)
-        differences = page["differences"]
-        for each in differences:
-            echo(json.dumps(each) if as_json else _difference_line(each))
-        totals.update({field: page[field] for field in _SUMMED}, differences_count=len(differences))
-        totals["queued_count"] += len({(each["key"], each["version"]) for each in differences if each["is_queued"]})
-        can_repair |= any(each["can_repair"] for each in differences)
-        if not (cursor := page["cursor"]):
-            break
+    with progress_display(limits.progress_shown_seconds) as show:
+        while True:
+            request = calls.VerifyReplication(bucket, name or bucket, read_data, repair, cursor)
+            page = call_patiently(data_directory(data), request, limits.replication_call_seconds)
+            differences = page["differences"]
+            for each in differences:
+                echo(json.dumps(each) if as_json else _difference_line(each))
+            totals.update({field: page[field] for field in _SUMMED}, differences_count=len(differences))
+            totals["queued_count"] += len({(each["key"], each["version"]) for each in differences if each["is_queued"]})
+            can_repair |= any(each["can_repair"] for each in differences)
+            show(f"{totals['compared_count']:,} versions compared")
+            if not (cursor := page["cursor"]):
+                break
     link = {"bucket": bucket, "target": name or bucket}
     echo(*[json.dumps(link | totals)] if as_json else _total_lines(link, totals, can_repair and not repair))
     context.exit(Exit.DEGRADED if totals["differences_count"] else Exit.OK)

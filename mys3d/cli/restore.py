@@ -14,7 +14,7 @@ from typing import Any, Final
 import click
 import trio
 
-from mys3d import modes
+from mys3d import limits, modes
 from mys3d.backup import restoring, sealing
 from mys3d.backup.blob_list import Left
 from mys3d.backup.catalog import Catalog
@@ -28,7 +28,7 @@ from mys3d.cli.destinations import Telling, at_option, backup_names, failing_pla
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.losses import list_file, list_option, losses_of
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory
-from mys3d.cli.output import ask, echo
+from mys3d.cli.output import ask, echo, progress_display
 from mys3d.cli.suggestions import data_words, with_data
 from mys3d.config import NodeConfig
 from mys3d.model.units import counted, span
@@ -82,7 +82,8 @@ def restore(
         confirm(f"make a new cluster in {config.data}?", yes)
         modes.keep_private()
         work = restoring.Restore(config, contents, MachineClock(), MachineEntropy())
-        trio.run(work.blobs, catalog, Telling(contents.blobs.bytes))
+        with progress_display(limits.progress_shown_seconds) as show:
+            trio.run(work.blobs, catalog, Telling(show, contents.blobs.bytes))
         facts["missing_blobs"] = missing_count = len(Left(contents.blobs))
         if missing_count and not incomplete:
             raise Failure(f"the backup is damaged: {contents.shortfall(missing_count)}", _ACCEPT_LOSS)

@@ -20,7 +20,7 @@ from mys3d.cli.calling import call_node, confirm, data_option, wire_of
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.destinations import failing_plainly, location_of, scheduled
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, escape, json_option
+from mys3d.cli.output import echo, escape, json_option, progress_display
 from mys3d.cli.suggestions import with_data
 from mys3d.model.schedules import DEFAULT, is_bucket, mistake
 from mys3d.model.units import parse_span
@@ -132,10 +132,12 @@ def schedule_run(context: click.Context, name: str, verify: bool, wait: bool, da
     task, field = ("verify", "verification") if verify else ("backup", "last")
     backup = changed["schedule"]
     before = backup[field]
-    while task in backup["requested"] or (backup["running"] or {}).get("task") == task:
-        before = backup[field]  # an earlier run may have ended meanwhile
-        time.sleep(limits.schedule_poll_seconds)
-        backup = _named(data, name)
+    with progress_display(limits.progress_shown_seconds) as show:
+        while task in backup["requested"] or (backup["running"] or {}).get("task") == task:
+            before = backup[field]  # an earlier run may have ended meanwhile
+            show(backup["running"]["progress"] if backup["running"] else "waiting for the run to begin")
+            time.sleep(limits.schedule_poll_seconds)
+            backup = _named(data, name)
     _show({"schedule": backup, "note": ""}, as_json)
     if backup[field] == before:
         raise Failure("the run was cancelled or interrupted", "mys3d backup schedule list")

@@ -26,7 +26,7 @@ from mys3d.cli.calling import (
 )
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, json_option
+from mys3d.cli.output import echo, json_option, progress_display
 from mys3d.cli.suggestions import data_words, named_directory, with_data
 from mys3d.cli.times import local_time
 from mys3d.cli.trash import pages
@@ -220,18 +220,16 @@ def _follow(directory: Path, status: Answer) -> Answer:
     """Return once the restore has ended, or stays blocked. Progress goes to standard error."""
     request = calls.ShowRestore(status["bucket"], status["id"])
     hint = f"mys3d snapshot restore-status {status['bucket']} --wait"
-    shown_at = time.monotonic()
     blocked_count = 0
     try:
-        while status["state"] == "running" and blocked_count < limits.restore_blocked_polls:
-            time.sleep(limits.restore_poll_seconds)
-            status = call_through_restarts(
-                directory, request, limits.restore_silence_seconds, limits.restore_poll_seconds
-            )
-            blocked_count = blocked_count + 1 if status["problem"] else 0
-            if time.monotonic() - shown_at >= limits.restore_shown_seconds:
-                echo(_progress(status), err=True)
-                shown_at = time.monotonic()
+        with progress_display(limits.restore_shown_seconds) as show:
+            while status["state"] == "running" and blocked_count < limits.restore_blocked_polls:
+                time.sleep(limits.restore_poll_seconds)
+                status = call_through_restarts(
+                    directory, request, limits.restore_silence_seconds, limits.restore_poll_seconds
+                )
+                blocked_count = blocked_count + 1 if status["problem"] else 0
+                show(_progress(status), _total(status) / status["planned_count"] if status["planned_count"] else None)
     except Failure as failure:
         if failure.code not in NO_ANSWER:
             raise

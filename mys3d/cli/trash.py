@@ -17,7 +17,7 @@ from mys3d.cli.bucket import place_of
 from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, echo_result, json_option
+from mys3d.cli.output import echo, echo_result, json_option, progress_display
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.times import local_time, parse_instant
 from mys3d.cli.usage import print_table
@@ -102,8 +102,11 @@ def trash_empty(dry_run: bool, yes: bool, data: str | None, as_json: bool, place
         return
     echo(held, err=True)
     confirm("Remove all this for good?", yes)
-    answers = pages(directory, calls.EmptyTrash(first["bucket"], first["listed_at"], prefix))
-    removed_count = sum(page["removed_count"] for page in answers)
+    removed_count = 0
+    with progress_display(limits.progress_shown_seconds) as show:
+        for page in pages(directory, calls.EmptyTrash(first["bucket"], first["listed_at"], prefix)):
+            removed_count += page["removed_count"]
+            show(f"{removed_count:,} of {count:,} removed", removed_count / max(1, count))
     echo_result(facts | {"removed_count": removed_count}, as_json, f"removed {_count(removed_count)}{more}")
 
 

@@ -8,6 +8,7 @@ import json
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 
 import click
@@ -21,7 +22,7 @@ from mys3d.backup.verifying import Report, State, Verification, locked_if_writab
 from mys3d.cli.destinations import Telling, at_option, backup_names, failing_plainly, place_at, say_waiting
 from mys3d.cli.failure import Exit
 from mys3d.cli.losses import Losses, list_file, list_option, losses_of
-from mys3d.cli.output import echo
+from mys3d.cli.output import ShowProgress, echo, progress_display
 from mys3d.model.units import counted, size
 
 
@@ -57,7 +58,8 @@ def verify(
         echo(f"checking the metadata in {source}", err=True)
         check = Verification(place, backups_in(place, renew), which, renew)
         check.check_metadata()
-        check.check_packs(_reading, describe, reads_data=read_data)
+        with progress_display(limits.progress_shown_seconds) as show:
+            check.check_packs(partial(_reading, show), describe, reads_data=read_data)
         is_recorded = lock is not None and check.record_damage()
     report = check.report
     if as_json:
@@ -69,10 +71,10 @@ def verify(
     context.exit(Exit.DEGRADED if report.damaged else Exit.OK)
 
 
-def _reading(total: int) -> Telling:
+def _reading(show: ShowProgress, total: int) -> Telling:
     if total:
         echo(f"reading {size(total)} of packs", err=True)
-    return Telling(total)
+    return Telling(show, total)
 
 
 def _document(report: Report, losses: dict[str, Losses]) -> dict[str, object]:

@@ -185,3 +185,8 @@ peer_retry_max_seconds: Final = 2.0
 join_deadline_seconds: Final = 30.0  # from the first packet of a joining node to its grant
 have_deadline_seconds: Final = 10.0
 token_lifetime_seconds: Final = 3600
+
+# A command that waits for a drain or a replacement
+departure_poll_seconds: Final = 2.0  # between two questions: each asks all nodes for their status
+departure_blocked_polls: Final = 30  # that must show an obstacle before it ends: longer than the restart of a node
+departure_silence_seconds: Final = 60.0  # for which it asks again while no node answers

@@ -287,6 +287,7 @@ planned_room_percent: Final = 95  # of the room that a plan may use: mirrors, in
 disks_poll_seconds: Final = 0.5  # between two questions of a command that waits for copies
 disks_obstacle_polls: Final = 6  # that must show an obstacle before it ends: the node may be trying again
 disks_shown_seconds: Final = 5.0  # between two lines of its progress
+progress_shown_seconds: Final = 5.0  # the same for other commands, when they do not write to a terminal
 disk_path_chars_max: Final = 4096  # PATH_MAX of Linux
 disk_link_seconds: Final = 1.0  # to follow the links in the path of a disk that may hang
 # --- Mirrors of the metadata ------------------------------------------------------------------------------------

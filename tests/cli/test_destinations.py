@@ -6,7 +6,6 @@ import pytest
 
 from mys3d.backup.format import BackupDamaged
 from mys3d.backup.places import Bucket, Folder
-from mys3d.cli import destinations
 from mys3d.cli.destinations import Telling, failing_plainly, place_of
 from mys3d.cli.failure import Exit, Failure
 from mys3d.errors import Unavailable
@@ -36,12 +35,10 @@ def test_damage_is_one_sentence() -> None:
         raise BackupDamaged("a is not whole")
 
 
-def test_progress_is_said_now_and_then(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    tell = Telling(200)
-    tell(1, 50)
-    monkeypatch.setattr(destinations, "_TELL_SECONDS", 0.0)
-    tell(2, 100)
-    assert capsys.readouterr().err.startswith("50 %, 2 blobs, 100 B; ")
+def test_progress_has_the_share_of_the_bytes() -> None:
+    shown: list[tuple[str, float | None]] = []
+    Telling(lambda line, share=None: shown.append((line, share)), 200)(2, 100)
+    assert shown == [("50 %, 2 blobs, 100 B; 0 s left", 0.5)]
 
 
 @pytest.mark.parametrize(("code", "hint"), [("InvalidAccessKeyId", "BACKUP_KEYS"), ("NoSuchBucket", "create it")])

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from mys3d.cli import admin_client
+from mys3d import limits
+from mys3d.cli import admin_client, members
 
 PLAN = {
     "node": "4" * 32, "name": "n4", "act": "drain", "moved_bytes": 2_000_000_000, "seconds": 40, "copies_now": 3,
@@ -72,3 +73,36 @@ def test_whether_a_node_may_be_stopped_is_an_exit_code(mys3d: Any, asked: list[A
     assert mys3d("safe-to-stop", "n4", "--data", tmp_path).exit_code == 0
     result = mys3d("safe-to-stop", "--json", "--data", tmp_path)
     assert (result.exit_code, json.loads(result.stdout)["is_safe"]) == (7, False)
+
+
+def status_with(state: str, percent: int | None = None, problems: tuple[str, ...] = ()) -> dict[str, Any]:
+    progress = None if percent is None else {"percent": percent, "waits_for": ["n2"]}
+    return {
+        "writable": True,
+        "nodes": [{"id": PLAN["node"], "state": state, "reachable": True}] if state else [],
+        "copies": {"target": 3},
+        "layout": {"in_transition": progress is not None, "progress": progress},
+        "problems": [{"subject": name, "severity": "degraded"} for name in problems],
+    }
+
+
+@pytest.mark.parametrize(
+    ("words", "steps", "code", "said"),
+    [
+        ("drain", [status_with("draining", 40), status_with("drained")], 0, "n4 is drained"),
+        ("drain --undo", [status_with("active", 40), status_with("active")], 0, "has its copies"),
+        ("replace", [status_with("leaving", 40), status_with("")], 0, "n4 is replaced"),
+        ("drain", [status_with("draining", 40, ("n2",))] * 2, 8, "it waits for n2"),
+        ("drain", [status_with("draining", 40), status_with("active"), status_with("active")], 8, "taken it back"),
+    ],
+)
+def test_wait_follows_a_change_until_it_is_done_or_blocked(
+    mys3d: Any, asked: list[Any], monkeypatch: pytest.MonkeyPatch, words: str, steps: list[Any], code: int, said: str
+) -> None:
+    left = list(steps)
+    monkeypatch.setattr(members, "call_through_restarts", lambda *_: left.pop(0))
+    for name, value in (("departure_poll_seconds", 0), ("progress_shown_seconds", 0), ("departure_blocked_polls", 2)):
+        monkeypatch.setattr(limits, name, value)
+    result = mys3d(*words.split(), "n4", "--yes", "--wait")
+    assert (result.exit_code, left) == (code, [])
+    assert "moving copies: about 40 %" in result.stderr and said in result.output

@@ -66,6 +66,26 @@ def test_rich_keeps_our_colours_only(capsys: pytest.CaptureFixture[str], monkeyp
     assert capsys.readouterr().out == f"\x1b[32m{ESCAPED}\x1b[0m\n"
 
 
+def test_a_file_gets_lines_of_progress_that_differ_and_no_bar(capsys: pytest.CaptureFixture[str]) -> None:
+    with output.progress_display(0) as show:
+        for line in ("one", "one", "", "two"):
+            show(line, 0.5)
+    with output.progress_display(3600) as show:
+        show("too early")
+    assert capsys.readouterr() == ("", "one\ntwo\n")
+
+
+def test_a_terminal_gets_a_bar(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+    monkeypatch.setenv("TERM", "xterm")
+    with output.progress_display(3600) as show:
+        output.echo("result")
+        show("[red]\x07", 0.5)
+    printed = capsys.readouterr()
+    assert printed.out == "result\n"
+    assert "━" * 10 in printed.err and "[red]\\u0007" in printed.err
+
+
 def test_a_traceback_is_escaped(capsys: pytest.CaptureFixture[str]) -> None:
     output.echo_traceback(ValueError, ValueError("a\x1b[2J"), None)
     assert capsys.readouterr().err == "ValueError: a\\u001b[2J\n"

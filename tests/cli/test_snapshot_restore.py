@@ -94,6 +94,7 @@ def test_following_outlasts_an_election_and_ctrl_c_leaves_it_running(
     mys3d: Any, monkeypatch: Any, last: BaseException, code: Exit
 ) -> None:
     running = {"bucket": "photos", "id": 7, "state": "running", "problem": None}
+    running |= {"actions": {}, "planned_count": 0, "next_key": ""}
     answers = [running, Failure("no leader", code=Exit.UNREACHABLE), running, last]
 
     def call_node(*_: Any) -> Any:

@@ -3,8 +3,8 @@
 Law: a run with errors fails unless they were allowed, and what was known when a run broke off is reported all the same.
 """
 
+import math
 import os
-import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -41,8 +41,9 @@ from mys3d.cli.bench.targets import (
 )
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure, as_failures
-from mys3d.cli.output import echo, echo_document, escape, rich_console, rich_text
+from mys3d.cli.output import ShowProgress, echo, echo_document, progress_display
 from mys3d.errors import Unavailable
+from mys3d.model.units import span
 
 _SLICES_COUNT = 8  # unless --interleave is given
 _ERRORS_TOLD_MAX = 5
@@ -217,39 +218,34 @@ class Progress:
 
     def __init__(self, is_quiet: bool) -> None:
         self._is_quiet = is_quiet
-        self._bar: Any = None
-        self._task: Any = None
+        self._stack = ExitStack()
+        self._show: ShowProgress | None = None
+        self._slices_count = self._begun_count = 0
+        self._began = time.monotonic()
 
     def __enter__(self) -> "Progress":
-        if sys.stderr.isatty() and not self._is_quiet:
-            from rich import progress
-
-            columns = (progress.BarColumn(), progress.MofNCompleteColumn(), progress.TimeRemainingColumn())
-            words = progress.TextColumn("{task.description}", markup=False)
-            # Drawn twice a second by a thread of its own: hardly anything beside what is measured.
-            self._bar = progress.Progress(*columns, words, console=rich_console(err=True), refresh_per_second=2)
-            self._task = self._bar.add_task("starting", total=None)
-            self._bar.start()
+        if not self._is_quiet:
+            self._show = self._stack.enter_context(progress_display(math.inf))  # a file gets only the sentences
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        if self._bar is not None:
-            self._bar.stop()
+        self._stack.close()
 
     def expects(self, slices_count: int) -> None:
-        if self._bar is not None:
-            self._bar.update(self._task, total=slices_count)
+        self._slices_count, self._began = slices_count, time.monotonic()
 
     def measures(self, what: str) -> None:
-        if self._bar is not None:
-            self._bar.update(self._task, description=escape(what), advance=1)
+        done_count, total = self._begun_count, max(1, self._slices_count)
+        self._begun_count += 1
+        seconds = (time.monotonic() - self._began) * (total - done_count) / max(1, done_count)
+        left = f", {span(seconds)} left" if done_count else ""
+        if self._show is not None:
+            self._show(f"{self._begun_count}/{total}{left}: {what}", done_count / total)
 
     def tells(self, sentence: str) -> None:
-        if self._bar is not None:
-            self._bar.console.print(rich_text(sentence))
-        elif not self._is_quiet:
+        if not self._is_quiet:
             echo(sentence, err=True)
 
 
