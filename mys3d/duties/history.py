@@ -1,8 +1,8 @@
 """What this node served lately, in memory: throughput, latency, errors.        Floor: duties. Called by: node, admin.
 
 Law: requests pay nothing for it. Every two seconds a task reads the metrics that are counted anyway, in less than
-0.2 ms. Steps of 2 s are kept for 15 minutes and steps of a minute for 7 days, in arrays: 0.5 MB when they are full. A
-restart of the node forgets them.
+0.2 ms. Steps of 2 s are kept for 15 minutes and steps of a minute for 7 days, in arrays: 0.5 MB when they are full.
+`chart_file` keeps them across restarts.
 """
 
 import math
@@ -14,6 +14,7 @@ from itertools import pairwise
 from operator import itemgetter, mul
 from typing import Final, NamedTuple
 
+import msgspec
 import trio
 
 from mys3d import limits
@@ -46,6 +47,13 @@ class Steps(NamedTuple):
     seconds: int  # the length of each
     times: Sequence[int]  # when each ended, in seconds since 1970
     columns: Mapping[str, Sequence[float]]
+
+
+class SavedRing(msgspec.Struct, frozen=True):
+    """The arrays of a ring, the oldest step first."""
+
+    times: bytes
+    columns: dict[str, bytes]
 
 
 class Ring:
@@ -84,6 +92,18 @@ class Ring:
         columns = {name: (column[first:] + column[:first])[place:] for name, column in self._columns.items()}
         return Steps(self.seconds, times[place:], columns)
 
+    def saved(self) -> SavedRing:
+        first = self._next if len(self._times) == self._count else 0
+        columns = {name: (column[first:] + column[:first]).tobytes() for name, column in self._columns.items()}
+        return SavedRing((self._times[first:] + self._times[:first]).tobytes(), columns)
+
+    def restore(self, saved: SavedRing) -> None:
+        """Replace all steps. A column that another release did not save is zero."""
+        self._times = array("I", saved.times)[-self._count :]
+        for name in self._columns:
+            self._columns[name] = array("f", saved.columns.get(name, bytes(len(saved.times))))[-self._count :]
+        self._next = len(self._times) % self._count
+
 
 @dataclass(frozen=True, slots=True)
 class _Counted:
@@ -109,6 +129,11 @@ class History:
         self._last = self._first = _counted(ports.clock.monotonic())  # at the start of this step, and of this minute
         self._minute = self._now() // _MINUTE
         self._used = self._free = 0.0
+
+    @property
+    def requests_count(self) -> float:
+        """How many requests this process had answered at the last step."""
+        return self._last.requests
 
     async def run(self) -> None:
         """Take a step whenever the clock reaches a multiple of its length, until cancelled."""

@@ -1,7 +1,7 @@
 """How the size of buckets went, in memory.        Floor: duties. Called by: usage, admin, the console.
 
 Law: it is bounded: the largest buckets, and for each of them one point an hour and the newest. That is 2 MB when all
-are full. A restart of the node forgets it.
+are full. `chart_file` keeps it across restarts.
 """
 
 from array import array
@@ -29,6 +29,13 @@ class Trend(msgspec.Struct, frozen=True):
     points: tuple[Point, ...] = ()  # the oldest first
     grown_bytes: int | None = None  # in the last days; below 0: it shrank
     since: Instant | None = None  # when the first count of these days was made
+
+
+class SavedTrends(msgspec.Struct, frozen=True):
+    """The arrays of `Trends`."""
+
+    times: bytes
+    sizes: dict[BucketName, bytes]
 
 
 class Trends:
@@ -59,6 +66,13 @@ class Trends:
             sizes.append(size)
             del sizes[: -limits.trend_points_max]
         self._sizes = kept
+
+    def saved(self) -> SavedTrends:
+        return SavedTrends(self._times.tobytes(), {name: sizes.tobytes() for name, sizes in self._sizes.items()})
+
+    def restore(self, saved: SavedTrends) -> None:
+        self._times[:] = array("Q", saved.times)
+        self._sizes = {name: array("Q", sizes) for name, sizes in saved.sizes.items()}
 
     def of(self, name: BucketName, created_at: Instant) -> Trend:
         """What is known of a bucket. What one held that had its name before is left out."""

@@ -55,6 +55,7 @@ lifecycle_snapshot_steps_max: Final = 48  # in a bucket with snapshots, where a 
 history_step_seconds: Final = 2
 history_steps_max: Final = 450  # 15 minutes
 history_minutes_max: Final = 7 * 24 * 60
+history_save_seconds: Final = 600  # what a crash loses of the charts
 history_points_max: Final = 2_000  # in one answer: no chart has more pixels
 history_points: Final = 450  # ... unless more are asked for
 history_behind_steps: Final = 3  # the clock of a node further behind is wrong: others do not wait for its steps

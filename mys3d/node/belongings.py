@@ -26,7 +26,7 @@ _ROCKSDB: Final = ROCKSDB_FILES.pattern
 _NAMES: Final = re.compile(
     rf"""
     identity(\.new|\.probe(\.new)?)? | cluster\.key[\w.-]* | tls(/(ca|node|members)[\w.-]*)?
-    | (credentials|node\.json|begun|admin-on-loopback)(\.new)? | (scrub|directories|settings)\.(json(\.new)?|new)
+    | (credentials|charts|node\.json|begun|admin-on-loopback)(\.new)? | (scrub|directories|settings)\.(json(\.new)?|new)
     | (refounding|rejoining)(/.*)? | audit(/(changes|refusals)-\d+\.jsonl)?
     | (alerts|filling|mirrors)\.json(\.new)? | removed(\.new)? | not-restored\.jsonl | (blobs/)?mirror(/.*)?
     | journal(/([0-9a-f]+\.log|term-[ab]|install|incarnation(\.new)?))? | journal\.lost-\d+(/.*)?
