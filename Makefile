@@ -49,6 +49,11 @@ test-pythons: setup browser ## Run the tests on Python 3.11 and on 3.14
 browser: ## Install Chromium for the tests of the console, where root can
 	@sh docker/browser.sh
 
+.PHONY: console-jobs
+console-jobs: setup browser ## Run all browser tests, then again through mapped ports
+	@$(BIN)/python -m pytest -q -m "not campaign" tests/browser $(ARGS)
+	@MAPPED_PORTS=1 $(BIN)/python -m pytest -q -m "not campaign" tests/browser $(ARGS)
+
 # Pictures of the console for README and docs, from a fresh cluster with a minute of traffic.
 .PHONY: pictures
 pictures: setup browser ## Take the pictures of the console for README and docs

@@ -17,6 +17,7 @@ from mys3d.duties.filling import file_systems
 from mys3d.model.names import NodeId
 from mys3d.placement import copies_per_node, replicas_count
 from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus
+from mys3d.registry.usage import Census
 
 
 class Space(msgspec.Struct, frozen=True):
@@ -25,12 +26,17 @@ class Space(msgspec.Struct, frozen=True):
     stored_bytes: int | None = None  # of versions, uploads, trash and snapshots, without copies; None: not counted yet
     usable_bytes: int = 0  # of further objects
     reclaimable_bytes: int = 0  # that deleted objects still take on all disks together
+    buckets_count: int | None = None  # None: not counted yet, as with the next
+    objects_count: int | None = None  # current versions
 
 
-def space_of(reports: Reports, stored_bytes: int | None) -> Space:
+def space_of(reports: Reports, census: Census) -> Space:
     answers = reports.answers.values()
     dead_bytes = sum(directory.reclaimable_bytes for answer in answers for directory in answer.disk.directories)
-    return Space(stored_bytes, usable_bytes(reports), dead_bytes + sum(each.garbage.bytes_count for each in answers))
+    usable, reclaimable = usable_bytes(reports), dead_bytes + sum(each.garbage.bytes_count for each in answers)
+    if not census.is_whole:
+        return Space(None, usable, reclaimable)
+    return Space(census.total.total_bytes, usable, reclaimable, len(census.buckets), census.total.objects_count)
 
 
 def usable_bytes(reports: Reports) -> int:

@@ -154,7 +154,7 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
         to_upgrade=to_upgrade,
         troubles=troubles,
         tolerance=tolerance,
-        space=space_of(reports, census.total.total_bytes if census.is_whole else None),
+        space=space_of(reports, census),
         problems=by_urgency(problems),
         survive=reports.settings.survive,
         copies_per_node=reports.disk_copies_count,

@@ -40,6 +40,7 @@ from mys3d.duties.access_logs import AccessLogs
 from mys3d.duties.alerts import QUESTION, Alerts
 from mys3d.duties.backups import ScheduledBackups
 from mys3d.duties.carrier import CarriedBodies
+from mys3d.duties.chart_file import ChartFile
 from mys3d.duties.comparison import Comparison
 from mys3d.duties.counting import counting
 from mys3d.duties.disk_copies import DiskCopying
@@ -85,7 +86,7 @@ from mys3d.node.backup_processes import BackupProcesses
 from mys3d.node.bootstrap import become_ready
 from mys3d.node.declaring import add_declared, add_webhooks, enforce_settings, sources_of, without_declared
 from mys3d.node.doctor import advice
-from mys3d.node.files import ALERTS_FILE, FILLING_FILE, SCRUB_FILE, NoteFile, announced
+from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, FILLING_FILE, SCRUB_FILE, NoteFile, announced
 from mys3d.node.gateways import machine
 from mys3d.node.gateways.desk import Parts
 from mys3d.node.gateways.pool import Pool
@@ -112,6 +113,8 @@ from mys3d.web.certificate import Certificate, checked_certificate
 from mys3d.web.client import HttpClient
 from mys3d.web.console.pages import console_routes
 from mys3d.web.console.parts import Parts as Console
+from mys3d.web.console.reach import probe_routes
+from mys3d.web.console.relay import relay
 from mys3d.web.forwarded import Proxies
 from mys3d.web.metrics import Scrape
 from mys3d.web.minio_metrics import MinioScrape
@@ -277,6 +280,9 @@ class Node:
         """
         async with aclosing(self.http), trio.open_nursery() as drivers:
             await self.scrub.remember()  # before a peer can ask for it
+            note = NoteFile(self.files, CHARTS_FILE)
+            charts = ChartFile(self.history, self.usage.trends, note.load, note.save)
+            await charts.restore()
             await drivers.start(self.metadata.mirrors.run)
             await drivers.start(self.network.run)
             await drivers.start(self.consensus.run)
@@ -285,6 +291,7 @@ class Node:
             drivers.start_soon(self.ports.downloads.run)
             drivers.start_soon(run_duties, self.duties)
             drivers.start_soon(self.history.run)
+            drivers.start_soon(charts.run)
             async with trio.open_nursery() as front:
                 opened, is_open = trio.open_memory_channel[Bound](1)
                 drivers.start_soon(self._begin, is_open, on_ready)
@@ -299,6 +306,7 @@ class Node:
             await self._write_logs()
             await self.carried.finish()
             await self.consensus.hand_over()
+            await charts.save()
             drivers.cancel_scope.cancel()
         if self.acquaintances.is_removed:
             await trio.to_thread.run_sync(rejoining.note_removal, self.config.data)
@@ -384,6 +392,7 @@ class Node:
                 minio=minio,
                 recent=self.recent,
                 websites=config.websites,
+                probe=probe_routes(services),
             ),
             str(config.s3_bind),
             admin_app(
@@ -393,6 +402,7 @@ class Node:
                 Scrape(status, config.metrics_token, config.metrics_open, measures),
                 note=self.audit.note,
                 pages=console_routes(console),
+                transfers=partial(relay, partial(serve, services)),
                 proxies=proxies,
             ),
             str(config.admin_bind),

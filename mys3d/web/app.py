@@ -22,6 +22,7 @@ from mys3d.ports import ADMIN, Event
 from mys3d.s3.uri import bucket_of_host, site_of
 from mys3d.web.admin import NO_NOTE, Answer, Note, admin_routes
 from mys3d.web.admin_guard import Guard, Refused
+from mys3d.web.console import relay
 from mys3d.web.forwarded import Proxies
 from mys3d.web.health import HEALTH_PATH, MINIO_PATHS, Health, health_routes, minio_health_routes
 from mys3d.web.metrics import METRICS_PATH, Scrape, metrics_routes
@@ -40,6 +41,7 @@ class Front(QuartTrio):
     """Quart, with S3 requests taken out before it. `s3`: None on the admin port. `domains`, `websites`: see s3/uri.py.
 
     `guard`: authenticates all requests that are not public. None: all are public. `proxies`: None: none is believed.
+    `transfers`: serves the objects that the console relays, whose bodies are as large as those of S3.
     """
 
     def __init__(
@@ -50,12 +52,14 @@ class Front(QuartTrio):
         note: Note = NO_NOTE,
         proxies: Proxies | None = None,
         websites: Sequence[str] = (),
+        transfers: S3Front | None = None,
     ) -> None:
         super().__init__("mys3d.web", static_folder=None)
         self._websites = websites
         self._proxies = proxies
         self._note = note
         self._s3 = s3
+        self._transfers = transfers
         self._domains = domains
         self._guard = guard
         self.config.update(MAX_CONTENT_LENGTH=limits.console_form_bytes_max, BODY_TIMEOUT=None, RESPONSE_TIMEOUT=None)
@@ -68,6 +72,8 @@ class Front(QuartTrio):
             self._proxies.apply(scope)
         if self._s3 is not None and not is_own(scope, self._domains, self._websites):
             await self._s3(scope, receive, send)
+        elif self._transfers is not None and scope["path"] == relay.PATH:
+            await self._transfers(scope, receive, send)
         elif self._guard is None or is_open(scope):
             await super().__call__(scope, _replay(b"", trio.sleep_forever), send)
         elif not is_call(scope):
@@ -92,6 +98,7 @@ def s3_app(
     minio: MinioScrape | None = None,
     recent: Recent | None = None,
     websites: Sequence[str] = (),
+    probe: Blueprint | None = None,
 ) -> Front:
     """The application of the S3 port: objects, health, and the way to the console for a browser that comes here.
 
@@ -100,6 +107,8 @@ def s3_app(
     app = Front(S3Front(dispatch, turns, recent), domains, proxies=proxies, websites=websites)
     app.register_blueprint(health_routes(health))
     app.register_blueprint(minio_health_routes(health))
+    if probe is not None:
+        app.register_blueprint(probe)
     if minio is not None:
         app.register_blueprint(minio_metrics_routes(minio))
 
@@ -119,12 +128,13 @@ def admin_app(
     note: Note = NO_NOTE,
     pages: Blueprint | None = None,
     proxies: Proxies | None = None,
+    transfers: Dispatch | None = None,
 ) -> Front:
     """The application of the admin port. `answer` runs a call of the table. `scrape`: None: it has no metrics.
 
-    `pages`: the console; None: there is none.
+    `pages`: the console; None: there is none. `transfers`: see `console.relay`.
     """
-    app = Front(None, guard=guard, note=note, proxies=proxies)
+    app = Front(None, guard=guard, note=note, proxies=proxies, transfers=S3Front(transfers) if transfers else None)
     app.register_blueprint(health_routes(health))
     if scrape is not None:
         app.register_blueprint(metrics_routes(scrape))

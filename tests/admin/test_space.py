@@ -6,6 +6,7 @@ import msgspec
 
 from mys3d.admin.space import space_of, usable_bytes
 from mys3d.meters import Garbage
+from mys3d.registry.usage import Census, Held
 from tests.reports import FULL, directory, disk, machine, reports, survive
 
 ROOM = directory().room_bytes
@@ -44,7 +45,7 @@ def test_older_software_counts_with_its_free_bytes():
 
 def test_garbage_and_dead_bytes_in_volumes_are_reclaimable():
     state = reports(3, n1={"garbage": Garbage(1, 30)}, n2={"disk": disk(directory(reclaimable_bytes=12))})
-    assert space_of(state, 5).reclaimable_bytes == 42
+    assert space_of(state, Census({}, {}, Held(), is_whole=True)).reclaimable_bytes == 42
 
 
 def rooms(*sizes):

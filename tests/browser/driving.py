@@ -1,5 +1,6 @@
 """A browser that looks at the console of a real cluster, for people who write down what they would do by hand."""
 
+import os
 import shutil
 import time
 from collections.abc import Callable
@@ -12,6 +13,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.remote.webelement import WebElement
 from selenium.webdriver.support.select import Select
 
+from tests.browser.mapping import ADDRESS, map_ports
 from tests.system.conftest import DevCluster
 
 WAIT_SECONDS = 20.0
@@ -38,7 +40,7 @@ def start_chromium(profile: Path) -> Chrome:
     for argument in (
         "--headless=new", "--no-sandbox", "--disable-dev-shm-usage", "--window-size=1360,900", "--lang=en",
         "--disable-background-networking", "--disable-component-update", "--no-first-run", f"--user-data-dir={profile}",
-        "--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1, EXCLUDE localhost",
+        f"--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1, EXCLUDE {ADDRESS}, EXCLUDE localhost",
     ):  # fmt: skip
         options.add_argument(argument)
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
@@ -51,12 +53,11 @@ class Person:
     def __init__(self, driver: Chrome, cluster: DevCluster) -> None:
         self.driver = driver
         self.cluster = cluster
-
-    @property
-    def origin(self) -> str:
-        """The console of the first node."""
-        port = int(self.cluster.facts["nodes"][0]["s3"].rsplit(":", 1)[1]) + 1
-        return f"http://127.0.0.1:{port}"
+        self.s3_port = int(cluster.facts["nodes"][0]["s3"].rsplit(":", 1)[1])
+        # The console of the first node. `make console-jobs` also runs all tests through a port mapping.
+        self.origin = (
+            map_ports(self.s3_port) if "MAPPED_PORTS" in os.environ else f"http://127.0.0.1:{self.s3_port + 1}"
+        )
 
     def open(self, page: str = "") -> None:
         self.driver.get(f"{self.origin}/{page}")
@@ -67,7 +68,7 @@ class Person:
         if not access_key:
             link = self.cluster.command("console").stdout.strip()
             self.driver.get("about:blank")
-            self.driver.get(link)
+            self.open(f"sign-in#{link.partition('#')[2]}")
         else:
             self.open("sign-in")
             self.type("access_key", access_key)

@@ -23,6 +23,7 @@ from mys3d.admin import calls
 from mys3d.model.admin_calls import is_loopback
 from mys3d.web.console import words
 from mys3d.web.console.forms import exact_size
+from mys3d.web.console.reach import Reach
 
 _HERE: Final = Path(__file__).parent
 _KINDS: Final = {
@@ -45,7 +46,7 @@ class Drawn(Protocol):
     def language(self) -> str: ...
 
     @property
-    def s3_origin(self) -> str: ...
+    def reach(self) -> Reach: ...
 
     def t(self, text: str, **values: object) -> str: ...
 
@@ -136,11 +137,12 @@ def static_file(name: str) -> Response:
 
 def headers_for(visit: Drawn) -> dict[str, str]:
     """What keeps a page to itself."""
-    s3 = visit.s3_origin
+    reach = visit.reach
+    s3 = reach.configured
     policy = (
         "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; form-action 'self'; "
-        f"base-uri 'none'; frame-ancestors 'none'; connect-src 'self' {s3}; "
-        f"img-src 'self' data: {s3}; media-src {s3}; frame-src {s3}"
+        f"base-uri 'none'; frame-ancestors 'none'; connect-src 'self' {f'{s3} {reach.mapped}'.strip()}; "
+        f"img-src 'self' data: {s3}; media-src 'self' {s3}; frame-src 'self' {s3}"
     )
     return {
         "content-security-policy": policy,

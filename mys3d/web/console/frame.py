@@ -22,7 +22,7 @@ import os
 import re
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Final
 from urllib.parse import quote, urlencode
@@ -38,6 +38,7 @@ from mys3d.registry import queries
 from mys3d.web.console import drawing, entry, messages
 from mys3d.web.console.forms import CONFIRMED, FieldError, Question, parse_size, parse_whole
 from mys3d.web.console.parts import Parts
+from mys3d.web.console.reach import Reach, reach_of
 from mys3d.web.console.replies import Refusal
 from mys3d.web.console.slices import in_slices, pause
 from mys3d.web.console.visitor import Visitor
@@ -71,6 +72,7 @@ class Visit:
     page: str = ""  # the name of this page, without the slash
     is_form: bool = False  # forms.js sends a form, and stays on its page
     address: str = ""  # the name of this page with its query
+    cookies: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def visitor(self) -> Visitor:
@@ -78,9 +80,13 @@ class Visit:
         return self.who
 
     @property
+    def reach(self) -> Reach:
+        return reach_of(self.parts, self.host, self.cookies)
+
+    @property
     def s3_origin(self) -> str:
-        """Where the browser reaches the S3 port."""
-        return self.parts.s3_origin(self.host)
+        """Where the reader's S3 clients reach the S3 port, as far as it is known."""
+        return self.reach.origin
 
     @property
     def is_secure(self) -> bool:
@@ -317,6 +323,7 @@ async def _visit(parts: Parts) -> Visit:
         name,
         request.headers.get("console-form") == "true",
         f"{name}?{query}" if query else name,
+        cookies,
     )
     ticket = cookies.get(visit.cookie)
     if ticket:
@@ -328,7 +335,11 @@ def _check_origin(visit: Visit) -> None:
     """Raises S3Error AccessDenied when the page that sends a form is not of this console."""
     origin = request.headers.get("origin", "")
     own = {f"{visit.scheme}://{visit.host}", visit.parts.address}
-    if (origin and origin in own) or (not origin and request.headers.get("sec-fetch-site") == "same-origin"):
+    site = request.headers.get("sec-fetch-site")  # browsers send it to https and localhost only
+    # Behind a proxy that changes the Host header, the origin is not known. But a page of another origin can add these
+    # headers only after a CORS preflight, which this port never grants.
+    has_own_header = "console-form" in request.headers or TOKEN in request.headers
+    if (origin and origin in own) or site == "same-origin" or (site is None and has_own_header):
         return
     note_refusal(visit, f"a form from {origin or 'nowhere'}"[: limits.audit_text_chars_max])
     raise S3Error(

@@ -1,6 +1,6 @@
-"""Links to objects on the S3 port.        Floor: web. Called by: the pages of objects.
+"""Presigned URLs of objects.        Floor: web. Called by: the pages of objects, transfers.
 
-Law: the bytes of an object never come from the origin of the console, so a stored page cannot act as one of its pages.
+The browser gets the bytes of an object from the S3 port if it reaches it, and otherwise through `relay`.
 """
 
 from typing import Final
@@ -8,6 +8,7 @@ from urllib.parse import quote
 
 from mys3d import limits
 from mys3d.s3.signer import Signer, path_of
+from mys3d.web.console import relay
 from mys3d.web.console.frame import Visit
 from mys3d.web.console.named import Named
 
@@ -36,8 +37,21 @@ def link(
     seconds: int = limits.console_preview_seconds,
     signer: Signer | None = None,
 ) -> str:
-    """A link that reads an object for so long. `signer`: None: the session of the visitor signs."""
+    """A link that reads an object for so long. Without a `signer` it is for this browser, and the session signs it."""
+    path, query = path_of(named.bucket, named.key), {**query, **named.versioned}
+    if signer is None:
+        return for_browser(visit, "GET", path, query, seconds)
+    return _presigned(visit, signer, "GET", path, query, seconds)
+
+
+def for_browser(visit: Visit, method: str, path: str, query: dict[str, str], seconds: int) -> str:
+    """An address by which this browser can transfer an object, also where it does not reach the S3 port."""
+    signer = visit.visitor.signer
+    if visit.reach.is_direct:
+        return _presigned(visit, signer, method, path, query, seconds)
+    return relay.address_of(signer.link(method, relay.HOST, path, query, seconds, visit.visitor.ports.clock.now()))
+
+
+def _presigned(visit: Visit, signer: Signer, method: str, path: str, query: dict[str, str], seconds: int) -> str:
     origin, now = visit.s3_origin, visit.visitor.ports.clock.now()
-    host, path = origin.partition("://")[2], path_of(named.bucket, named.key)
-    signer = signer or visit.visitor.signer
-    return origin + signer.link("GET", host, path, {**query, **named.versioned}, seconds, now)
+    return origin + signer.link(method, origin.partition("://")[2], path, query, seconds, now)

@@ -5,11 +5,10 @@ from typing import Any
 import msgspec
 from quart import Response
 
-from mys3d import limits
 from mys3d.admin.calls import Forecast, History, Status
-from mys3d.admin.disks import DiskState
-from mys3d.admin.status import ClusterStatus, NodeState
+from mys3d.admin.snippets import Access, snippets_of
 from mys3d.web.console.frame import Visit, page
+from mys3d.web.console.handing import TITLES
 from mys3d.web.console.problems import notices_of
 
 
@@ -18,7 +17,7 @@ async def show(visit: Visit) -> Response:
     """The state is there at once; charts are fetched by the page. Who may not see it begins with the buckets."""
     if visit.visitor.lacks(Status):
         return visit.go("buckets")
-    return visit.show("overview.html", **await _state(visit))
+    return visit.show("overview.html", **await _state(visit), **_connect(visit))
 
 
 @page("/state")
@@ -31,17 +30,26 @@ async def _state(visit: Visit) -> dict[str, Any]:
     status = await visit.visitor.ask(Status())
     forecast = None if visit.visitor.lacks(Forecast) else await visit.visitor.ask(Forecast())
     notices = notices_of(status, visit.language)
-    return {"status": status, "notices": notices, "forecast": forecast, "listed": _disks(status)}
+    complete = (each.last_success for each in status.backups if not each.metadata)
+    backed_up_at = max((each.started_at for each in complete if each is not None), default=0)
+    return {"status": status, "notices": notices, "forecast": forecast, "backed_up_at": backed_up_at}
 
 
-def _disks(status: ClusterStatus) -> list[tuple[NodeState, list[DiskState]]]:
-    """All disks where redundancy depends on them, and in larger clusters those that are not well."""
-    is_small = status.copies.target < limits.replicas_max
-    listed = (
-        (node, [each for each in node.disks if (is_small and len(node.disks) > 1) or each.next_step])
-        for node in sorted(status.nodes, key=lambda node: (len(node.name), node.name))
+@page("/connect")
+async def show_connect(visit: Visit) -> Response:
+    """The box again, for another client or once the browser has found the S3 port."""
+    return visit.show("connect.html", **_connect(visit))
+
+
+def _connect(visit: Visit) -> dict[str, Any]:
+    snippets = snippets_of(
+        Access(visit.s3_origin, visit.parts.services.region, "my-bucket", "ACCESS_KEY", "SECRET_KEY")
     )
-    return [(node, disks) for node, disks in listed if disks]
+    chosen = next((each for each in snippets if each.program == visit.given.get("program")), snippets[0])
+    return {
+        "snippet": chosen,
+        "programs": [(each.program, TITLES.get(each.program, each.program)) for each in snippets],
+    }
 
 
 @page("/history")

@@ -13,6 +13,26 @@ from mys3d.model.problems import TEMPLATES, Kind, Problem, Severity, filled
 from mys3d.web.console.words import sentence_in, translate
 
 _ADD = ("nodes?open=add", "Add a node")
+_TARGETS = ("targets", "Open event targets")
+_BACKUPS = ("backups", "Open backups")
+_IMPORT = ("imports", "Open the import")
+_NODES = ("nodes", "Open nodes and disks")
+# The page on which a kind of problem is watched and mended.
+_PAGES: dict[str, tuple[str, str]] = {
+    Kind.BACKUP_FAILS: _BACKUPS,
+    Kind.BACKUP_OVERDUE: _BACKUPS,
+    Kind.BACKUP_UNVERIFIED: _BACKUPS,
+    Kind.EVENTS_BACKLOG: _TARGETS,
+    Kind.EVENTS_DROPPED: _TARGETS,
+    Kind.EVENTS_FAIL: _TARGETS,
+    Kind.IMPORT_BLOCKED: _IMPORT,
+    Kind.IMPORT_DIFFERS: _IMPORT,
+    Kind.IMPORT_UNCONFIRMED: _IMPORT,
+    Kind.LIFECYCLE_PAUSED: _IMPORT,
+    Kind.REPLICATION_FAILS: ("replication", "Open replication"),
+    Kind.TOO_FEW_DISKS: _NODES,
+    Kind.UNPROTECTED: _NODES,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +45,7 @@ class Notice:
     button: str = ""
     is_critical: bool = False
     since: int = 0
+    is_problem: bool = False  # False: it only informs
 
 
 def notices_of(status: ClusterStatus, language: str) -> list[Notice]:
@@ -38,7 +59,7 @@ def notices_of(status: ClusterStatus, language: str) -> list[Notice]:
         notices.append(Notice(translate(language, text, {"percent": status.layout.progress.percent})))
     if (job := status.running_import) is not None:
         text = translate(language, "An import from {source} is running.", {"source": job.address})
-        notices.append(Notice(text, translate(language, "`mys3d import status` shows its progress.", {})))
+        notices.append(Notice(text, "", *_IMPORT))
     return notices
 
 
@@ -60,7 +81,7 @@ def _notice(problem: Problem, language: str) -> Notice:
             pass
     text, risk, remedy = sentences
     is_critical = problem.severity is Severity.CRITICAL
-    return Notice(f"{text} {risk}".rstrip(), remedy, *_button(problem), is_critical, problem.since)
+    return Notice(f"{text} {risk}".rstrip(), remedy, *_button(problem), is_critical, problem.since, is_problem=True)
 
 
 def _button(problem: Problem) -> tuple[str, str]:
@@ -72,4 +93,6 @@ def _button(problem: Problem) -> tuple[str, str]:
                 return "nodes?open=witness", "Add a witness"
             case ["mys3d", "token"]:
                 return _ADD
-    return ("nodes", "Look at the nodes") if "node" in problem.values else ("", "")
+            case ["mys3d", "token", "--replace", _]:
+                return _NODES
+    return _PAGES.get(problem.kind, _NODES if "node" in problem.values else ("", ""))

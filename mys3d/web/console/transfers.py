@@ -2,7 +2,7 @@
 
 Called by: frame; static/sending.js.
 
-Law: the bytes of a file go to the S3 port by links that the visitor's own credentials sign; they never come here. An
+Law: the bytes of a file go by presigned URLs of the visitor's own credentials; they never come to these pages. An
 upload in parts becomes an object only when its parts have the size of the file.
 Source: S3 User Guide, "Uploading and copying objects using multipart upload".
 """
@@ -17,7 +17,7 @@ from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.s3 import xml
 from mys3d.s3.signer import path_of
-from mys3d.web.console import listing
+from mys3d.web.console import links, listing
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.replies import Refusal
 
@@ -47,10 +47,8 @@ async def sign(visit: Visit) -> Response:
 
 
 def _link(visit: Visit, bucket: str, piece: Piece) -> str:
-    origin, visitor = visit.s3_origin, visit.visitor
     query = {"uploadId": piece.upload, "partNumber": str(piece.number)} if piece.upload else {}
-    host, path, now = origin.partition("://")[2], path_of(bucket, piece.key), visitor.ports.clock.now()
-    return origin + visitor.signer.link("PUT", host, path, query, limits.upload_link_seconds, now)
+    return links.for_browser(visit, "PUT", path_of(bucket, piece.key), query, limits.upload_link_seconds)
 
 
 @page("/upload-existing", "POST")

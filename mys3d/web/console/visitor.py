@@ -37,10 +37,10 @@ from mys3d.s3.message import Request, Response
 from mys3d.s3.signer import Signer, path_of, query_of
 from mys3d.web.console.exposure import Exposure, exposure_of
 from mys3d.web.console.parts import Parts
+from mys3d.web.console.relay import HOST
 from mys3d.web.console.replies import Given, Refusal, Reply, reply_of
 
 _AGENT: Final = "mys3d console"
-_HOST: Final = "console.invalid"  # no domain of buckets, so that requests are in path style
 _NOTHING: Final[Mapping[str, str]] = {}
 _TEXT: Final = re.compile(r"[\t\x20-\x7e\x80-\xff]*")  # what a client can send in a header: RFC 9110, 5.5
 Answer = TypeVar("Answer")
@@ -107,7 +107,7 @@ class Visitor:
             if _TEXT.fullmatch(text) is None:
                 raise S3Error("InvalidArgument", f"Expected one line of text for {name}.")
         path, written = path_of(bucket, key), query_of(query)
-        given = {"host": _HOST, "user-agent": _AGENT, "content-length": str(len(body)), **headers}
+        given = {"host": HOST, "user-agent": _AGENT, "content-length": str(len(body)), **headers}
         signed = self.signer.headers(method, path, written, given, body, self.ports.clock.now())
         request = Request(
             method=method,

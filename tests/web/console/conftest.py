@@ -29,6 +29,7 @@ from mys3d.registry.commands import PutCredential
 from mys3d.web.console import entry
 from mys3d.web.console.pages import console_routes
 from mys3d.web.console.parts import Parts
+from mys3d.web.console.reach import reach_of
 from mys3d.web.console.visitor import Visitor
 from tests.grid import finisher, make_grid, make_keychain, paper, papers_of, pieces
 from tests.operations.conftest import ACCESS_KEY, NOW, SECRET, _no_page
@@ -134,7 +135,9 @@ async def stranger(
     parts = Parts(partial(serve, services), services, calls, "http", 9000)
     app = QuartTrio("console")
     app.register_blueprint(console_routes(parts))
-    return Reader(parts, app.test_client())
+    client = app.test_client()
+    client.set_cookie("localhost", reach_of(parts, ORIGIN[7:], {}).cookie, "direct")  # it reaches the S3 port
+    return Reader(parts, client)
 
 
 @pytest.fixture

@@ -124,3 +124,16 @@ async def test_a_refusal_is_in_the_language_of_its_reader(root: Any) -> None:
     french = {"accept-language": "fr"}
     assert "Il vous faut l’autorisation mys3d:Status." in (await root.get("nodes", **french)).text
     assert "pas l’autorisation" in (await root.get("objects?bucket=secrets", **french)).text
+
+
+async def test_forms_work_behind_a_proxy_that_changes_the_host(stranger: Any) -> None:
+    for sent, status in (
+        ({"sec-fetch-site": "same-origin"}, 303),
+        ({"console-form": "true"}, 200),
+        ({"console-form": "true", "sec-fetch-site": "same-site"}, 403),
+        ({}, 403),
+    ):
+        headers = {"host": "10.0.0.1:9001", "origin": "https://console.example.org", **sent}
+        assert (
+            await stranger.client.post("/settings", form={"page": "buckets"}, headers=headers)
+        ).status_code == status

@@ -109,7 +109,7 @@ async def test_replace_without_a_majority_names_recover(
 async def test_each_disk_is_shown_with_its_state_and_its_next_step(root: Any, grids: list[Any]) -> None:
     failed = directory(path="/<b>{x}", offline="EIO <i>", is_writable=False, size_bytes=0)
     grids[0][0].blobs.usage = lambda: disk(failed, directory(path="/d2", device=2, damages_count=3))
-    for page in ("nodes", ""):
+    for page in ("nodes", "map"):
         answer = await root.get(page)
         for words in ("/<b>{x}", "out of service", "EIO <i>", "restart n1", "/d2", "Errors: 3", "100 GB of 1.0 TB"):
             assert words in answer.text, (page, words)

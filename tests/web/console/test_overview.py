@@ -4,14 +4,22 @@ from typing import Any
 
 import pytest
 
+from mys3d.admin.calls import BucketUsage
 from mys3d.admin.console import new_link
 from mys3d.errors import Unavailable
 from mys3d.model.schedules import Attempt, Report, Result, Run, Schedule, Task
 from mys3d.registry.commands import FinishRun, PutSchedule, StartRun
 
 
-async def test_it_says_what_can_be_lost(root: Any) -> None:
-    assert "No redundancy: one node holds the only copy" in (await root.get()).text
+async def test_it_says_what_is_stored_what_can_fail_and_how_to_connect(root: Any, visitor: Any) -> None:
+    await visitor.s3("PUT", "pictures", "a", body=bytes(1500))
+    text = (await root.get()).text
+    assert "No redundancy: one node holds the only copy" in text
+    assert "Can fail without data loss Nothing" in text
+    assert "Stored 1.5 KB" in text
+    assert f"Objects 1 In {len(await visitor.ask(BucketUsage()))} buckets" in text
+    assert "aws --endpoint-url http://console.test:9000" in text
+    assert "rclone config create" in (await root.get("connect?program=rclone")).text
 
 
 async def test_who_may_not_see_the_state_begins_with_the_buckets(root: Any) -> None:
@@ -44,7 +52,7 @@ async def test_someone_signs_in_and_sees_the_state_while_no_majority_answers(
 
 
 async def test_it_shows_the_age_and_the_result_of_the_last_backup(root: Any) -> None:
-    assert "No backup is scheduled" in (await root.get()).text
+    assert "Last backup None Schedule a backup" in (await root.get()).text
     ports = root.parts.services.ports
     registry, now = ports.registry, ports.clock.now()
     revision = (await registry.propose(PutSchedule(Schedule(1, "usb", "/mnt/<b>", 3600, now), 1))).index
@@ -55,5 +63,5 @@ async def test_it_shows_the_age_and_the_result_of_the_last_backup(root: Any) -> 
         ).index
         await registry.propose(FinishRun("usb", run_id, Attempt("n1", now, now, Report(result, "the disk is full"))))
     page = await root.get()
-    assert all(each in page.text for each in ("Failing", "Last complete backup:", "the disk is full"))
+    assert all(each in page.text for each in (f"Last backup {now} 1 schedule", "the disk is full", "Open backups"))
     assert "/mnt/<b>" not in page.html

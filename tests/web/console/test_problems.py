@@ -41,12 +41,12 @@ def test_a_button_is_offered_only_where_its_command_is():
     too_few = TEMPLATES["node-down-too-few"].problem("n3", word="n3")
     full = disks.DISK_FULL.problem("n1:/d", node="n1", free="1 GB")
     pages = [notice.page for notice in notices(waiting, too_few, absent.SILENT.problem("n2"), full)]
-    assert pages == ["plan?node=a%26b&act=replace", "", "", "nodes?open=add"]
+    assert pages == ["plan?node=a%26b&act=replace", "nodes", "", "nodes?open=add"]
 
 
 def test_two_machines_are_offered_a_witness_and_a_lost_witness_is_not_taken_for_a_node():
     found = notices(two_machines.NO_WITNESS.problem(), absent.WITNESS.problem("w", word="w"))
-    assert [notice.page for notice in found] == ["nodes?open=witness", ""]
+    assert [notice.page for notice in found] == ["nodes?open=witness", "nodes"]
 
 
 def test_a_problem_is_told_in_french():

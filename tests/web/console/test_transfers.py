@@ -22,7 +22,7 @@ async def bucket(root: Any) -> str:
 
 
 def visitor_of(root: Any) -> Any:
-    cookie = next(each for each in root.client.cookie_jar if each.name.startswith("mys3d_"))
+    cookie = next(each for each in root.client.cookie_jar if each.name.startswith("mys3d_") and "_s3_" not in each.name)
     return entry.visitor_of(root.parts, cookie.value, "192.0.2.7", "http")
 
 

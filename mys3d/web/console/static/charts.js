@@ -4,12 +4,21 @@
 const STEP_MS = 5000;
 const charts = [...document.querySelectorAll(".chart")].map((place) => ({
   place, plot: null, series: place.dataset.series.split(" "), names: place.dataset.names.split("|"),
-  scale: Number(place.dataset.scale ?? 1),
+  colours: place.dataset.colours.split(" "), scale: Number(place.dataset.scale ?? 1),
 }));
 const span = document.getElementById("span");
 let kept = null;
 
-const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
+const card = document.getElementById("charts"), away = document.getElementById("charts-away");
+const HEIGHT = 170;
+
+// A canvas does not understand custom properties, so an element resolves them.
+const colour = (name) => {
+  away.style.color = `var(${name})`;
+  const resolved = getComputedStyle(away).color;
+  away.style.color = "";
+  return resolved;
+};
 const written = (time, parts) => new Date(1000 * time).toLocaleString(document.documentElement.lang, parts);
 const DAY = 86400;
 const EXACTLY = { dateStyle: "medium", timeStyle: "medium" };
@@ -17,7 +26,6 @@ const EXACTLY = { dateStyle: "medium", timeStyle: "medium" };
 // Times below a chart, `step` seconds apart, as people write them in the language of the page.
 const times = (_, found, __, ___, step) => found.map((time) => written(time, step >= DAY
   ? { day: "numeric", month: "short" } : { hour: "2-digit", minute: "2-digit", ...(step < 60 && { second: "2-digit" }), hourCycle: "h23" }));
-const COLOURS = ["--accent", "--warn", "--danger"];
 
 const draw = () => {
   for (const chart of charts) {
@@ -27,14 +35,16 @@ const draw = () => {
       chart.plot.setData(data);
       continue;
     }
-    const axis = { stroke: colour("--soft"), grid: { stroke: colour("--line"), width: 1 }, ticks: { show: false } };
+    const axis = { stroke: () => colour("--soft"), font: "11px Inter, sans-serif", grid: { stroke: () => colour("--line"), width: 1 }, ticks: { show: false } };
     const series = chart.names.map((label, at) => ({
-      label, stroke: colour(COLOURS[at]), width: 2, value: (_, value) => value === null ? "–" : value.toPrecision(3),
+      label, stroke: () => colour(chart.colours[at]), width: 1.5, points: { show: false },
+      fill: at ? null : () => colour(chart.colours[at]).replace("rgb(", "rgba(").replace(")", ", .12)"),
+      value: (_, value) => value === null ? "–" : value.toPrecision(3),
     }));
-    const when = { label: chart.place.closest(".charts").dataset.when, value: (_, time) => time ? written(time, EXACTLY) : "–" };
-    const size = { width: chart.place.clientWidth, height: 190, padding: [null, 24, null, null] };
-    const scales = { y: { range: (_, __, most) => [0, Math.max(1, 1.1 * most)] } }; // next to nothing is flat
-    chart.plot = new uPlot({ ...size, scales, series: [when, ...series], axes: [{ ...axis, values: times, space: 70 }, { ...axis, size: 46 }] }, data, chart.place);
+    const when = { label: card.dataset.when, value: (_, time) => time ? written(time, EXACTLY) : "–" };
+    const size = { width: chart.place.clientWidth, height: HEIGHT, padding: [null, 16, null, null] };
+    const scales = { x: { range: (_, first, last) => [Math.min(first, last - Number(span.value) / 10), last] }, y: { range: (_, __, most) => [0, Math.max(1, 1.1 * most)] } }; // next to nothing is flat
+    chart.plot = new uPlot({ ...size, scales, series: [when, ...series], axes: [{ ...axis, values: times, space: 70, size: 30, grid: { show: false } }, { ...axis, size: 40 }] }, data, chart.place);
   }
 };
 
@@ -43,6 +53,8 @@ const fetchNew = async () => {
   const answer = await fetch(`history?seconds=${span.value}&after=${after}`);
   if (!answer.ok || answer.redirected) return;
   const found = await answer.json();
+  away.hidden = !found.away.length;
+  away.textContent = card.dataset.away.replace("{names}", () => found.away.join(", "));
   if (kept === null) {
     kept = found;
   } else {
@@ -68,6 +80,6 @@ const goOn = async () => {
 
 if (span) {
   span.addEventListener("change", () => { kept = null; fetchNew(); });
-  addEventListener("resize", () => charts.forEach(({ plot, place }) => plot?.setSize({ width: place.clientWidth, height: 190 })));
+  addEventListener("resize", () => charts.forEach(({ plot, place }) => plot?.setSize({ width: place.clientWidth, height: HEIGHT })));
   goOn();
 }

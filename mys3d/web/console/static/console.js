@@ -103,13 +103,21 @@ addEventListener("pagehide", () => {
   for (const secret of document.querySelectorAll("[data-secret]")) secret.remove();
 });
 
+const MINUTES = { day: 1440, hour: 60, minute: 1 };
+
+const relative = (moment) => {
+  const minutes = (moment - Date.now()) / 60_000;
+  const unit = Object.keys(MINUTES).find((each) => Math.abs(minutes) >= 2 * MINUTES[each]) ?? "minute";
+  return new Intl.RelativeTimeFormat(document.documentElement.lang, { style: "short" }).format(Math.trunc(minutes / MINUTES[unit]), unit);
+};
+
 const showTimes = (root) => {
   for (const time of root.querySelectorAll("time:not([title])")) {
     const moment = new Date(/^\d+$/.test(time.dateTime) ? Number(time.dateTime) : time.dateTime);
     if (isNaN(moment)) continue;
     time.dateTime = moment.toISOString();
-    time.title = moment.toISOString();
-    time.textContent = moment.toLocaleString(document.documentElement.lang, { dateStyle: "medium", timeStyle: "short" });
+    time.title = moment.toLocaleString(document.documentElement.lang, { dateStyle: "medium", timeStyle: "long" });
+    time.textContent = time.hasAttribute("data-relative") ? relative(moment) : moment.toLocaleString(document.documentElement.lang, { dateStyle: "medium", timeStyle: "short" });
   }
 };
 

@@ -23,8 +23,6 @@ class Sending {
     this.links = new Map();
     this.busy = 0; // requests, of which some are ...
     this.parts = 0; // ... parts of large files
-    this.isReached = false; // the S3 port answered once
-    this.failures = 0; // in a row, while it did not
   }
 
   // The size of the parts of a file.
@@ -221,6 +219,10 @@ class Sending {
       await this.exchange(item, number, bytes, url);
     } catch (error) {
       if (!error.status) await Sending.checkReadable(bytes);
+      if (!error.status && !signal.aborted && url.startsWith("http")) { // the S3 port may be out of reach by now
+        await findS3();
+        this.links.clear();
+      }
       throw error;
     } finally {
       this.links.delete(`${item.id} ${number}`);
@@ -237,8 +239,6 @@ class Sending {
       request.upload.onprogress = (event) => item.flying.set(number, Math.min(event.loaded, bytes.size));
       request.onloadend = () => {
         signal.removeEventListener("abort", abort);
-        this.isReached ||= request.status > 0;
-        this.failures = request.status ? 0 : this.failures + 1;
         if (request.status === 200) resolve();
         else reject(Sending.errorOf(request));
       };

@@ -73,7 +73,7 @@
     const { reason } = item;
     if (item.state === "running" && reason) return words.trying;
     if (item.state === "failed" && reason.isUnreadable) return words.unreadable;
-    if (item.state === "failed") return fill(words.failed, { reason: reason.message || reason.status || words.silent });
+    if (item.state === "failed") return fill(words.failed, { reason: reason.message || (reason.status === 413 && words.proxy) || reason.status || words.silent });
     const text = fill(words[item.state], { sent: sizeOf(arrived(item)), size: sizeOf(item.size) });
     return item.state === "running" ? text + paceOf(item) : text;
   };
@@ -171,7 +171,6 @@
     const hasMore = isBusy || counted.some((item) => item.state === "paused");
     const end = fill(failed ? words.endFailed : words.end, values);
     find("-state").textContent = !counted.length ? "" : hasMore ? fill(words.sum, values) + paceOf(null) : end;
-    find("-unreachable").hidden = sending.isReached || sending.failures < 2;
     show("pause", isBusy);
     show("resume", items.some((item) => item.state === "paused" || item.state === "failed"));
     show("cancel", items.some(isOpen));
