@@ -1,5 +1,6 @@
 """Types a command of `mys3d` at a node in memory."""
 
+import os
 import shlex
 from pathlib import Path
 from typing import Any
@@ -36,6 +37,7 @@ async def type_in(command: str, given: str = "", **parts: Any) -> Result:
             return left.pop(0)
 
         with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("MYS3D_STATE", os.devnull)  # or the command finds the nodes that other tests have noted
             patch.setattr(admin_client, "ask_any", ask_any)
             patch.setattr("click.testing._NamedTextIOWrapper.isatty", lambda _: True)
             patch.setattr(calling, "ask_yes", lambda *_, **__: True)

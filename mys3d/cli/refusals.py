@@ -110,7 +110,9 @@ def refusal_words(reason: str, detail: str) -> tuple[str, str]:
         return f"the cluster refused this ({' '.join(filter(None, (reason.replace('-', ' '), detail)))})", ""
     sentence = _SENTENCES[reason]
     if not detail:
-        sentence = re.sub(r"^there is no (.*) {}", r"there is no such \1", sentence).replace(" {}", "")
+        if sentence.startswith("there is no ") and "{}" in sentence:
+            sentence = sentence.replace("there is no ", "there is no such ")
+        sentence = sentence.replace(" {}", "")
     return sentence.format(detail or "it"), _HINTS.get(reason, "")
 
 
