@@ -34,7 +34,6 @@ _KINDS: Final = {
     ".LICENSE": "text/plain; charset=utf-8",
 }
 _TYPED: Final = re.compile(r"`([^`]*)`")  # what people type in a terminal
-_SVG_COMMENT: Final = re.compile(r"<!--.*?-->")
 _UNITS: Final = ("bytes", "KB", "MB", "GB", "TB", "PB")
 _UNITS_FRENCH: Final = ("octets", "Ko", "Mo", "Go", "To", "Po")
 
@@ -94,7 +93,7 @@ def _icon_styles() -> bytes:
     """A stylesheet with each icon as a custom property and a class, so that a long list does not repeat its paths."""
     rules = []
     for path in sorted((_HERE / "icons").glob("*.svg")):
-        picture = quote(" ".join(_SVG_COMMENT.sub("", path.read_text("utf-8")).split()), safe=" =:/<>")
+        picture = quote(" ".join(path.read_text("utf-8").rpartition("-->")[2].split()), safe=" =:/<>")
         rules.append(f':root {{ --icon-{path.stem}: url("data:image/svg+xml,{picture}"); }}')
         rules.append(f".icon-{path.stem} {{ --icon: var(--icon-{path.stem}); }}")
     return "\n".join(["/* Lucide, under the licence in lucide.LICENSE */", *rules]).encode()
