@@ -64,6 +64,7 @@ class KeyAnswer(KeyName):
     used_at: int  # to the hour; 0: not yet
     limits: str  # what it is limited to; empty: nothing but what its user may
     is_disabled: bool
+    title: str  # what its user calls it
 
 
 class ChangedKey(KeyAnswer):
@@ -351,6 +352,7 @@ def _shown_key(found: Credential) -> KeyAnswer:
         "used_at": found.used_at,
         "limits": title_of(found.policy) if found.policy else "",
         "is_disabled": found.is_disabled,
+        "title": found.title,
     }
 
 

@@ -83,6 +83,11 @@ class Restrictions(NamedTuple):
     ends: str  # why the credential is temporary; empty: it is not
     limits: tuple[_Limit, ...]
 
+    @property
+    def may_renew(self) -> bool:
+        """True when the credential may create keys for its own user: only boundaries limit it, which they keep."""
+        return not self.ends and all(limit.boundary or limit.is_inherited for limit in self.limits)
+
     def check(self, granted: Granted) -> None:
         """Raise S3Error AccessDenied when `granted` may be more than the credential has."""
         if granted is None or (isinstance(granted, ToBucket) and not granted.access):
