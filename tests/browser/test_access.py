@@ -1,47 +1,122 @@
-"""A user with one bucket, who is refused elsewhere and reads why."""
+"""A user for one bucket, her own key, and the reason why she is denied elsewhere."""
 
+from typing import Any
+
+import boto3
 import pytest
+from botocore.exceptions import ClientError
 
 from tests.browser.driving import Person
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
-def test_a_user_may_use_one_bucket_and_reads_why_not_another(person: Person) -> None:
-    person.open("create-bucket")
-    person.type("name", "letters")
-    person.find("main form .primary").click()
-    person.sees("letters was created.")
-    person.open("access")
-    person.press("Create a user")
-    person.type("name", "vera")
-    person.press("Create")
-    person.sees("vera was created.")
-    person.type("buckets", "letters")
-    person.press("Allow it")
-    person.sees("read-only in letters")
 
-    person.press("Create an access key")
+def client_of(person: Person, key: str, secret: str) -> Any:
+    facts = person.cluster.facts
+    return boto3.Session(key, secret, region_name=facts["region"]).client("s3", endpoint_url=facts["nodes"][0]["s3"])
+
+
+def create_user(person: Person, name: str, bucket: str) -> None:
+    """With the password `correct horse`, and access to a new bucket."""
+    person.cluster.client().create_bucket(Bucket=bucket)
+    person.press("Users and groups")
+    person.check_accessibility()
+    person.press("Create user")
+    person.fill("Name", name)
+    person.fill("Console password (optional)", "correct horse")
+    person.tick("Grant access to a bucket")
+    person.fill("Bucket", bucket)
+    person.choose("Access level", "Read and write")
+    assert not person.field("May create buckets").is_selected()
+    person.check_accessibility()
     person.press("Create")
-    person.sees("it is shown only this once")
+    person.sees(f"Read and write in {bucket}")
+    person.check_accessibility()
+
+
+def test_a_user_for_one_bucket_makes_and_deletes_her_own_key(person: Person) -> None:
+    create_user(person, "vera", "letters")
+    person.press("root")
+    person.press("Sign out")
+    person.fill("User name or access key", "vera")
+    person.fill("Password or secret key", "correct horse")
+    person.press("Sign in")
+    person.sees("letters")
+    assert "demo" not in person.text
+    assert "Users and groups" not in person.text
+    person.find("main [data-missing*='s3:CreateBucket']")
+
+    person.press("Access keys")
+    person.press("Create access key")
+    person.fill("Name (optional)", "laptop")
+    person.tick("Same as the user")
+    person.choose("Expires", "Never")
+    person.check_accessibility()
+    person.press("Create")
+    person.sees("It is not shown again.")
+    person.check_accessibility()
     key, secret = (person.find(f"#made-{name}").text for name in ("key", "secret"))
-    person.open("access")
-    person.driver.back()
-    person.sees("Access keys")
-    assert key in person.text
-    assert secret not in person.driver.page_source, "the back button does not show a secret again"
+    s3 = client_of(person, key, secret)
+    s3.put_object(Bucket="letters", Key="a.txt", Body=b"hello")
+    for refused in (lambda: s3.create_bucket(Bucket="mine"), lambda: s3.list_objects_v2(Bucket="demo")):
+        with pytest.raises(ClientError, match="AccessDenied"):
+            refused()
 
-    person.sign_in(key, secret)
-    person.open("objects?bucket=letters")
-    assert "did not work" not in person.text
+    person.press("Buckets")
+    person.press("letters")
+    person.sees("a.txt")
+    person.driver.back()
+    person.driver.back()
+    person.sees(key)
+    assert secret not in person.driver.page_source, "the back button does not show a secret again"
+    person.press("Actions for laptop")
+    person.press("Delete")
+    person.sees("stop working at once")
+    person.press("Delete access key")
+    person.sees("No access keys yet")
+    with pytest.raises(ClientError, match="InvalidAccessKeyId"):
+        s3.list_objects_v2(Bucket="letters")
+    assert person.complaints() == []
+
+
+def test_an_administrator_reads_why_a_request_was_denied_and_allows_it(person: Person) -> None:
+    create_user(person, "walter", "parcels")
+    person.sign_in("walter", "correct horse")
     person.open("objects?bucket=demo")
     person.press("Why?")
     person.sees("Missing permission")
     person.sees("s3:ListBucket")
-    number = person.driver.current_url.rpartition("=")[2]
 
     person.sign_in()
-    person.open(f"why?request={number}")
-    person.sees("vera may not do this")
+    person.press("Activity")
+    person.fill("Bucket", "demo")
+    person.choose("Result", "Denied")
+    person.press("Filter")
+    person.until(lambda: "refused=on" in person.driver.current_url, "the log is filtered")
     person.check_accessibility()
-    person.press("Do this now")
-    person.sees("vera may do this")
+    person.press("Why?")
+    person.sees("walter may not do this")
+    person.check_accessibility()
+    person.press("Apply this change")
+    person.press("Grant access")
+    person.sees("walter may do this")
+
+
+def test_a_key_for_a_locked_bucket_works_and_its_requests_are_seen_live(person: Person) -> None:
+    person.cluster.client().create_bucket(Bucket="vault", ObjectLockEnabledForBucket=True)
+    person.press("Access keys")
+    person.press("Create a key for a bucket")
+    person.fill("Bucket", "vault")
+    person.choose("Access level", "Read and write")
+    person.choose("Expires", "Never")
+    person.check_accessibility()
+    person.press("Create access key")
+    person.sees("Set up a client")
+    person.check_accessibility()
+    s3 = client_of(person, *(person.find(f"#card-{name}").text for name in ("key", "secret")))
+    person.press("Activity")
+    person.press("Live")
+    person.sees("Pause updates")
+    s3.put_object(Bucket="vault", Key="monday.tar", Body=b"backup")
+    person.sees("Upload vault/monday.tar")
+    person.check_accessibility()

@@ -24,7 +24,7 @@ def test_a_user_signs_in_with_a_first_password_and_chooses_another(person: Perso
     for name, text in (("old", "correct horse"), ("new", "battery staple")):
         person.type(f"{name}_password", text)
     person.type("repeated", "battery staple")
-    person.press("Change it")
+    person.press("Change password")
     person.sees("You have a new password.")
 
 

@@ -1,27 +1,41 @@
 """What happened, and what happens now.        Floor: web. Called by: frame."""
 
+from functools import partial
+
 from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import RecentRequests, SearchAudit, Shown
+from mys3d.registry.users import called
+from mys3d.web.console.audit_sentences import sentence_of
 from mys3d.web.console.frame import Visit, page
 
 
 @page("/activity")
 async def show(visit: Visit) -> Response:
     """The audit log of all nodes."""
-    given, found = visit.given, None
+    filters = {name: visit.given.get(name, "").strip() for name in ("user", "bucket", "key", "period", "refused")}
+    limit = visit.whole_in("limit", 1, limits.audit_answer_lines_max) or limits.console_audit_rows
+    found, lacks_bucket = None, filters["key"] != "" and filters["bucket"] == ""
     if not visit.visitor.lacks(SearchAudit):
         found = await visit.visitor.ask(
             SearchAudit(
-                bucket=given.get("bucket", "").strip(),
-                key=given.get("key", "").strip(),
-                user=given.get("user", "").strip(),
-                refused=given.get("refused") == "on",
-                limit=min(int(given.get("limit", "100")), limits.audit_answer_lines_max),
+                bucket=filters["bucket"],
+                key="" if lacks_bucket else filters["key"],
+                user=filters["user"],
+                refused=filters["refused"] == "on",
+                last_seconds=visit.whole_in("period", 0, 10**9) or 0,
+                limit=limit,
             )
         )
-    return visit.show("activity.html", found=found)
+    return await visit.show_list(
+        "activity.html",
+        found=found,
+        filters=filters,
+        lacks_bucket=lacks_bucket,
+        more=min(4 * limit, limits.audit_answer_lines_max) if limit < limits.audit_answer_lines_max else 0,
+        sentence=partial(sentence_of, visit),
+    )
 
 
 @page("/requests")
@@ -30,4 +44,10 @@ async def show_requests(visit: Visit) -> Response:
     shown = Shown(visit.given.get("show", "all"))
     found = await visit.visitor.ask(RecentRequests(show=shown, after=visit.given.get("after", "")))
     template = "served.html" if visit.is_part else "requests.html"
-    return visit.show(template, section="activity", found=found, shown=shown.value)
+    return await visit.show_list(
+        template,
+        found=found,
+        shown=shown.value,
+        sentence=partial(sentence_of, visit),
+        called=partial(called, visit.visitor.ports.registry.view()),
+    )

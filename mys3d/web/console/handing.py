@@ -1,40 +1,112 @@
-"""A card for someone who gets a bucket: its address, a key, and what to paste into programs.        Floor: web.
+"""Create a key for one bucket, and show it on a card with what to paste into clients.        Floor: web.
 
 Called by: frame.
-Law: the secret is in one answer. Sending the form again is refused, since the bucket is there by then.
+The secret is in one answer. A bucket that does not exist is created, after a confirmation.
 """
 
+from contextlib import nullcontext
+from http import HTTPStatus
 from typing import Any
 
 from quart import Response
 
-from mys3d.admin.calls import HandOver
+from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, HandOver
 from mys3d.admin.snippets import Access, snippets_of
 from mys3d.model.access import ReadyMade
-from mys3d.web.console.access import user_names
+from mys3d.model.buckets import Bucket
+from mys3d.model.names import BucketName
+from mys3d.registry import queries
+from mys3d.web.console import permissions
+from mys3d.web.console.access import bucket_names, new_user, user_in, user_names
+from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
-from mys3d.web.console.keys import seconds_of
+from mys3d.web.console.keys import expiry_in
 
 TITLES = {"aws": "aws cli", "boto3": "Python (boto3)", "terraform": "Terraform"}
 
 
 @page("/hand-over")
 async def show_form(visit: Visit) -> Response:
-    return visit.show("access_hand_over.html", made=None, users=await user_names(visit))
+    name = visit.given.get("bucket", "").strip()
+    bucket = (
+        _bucket(visit, name) if name and not visit.visitor.lacks("s3:GetBucketObjectLockConfiguration", name) else None
+    )
+    return visit.show(
+        "access_hand_over.html",
+        bucket=name,
+        is_locked=bucket is not None and bucket.lock is not None,
+        buckets=await bucket_names(visit),
+        users=await user_names(visit),
+    )
 
 
 @page("/hand-over", "POST")
 async def hand_over(visit: Visit) -> Response:
-    """Create a bucket, a user and a key, and answer with the card."""
-    only = visit.given.get("only", "")
-    made: Any = await visit.visitor.ask(
-        HandOver(
-            visit.given["bucket"].strip(),
-            visit.given.get("user", "").strip(),
-            ReadyMade(only) if only else None,
-            seconds_of(visit),
+    """Create what is missing of bucket, user and permission, then a key, and answer with the card."""
+    name, *others = permissions.bucket_names_in(visit, "bucket")
+    if others:
+        raise FieldError("bucket", visit.t("Enter the name of one bucket."))
+    level, seconds, bucket = permissions.level_in(visit, "level"), expiry_in(visit), _bucket(visit, name)
+    permissions.require(visit, *((HandOver,) if bucket is None else (CreateKey, ChangeRights)))
+    typed = visit.given.get("user", "").strip()
+    known = queries.find_user(visit.visitor.ports.registry.view(), typed or name)
+    if known is not None and not typed:
+        text = visit.t("The user {user} already exists. Enter that name to use it, or another name.", user=name)
+        raise FieldError("user", text, status=HTTPStatus.CONFLICT)
+    user = user_in(visit, "user", name).name if known is None else known.name
+    if bucket is None:
+        made = await _with_new_bucket(visit, HandOver(name, user, level, seconds))
+    else:
+        wanted = CreateKey(user, (name,), level, expires_seconds=seconds)
+        made = await _for_bucket(
+            visit, wanted, level, is_new=known is None, owns=known is not None and known.id == bucket.owner
         )
+    access = Access(visit.s3_origin, visit.parts.services.region, name, made["access_key"], made["secret_key"])
+    return visit.show(
+        "access_card.html",
+        access=access,
+        user=user,
+        allows=permissions.describe(visit, f"{level}@{name}"),
+        expires_at=made["expires_at"],
+        programs=[(TITLES.get(each.program, each.program), each.text) for each in snippets_of(access)],
     )
-    access = Access(visit.s3_origin, made.region, made.bucket, made.access_key, made.secret_key)
-    programs = [(TITLES.get(each.program, each.program), each.text) for each in snippets_of(access)]
-    return visit.show("access_hand_over.html", made=made, endpoint=visit.s3_origin, programs=programs)
+
+
+def _bucket(visit: Visit, name: str) -> Bucket | None:
+    return queries.bucket(visit.visitor.ports.registry.view(), BucketName(name))
+
+
+async def _with_new_bucket(visit: Visit, wanted: HandOver) -> Any:
+    """Raises Question, FieldError."""
+    visit.confirm(
+        visit.t("Create the bucket {bucket}?", bucket=wanted.bucket),
+        visit.t(
+            "There is no bucket {bucket}. It will be created for the user {user}.",
+            bucket=wanted.bucket,
+            user=wanted.user,
+        ),
+        button=visit.t("Create bucket and key"),
+        is_dangerous=False,
+    )
+    is_new = queries.find_user(visit.visitor.ports.registry.view(), wanted.user) is None
+    # `mys3d:HandOver` is enough for this page. Without the other two the user is as `mys3d handover` makes it.
+    is_denied = is_new and not (visit.visitor.lacks(CreateUser) or visit.visitor.lacks(ChangeRights))
+    with visit.field("bucket"):
+        async with new_user(visit, CreateUser(wanted.user), "user") if is_denied else nullcontext():
+            if is_denied:
+                await visit.visitor.ask(permissions.deny_own_buckets(wanted.user))
+            made = await visit.visitor.ask(wanted)
+    return {"access_key": made.access_key, "secret_key": made.secret_key, "expires_at": made.expires_at}
+
+
+async def _for_bucket(visit: Visit, wanted: CreateKey, level: ReadyMade, *, is_new: bool, owns: bool) -> Any:
+    """Give the user the permission unless it owns the bucket, and the key. Raises Question, FieldError."""
+    grant = ChangeRights(wanted.user, attach=(level,), buckets=wanted.buckets)
+    permissions.confirm_grant(visit, grant)
+    with visit.field("user"):
+        async with new_user(visit, CreateUser(wanted.user), "user") if is_new else nullcontext():
+            if is_new:
+                await visit.visitor.ask(permissions.deny_own_buckets(wanted.user))
+            if not owns:
+                await visit.visitor.ask(grant)
+            return await visit.visitor.ask(wanted)

@@ -1,71 +1,136 @@
-"""Access keys of users.        Floor: web. Called by: frame.
+"""Access keys: those of the visitor, and those of any user for an administrator.        Floor: web. Called by: frame.
 
-Law: a secret is in one answer, and nowhere else: not in an address, a cookie, or a page that a browser keeps. The form
-names the new access key, so that sending it again makes no second one.
+A secret is in one answer, and nowhere else: not in an address, a cookie, or a page that a browser keeps. A form with
+the field `own` is about the visitor's keys, and follows the rules of `own_keys`.
 """
 
+from functools import partial
+from http import HTTPStatus
 from typing import Any
 
 from quart import Response
 
-from mys3d.admin.calls import ChangeKey, CreateKey, DeleteKey, KeyState
-from mys3d.errors import Rejected, S3Error
-from mys3d.model.access import ReadyMade
-from mys3d.web.console.access import drawn_user
+from mys3d import limits
+from mys3d.admin.calls import ChangeKey, CreateKey, DeleteKey, KeyState, ListUsers, Request
+from mys3d.api.restrictions import restrictions_of
+from mys3d.errors import S3Error
+from mys3d.model.access import ROOTS
+from mys3d.policy.work import Budget
+from mys3d.registry import queries
+from mys3d.web.console import permissions
+from mys3d.web.console.access import asked, bucket_names, drawn_user
+from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
+from mys3d.web.console.own_keys import OwnKeyExchange, owner_of
+
+
+@page("/access-keys")
+async def show_own(visit: Visit) -> Response:
+    return await _drawn_own(visit)
+
+
+async def _drawn_own(visit: Visit, made: Any = None) -> Response:
+    """`made`: a new access key with its secret."""
+    visitor, view = visit.visitor, visit.visitor.ports.registry.view()
+    owner = owner_of(view, visitor.principal)
+    if owner is None:
+        has_more = visitor.session.is_root and queries.user_named(view, ROOTS) is not None
+        return visit.show("access_no_keys.html", further=ROOTS if has_more else "")
+    try:
+        (user,), refusal = await visitor.ask(ListUsers(owner.id), OwnKeyExchange), ""
+    except S3Error as error:
+        user, refusal = None, visit.explain(error)[1]
+    restrictions = await restrictions_of(visitor.ports.registry.view(), visitor.principal, Budget())
+    return visit.show(
+        "access_keys.html",
+        user=user,
+        refusal=refusal,
+        is_restricted=restrictions is not None and not restrictions.may_renew,
+        made=made,
+        now=visitor.ports.clock.now(),
+        buckets=await bucket_names(visit),
+        describe=partial(permissions.describe, visit),
+    )
 
 
 @page("/create-key", "POST")
 async def create_key(visit: Visit) -> Response:
-    """Answer with the page of the user, and the secret in it. A mistake is named in the dialog, which stays open."""
-    try:
-        made = await _made(visit)
-    except (Rejected, S3Error) as error:
-        response = visit.refused(error)
-        if visit.is_part:
-            response.headers["hx-retarget"] = "#key-fault"
-        return response
-    return await drawn_user(visit, visit.given["user"], made)
+    """Answer with the page that lists the key, and the secret in it."""
+    title, is_own = visit.given.get("title", "").strip(), "own" in visit.given
+    if len(title) > limits.key_words_chars_max:
+        raise FieldError("title", visit.t("Enter a name of 1 to {count} characters.", count=limits.key_words_chars_max))
+    if visit.given.get("limit") not in ("none", "some"):
+        raise FieldError("limit", visit.t("Choose the permissions of the key."))
+    is_limited = visit.given["limit"] == "some"
+    level = permissions.level_in(visit, "level") if is_limited else None
+    buckets = permissions.buckets_in(visit) if is_limited else ()
+    user = visit.visitor.principal.actor if is_own else visit.given["user"]
+    wanted = CreateKey(user, buckets, level, expires_seconds=expiry_in(visit), title=title)
+    if remarks := permissions.missing_buckets(visit, buckets):
+        visit.confirm(visit.t("Create this access key?"), *remarks, button=visit.t("Create access key"))
+    made = await _ask(visit, wanted)
+    return await (_drawn_own(visit, made) if is_own else drawn_user(visit, user, made))
 
 
-async def _made(visit: Visit) -> Any:
-    """Raises as `Visitor.ask`."""
-    only = visit.given.get("only", "")
-    return await visit.visitor.ask(
-        CreateKey(
-            visit.given["user"],
-            chosen_buckets(visit),
-            ReadyMade(only) if only else None,
-            expires_seconds=seconds_of(visit),
-            access_key=visit.given.get("access_key", ""),
-        )
-    )
-
-
-def chosen_buckets(visit: Visit) -> tuple[str, ...]:
-    """Those that were ticked, and those that were typed."""
-    typed = visit.given.get("typed", "").replace(",", " ").split()
-    return tuple(dict.fromkeys([*visit.listed("buckets"), *typed]))
-
-
-def seconds_of(visit: Visit) -> int:
-    """How long something is good for; 0: always. Raises S3Error."""
-    text = visit.given.get("expires", "") or "0"
-    if not text.isascii() or not text.isdecimal():
-        raise S3Error("InvalidArgument", visit.t("Expected a number of seconds, found {found}.", found=text))
-    return int(text)
+def expiry_in(visit: Visit) -> int:
+    """The seconds after which a new key expires; 0: never. Raises FieldError if nothing was chosen."""
+    seconds = visit.whole_in("expires", 0, limits.console_key_seconds_max)
+    if seconds is None:
+        raise FieldError("expires", visit.t("Choose when the key expires."))
+    return seconds
 
 
 @page("/change-key", "POST")
 async def change_key(visit: Visit) -> Response:
     """Disable or enable an access key."""
-    found = await visit.visitor.ask(ChangeKey(visit.given["access_key"], KeyState(visit.given["state"])))
-    key = found["access_key"]
-    said = visit.t("{key} is disabled.", key=key) if found["is_disabled"] else visit.t("{key} is enabled.", key=key)
-    return visit.go("user", said, name=found["user"])
+    key, state = visit.given["access_key"], KeyState(visit.given["state"])
+    if state is KeyState.DISABLED and key == visit.visitor.session.key:
+        effect = visit.t("You signed in with this key, so you will be signed out.")
+        visit.confirm(visit.t("Disable the access key {key}?", key=key), effect, button=visit.t("Disable"))
+    if (await _ask(visit, ChangeKey(key, state)))["is_disabled"]:
+        return _back(visit, visit.t("The access key {key} is disabled.", key=key))
+    return _back(visit, visit.t("The access key {key} is enabled.", key=key))
 
 
 @page("/delete-key", "POST")
 async def delete_key(visit: Visit) -> Response:
-    gone = await visit.visitor.ask(DeleteKey(visit.given["access_key"]))
-    return visit.go("user", visit.t("{key} was deleted.", key=gone["access_key"]), name=visit.given["user"])
+    key = visit.given["access_key"]
+    if not visit.is_confirmed():
+        effects = [
+            visit.t("Applications that use this key, and presigned URLs made with it, stop working at once."),
+            *await _last_use(visit, key),
+            visit.t("This cannot be undone. To try it first, disable the key."),
+        ]
+        if key == visit.visitor.session.key:
+            effects.append(visit.t("You signed in with this key, so you will be signed out."))
+        visit.confirm(visit.t("Delete the access key {key}?", key=key), *effects, button=visit.t("Delete access key"))
+    await _ask(visit, DeleteKey(key))
+    return _back(visit, visit.t("The access key {key} was deleted.", key=key))
+
+
+async def _last_use(visit: Visit, key: str) -> list[str]:
+    """A sentence, if the visitor may know it. Raises FieldError: the user has no such key."""
+    if "own" in visit.given:
+        users = await _ask(visit, ListUsers(visit.visitor.principal.actor))
+    else:
+        users = await asked(visit, ListUsers(visit.given["user"], limit=1))
+    if users is None:
+        return []
+    used_at = next((each["used_at"] for user in users for each in user["keys"] if each["access_key"] == key), None)
+    if used_at is None:
+        raise FieldError("", visit.t("There is no access key {name}.", name=key), status=HTTPStatus.CONFLICT)
+    days = (visit.visitor.ports.clock.now() - used_at) // 86_400_000
+    if not used_at:
+        return [visit.t("No use of this key has been recorded.")]
+    if days < 1:
+        return [visit.t("It was used in the last 24 hours.")]
+    return [visit.tn(days, "It was last used {count} day ago.", "It was last used {count} days ago.")]
+
+
+async def _ask(visit: Visit, record: Request) -> Any:
+    """Raises as `Visitor.ask`."""
+    return await (visit.visitor.ask(record, OwnKeyExchange) if "own" in visit.given else visit.visitor.ask(record))
+
+
+def _back(visit: Visit, said: str) -> Response:
+    return visit.go("access-keys", said) if "own" in visit.given else visit.go("user", said, name=visit.given["user"])

@@ -20,9 +20,9 @@ from mys3d.web.console import entry
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.visitor import Visitor
 
-_REFUSED: Final = "This name and password do not fit."
+_REFUSED: Final = "The name or the password is wrong."
 _ANOTHER: Final = "ChangePassword"  # as IAM calls it
-_CHANGE: Final = "Choose another password to go on. This one was for the first time."
+_CHANGE: Final = "Choose another password to continue. This one was only for your first sign-in."
 
 
 @page("/sign-in", is_public=True)
@@ -59,16 +59,16 @@ async def show_password(visit: Visit) -> Response:
 
 @page("/password", "POST", is_public=True)
 async def choose(visit: Visit) -> Response:
-    """Choose another password. The present one is proof enough: who has to change it cannot sign in before."""
+    """Choose another password. The current one is proof enough: who has to change it cannot sign in before."""
     name, new, services = visit.given["name"], visit.given["new_password"], visit.parts.services
     if new != visit.given["repeated"]:
-        return _ask_for_another(visit, name, visit.t("The two new passwords are different."), 400)
+        return _ask_for_another(visit, name, visit.t("The two new passwords do not match."), 400)
     if why := _too_often(visit, name):
         return _ask_for_another(visit, name, why, 429)
     login = await check_login(services, name, visit.given["old_password"])
     if login is None:
         _note(visit, 403, name)
-        return _ask_for_another(visit, name, visit.t("The present password is wrong."), 403)
+        return _ask_for_another(visit, name, visit.t("The current password is wrong."), 403)
     services.attempts.succeeded(name, visit.remote)
     context = Context(visit.remote, visit.is_secure, now=services.ports.clock.now)
     if not await may_choose(services, login, context):
@@ -78,7 +78,7 @@ async def choose(visit: Visit) -> Response:
     try:
         login = await choose_password(services, login, new)
     except Rejected as error:
-        return _ask_for_another(visit, name, error.detail, 409)
+        return _ask_for_another(visit, name, visit.explain(error)[1], 409)
     except OutcomeUnknown:
         _note(visit, 503, name, operation=_ANOTHER)
         raise
@@ -94,7 +94,7 @@ async def enter_by_link(visit: Visit) -> Response:
     generation = queries.key_generation(ports.registry.view())
     if not visit.parts.calls.links.use(visit.given["link"], ports.clock.now(), generation):
         _note(visit, 403)
-        text = visit.t("This link was used, or is too old. `mys3d console` prints a new one.")
+        text = visit.t("This link was used or has expired. `mys3d console` prints a new one.")
         return _ask(visit, text, 403)
     return _welcome(visit, await entry.begin_as_root(visit.parts))
 

@@ -120,9 +120,9 @@ class Visitor:
         )
         return await self.parts.serve(request, Given(body))
 
-    async def ask(self, record: Record) -> Any:
+    async def ask(self, record: Record, exchange: type[AdminExchange] = AdminExchange) -> Any:
         """Make a call of the admin API as the visitor. Raises S3Error (AccessDenied, ExpiredToken), Rejected,
-        Unavailable, OutcomeUnknown."""
+        Unavailable, OutcomeUnknown. `exchange`: decides who may make the call."""
         call, context = call_of(record), self._context()
         event = Event(os.urandom(8).hex().upper(), ADMIN, self.remote, call.name, self.principal, agent=_AGENT)
         missing = f"You need the permission {right_to(call.record)}."
@@ -133,9 +133,7 @@ class Visitor:
             caller = author_of(self.ports.registry.view(), self.principal, context)
             return self.parts.calls.answer(_checked(call.record, to_builtins(request)), caller)
 
-        return await serve(
-            AdminExchange(call, record, event, answer, self.ports.audit.note, (self.parts.services, demand))
-        )
+        return await serve(exchange(call, record, event, answer, self.ports.audit.note, (self.parts.services, demand)))
 
     def lacks(self, action: str | type[Record], bucket: str = "", key: str = "") -> str:
         """The permission that the visitor would need for an action. Empty: nothing is missing.

@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 from quart import Response
 
-from mys3d.admin.calls import SearchAudit, Simulate, Why
+from mys3d.admin.calls import Request, SearchAudit, Simulate, Why, call_of
 from mys3d.errors import Rejected, S3Error
 from mys3d.model.audit import Question
 from mys3d.model.names import UserId
@@ -21,10 +21,11 @@ from mys3d.registry import queries
 from mys3d.s3.errors import CATALOGUE
 from mys3d.s3.table import TABLE
 from mys3d.web.console.access import asked, bucket_names, user_names
+from mys3d.web.console.audit_sentences import sentence_of
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.remedies import S3Change, deed_of
 
-_REFUSALS_SHOWN: Final = 15
+_REFUSALS_SHOWN: Final = 8
 _STEPS_MAX: Final = 20  # that one button takes
 
 
@@ -43,6 +44,9 @@ class Line(msgspec.Struct, frozen=True, rename={"remote": "from"}):
     code: str = ""
     message: str = ""
     why: Reasons | None = None
+    fields: dict[str, Any] = {}
+    keys: list[dict[str, str]] = []
+    keys_count: int = 0
 
     @property
     def said(self) -> str:
@@ -75,7 +79,7 @@ async def _of_request(visit: Visit, number: str) -> Response:
 
 
 def _question_of(user: str, why: Reasons) -> dict[str, str]:
-    """The same request, to be decided with the rights of now."""
+    """The same request, to be decided with the current permissions."""
     bucket, _, key = why.resource.removeprefix("arn:aws:s3:::").partition("/")
     return {"user": user or "anonymous", "action": why.permission, "bucket": bucket, "key": key}
 
@@ -91,7 +95,7 @@ async def _own(visit: Visit, number: str) -> Line | None:
     for line in (msgspec.json.decode(text, type=Line) for text in found.lines):
         is_own_key = line.access_key in {visit.visitor.access_key, session.key} - {""}
         if is_own_key or (user is not None and line.user == user.name):
-            return replace(line, message="", why=None)
+            return replace(line, message="", why=None, fields={})
     return None
 
 
@@ -117,25 +121,26 @@ async def _drawn(visit: Visit, **values: Any) -> Response:
         "asks": {"user": visit.given.get("user", "")},
         "fault": "",
     }
-    is_empty = not values
-    lately = await asked(visit, SearchAudit(refused=True, limit=_REFUSALS_SHOWN)) if is_empty else None
+    lately = None if values else await asked(visit, SearchAudit(refused=True, limit=_REFUSALS_SHOWN))
     why = values.get("why")
     commands = () if why is None else why.commands
+    deeds = [deed_of(command) for command in commands]
     return visit.show(
         "access_why.html",
         **found | values,
         commands=commands,
-        missing=_missing(visit, commands),
-        lately=[] if lately is None else msgspec.convert(lately.lines, list[Line]),
+        effects=[_effect_of(visit, deed) for deed in deeds if deed is not None] if None not in deeds else [],
+        missing=_missing(visit, deeds),
+        lately=[] if lately is None else lately.lines,
+        sentence=lambda line: sentence_of(visit, msgspec.to_builtins(line)),
         users=await user_names(visit),
         buckets=await bucket_names(visit),
         actions=sorted(SPELLED.values()),
     )
 
 
-def _missing(visit: Visit, commands: Sequence[str]) -> str | None:
+def _missing(visit: Visit, deeds: Sequence[Request | S3Change | None]) -> str | None:
     """The permission that the visitor lacks to make these changes; empty: none. None: no page can make them."""
-    deeds = [deed_of(command) for command in commands]
     if not deeds or None in deeds:
         return None
     for deed in deeds:
@@ -151,13 +156,32 @@ def _missing(visit: Visit, commands: Sequence[str]) -> str | None:
 @page("/allow", "POST")
 async def allow(visit: Visit) -> Response:
     """Make the changes that `why` proposed, and ask again."""
+    asks = {name: visit.given.get(name, "") for name in ("user", "action", "bucket", "key")}
+    deeds = []
     for command in visit.listed("command")[:_STEPS_MAX]:
         deed = deed_of(command)
         if deed is None:
             raise S3Error("InvalidArgument", visit.t("The console cannot do this: {command}", command=command))
+        deeds.append(deed)
+    effects = [_effect_of(visit, deed) for deed in deeds]
+    if asks["user"] == "anonymous":
+        effects.insert(0, visit.t("Anyone who can reach this cluster can then do this without an access key."))
+    visit.confirm(visit.t("Grant this access?"), *effects, button=visit.t("Grant access"))
+    for deed in deeds:
         if isinstance(deed, S3Change):
             await visit.visitor.s3(deed.method, deed.bucket, query={deed.about: ""}, body=deed.body)
         else:
             await visit.visitor.ask(deed)
-    asks = {name: visit.given.get(name, "") for name in ("user", "action", "bucket", "key")}
-    return visit.go("why", visit.t("Done. This is what is decided now:"), **asks)
+    return visit.go("why", visit.t("The permissions were changed, and checked again."), **asks)
+
+
+def _effect_of(visit: Visit, deed: Request | S3Change) -> str:
+    """A change in the words that the audit log will have for it."""
+    if isinstance(deed, S3Change):
+        is_policy = deed.about == "policy"
+        return sentence_of(
+            visit, {"operation": deed.permission[3:] if is_policy else "PutPublicAccessBlock", "bucket": deed.bucket}
+        )
+    return sentence_of(
+        visit, {"operation": call_of(deed).name, "fields": msgspec.json.decode(msgspec.json.encode(deed))}
+    )

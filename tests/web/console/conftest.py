@@ -92,13 +92,18 @@ class Reader:
 
     async def new_key(self, user: str, **form: Any) -> tuple[str, str]:
         """Create an access key on the page of a user, and read its secret there."""
-        page = (await self.get(f"user?name={user}")).html
-        wanted = re.search(r'name="access_key" value="(MY\w+)"', page[page.index('hx-post="create-key"') :])
-        assert wanted is not None
-        answer = await self.post("create-key", user=user, access_key=wanted[1], **form)
-        found = re.search(r'id="made-secret"[^>]*>([a-z0-9]+)<', answer.html)
-        assert found is not None, answer.text
-        return wanted[1], found[1]
+        answer = await self.post("create-key", user=user, **{"limit": "none", "expires": "0", **form})
+        shown = dict(re.findall(r'id="made-(\w+)"[^>]*>([^<]+)<', answer.html))
+        assert "secret" in shown, answer.text
+        return shown["key"], shown["secret"]
+
+    async def visitor_with(self, access_key: str, secret_key: str) -> Visitor:
+        """Someone else, who has this key. The reader stays signed in as before."""
+        found = entry.visitor_of(
+            self.parts, await entry.begin_by_key(self.parts, access_key, secret_key) or "", "", "http"
+        )
+        assert found is not None
+        return found
 
     async def _answer(self, response: Any) -> Answer:
         return Answer(response.status_code, response.headers, (await response.get_data()).decode())

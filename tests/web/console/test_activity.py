@@ -3,9 +3,15 @@
 from typing import Any
 
 
-async def test_it_searches_the_audit_log(root: Any) -> None:
-    assert "Nothing was found." in (await root.get("activity?bucket=photos&refused=on")).text
-    assert (await root.get("activity?key=k")).status == 409, "a key needs its bucket"
+async def test_it_says_who_did_what_and_filters(root: Any) -> None:
+    await root.post("create-bucket", name="pictures")
+    await root.post("create-user", name="ann", grants="on", buckets="pictures", level="read-only")
+    page = await root.get("activity?user=root&period=3600")
+    assert "Give ann the permission Read only in pictures Succeeded" in page.text
+    assert "Create the bucket pictures" in page.text
+    assert "Nothing matches" in (await root.get("activity?bucket=pictures&refused=on")).text
+    assert "also enter its bucket" in (await root.get("activity?key=k")).text
+    assert 'href="activity?user=root&amp;limit=4"' in (await root.get("activity?user=root&limit=1")).html
 
 
 async def test_it_follows_requests(root: Any) -> None:

@@ -1,46 +1,70 @@
-"""The card for someone who gets a bucket."""
+"""A key for one bucket, on a card."""
 
 import re
+from base64 import b64encode
+from hashlib import md5
 from html import unescape
 from typing import Any
 
 import pytest
 
-from mys3d.web.console import drawing, entry
+from mys3d.admin.calls import ListUsers
+from mys3d.web.console import drawing
+from mys3d.web.console.replies import Refusal
+from mys3d.web.console.visitor import Visitor
+
+LETTERS = {"bucket": "letters", "level": "read-write", "expires": "0"}
+
+
+def card_of(answer: Any) -> dict[str, str]:
+    return dict(re.findall(r'id="card-(\w+)"[^>]*>([^<]+)<', answer.html))
 
 
 async def test_a_card_has_all_that_a_program_needs(root: Any) -> None:
-    answer = await root.post("hand-over", bucket="letters", user="ann", only="read-write", expires="3600")
-    assert "The bucket letters is yours" in answer.text
-    found = dict(re.findall(r'id="card-(\w+)"[^>]*>([^<]+)<', answer.html))
-    assert found["endpoint"] == "http://console.test:9000"
+    for field in ("bucket", "level", "expires"):
+        assert (await root.post("hand-over", **{**LETTERS, field: ""})).field == field
+    assert "There is no bucket letters." in (await root.post("hand-over", **LETTERS)).text
+    answer = await root.post("hand-over", user="ann", confirmed="yes", **LETTERS)
+    card = card_of(answer)
+    assert card["endpoint"] == "http://console.test:9000"
+    assert "Expires Never" in answer.text
     assert "works only on this machine" not in answer.text
-    assert f'aws_secret_access_key="{found["secret"]}"' in unescape(answer.html)
-    ticket = await entry.begin_by_key(root.parts, found["key"], found["secret"])
-    visitor = entry.visitor_of(root.parts, ticket or "", "", "http")
-    assert visitor is not None
-    await visitor.s3("PUT", "letters", "a.txt", body=b"hello")
-    assert found["secret"] not in (await root.get("user?name=ann")).html
+    assert f'aws_secret_access_key="{card["secret"]}"' in unescape(answer.html)
+    await (await root.visitor_with(card["key"], card["secret"])).s3("PUT", "letters", "a.txt", body=b"hello")
+    assert card["secret"] not in (await root.get("user?name=ann")).html
+    assert "May create buckets" not in (await root.get("access")).text.partition("Create user Name")[0]
 
 
-async def test_a_form_that_is_sent_again_makes_no_second_card(root: Any) -> None:
-    assert (await root.post("hand-over", bucket="letters")).status == 200
-    again = await root.post("hand-over", bucket="letters")
-    assert again.status == 409
-    assert "card-secret" not in again.html
+async def test_an_existing_locked_bucket_gets_a_key_that_cannot_delete_versions(root: Any, visitor: Visitor) -> None:
+    await visitor.s3("PUT", "letters", headers={"x-amz-bucket-object-lock-enabled": "true"})
+    page = await root.get("hand-over?bucket=letters")
+    assert ('value="letters"' in page.html, "has object lock" in page.text) == (True, True)
+    card = card_of(await root.post("hand-over", **LETTERS))
+    program = await root.visitor_with(card["key"], card["secret"])
+    version = {"versionId": (await program.s3("PUT", "letters", "a.txt", body=b"hello")).headers["x-amz-version-id"]}
+    hold = b"<LegalHold><Status>ON</Status></LegalHold>"
+    await visitor.s3("PUT", "letters", "a.txt", {"legal-hold": ""}, {"content-md5": md5_of(hold)}, hold)
+    for method, bucket, key, query in (("DELETE", "letters", "a.txt", version), ("GET", "pictures", "", {})):
+        with pytest.raises(Refusal):
+            await program.s3(method, bucket, key, query)
+    assert (await root.post("hand-over", **LETTERS)).field == "user", "a second key names its user"
+    assert card_of(await root.post("hand-over", user="letters", **LETTERS))["key"] != card["key"]
+    assert len(await visitor.ask(ListUsers())) == 1
 
 
-async def test_who_may_not_create_users_reads_which_permission_is_missing(root: Any) -> None:
+def md5_of(data: bytes) -> str:
+    return b64encode(md5(data, usedforsecurity=False).digest()).decode()
+
+
+@pytest.mark.slow
+async def test_who_may_not_create_keys_reads_which_permission_is_missing(root: Any) -> None:
     await root.post("create-user", name="ann")
-    key, secret = await root.new_key("ann")
-    await root.sign_in(key, secret)
+    await root.sign_in(*await root.new_key("ann"))
     assert "You need the permission mys3d:HandOver." in (await root.get("hand-over")).html
-    assert (await root.post("hand-over", bucket="letters")).status == 403
-    page = await root.get("access")
-    assert "Your access key" in page.text
-    assert key in page.text
+    assert (await root.post("hand-over", **LETTERS)).status == 403
 
 
+@pytest.mark.slow
 async def test_a_card_says_when_no_other_machine_can_use_it(root: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(drawing, "is_loopback", lambda host: host == "console.test")
-    assert "works only on this machine" in (await root.post("hand-over", bucket="letters")).text
+    assert "works only on this machine" in (await root.post("hand-over", confirmed="yes", **LETTERS)).text

@@ -1,13 +1,19 @@
-"""Policies by clicks, and as text."""
+"""Policies in the visual editor, and as JSON."""
 
 import json
+import re
 from html import unescape
 from typing import Any
 
-from mys3d.admin.rights import list_policies
-from mys3d.web.console.clicks import Clicks, text_of
+import pytest
 
-CLICKED = {"rows": "1", "may-0": ["list", "read"], "buckets-0": "photos", "prefix-0": "incoming/"}
+from mys3d.admin.calls import ChangeRights
+from mys3d.admin.rights import list_policies
+from mys3d.policy.ready_made import ACTIONS
+from mys3d.web.console.clicks import Clicks, text_of
+from mys3d.web.console.visitor import Visitor
+
+CLICKED = {"rows": "1", "may-0": ["list", "read"], "scope-0": "some", "buckets-0": "pictures", "prefix-0": "incoming/"}
 DENIES = '{"Statement": {"Effect": "Deny", "Action": "s3:DeleteObject*", "Resource": "*"}}'
 
 
@@ -16,54 +22,60 @@ async def stored(reader: Any, name: str) -> str | None:
     return next((each["text"] for each in found if each["name"] == name), None)
 
 
-async def test_clicks_make_a_policy_that_opens_as_clicks_again(root: Any) -> None:
+async def test_the_visual_editor_assumes_nothing_and_shows_its_policy_again(root: Any) -> None:
+    await root.post("create-bucket", name="pictures")
+    assert " checked" not in (await root.get("policy")).html
+    assert (await root.post("policy", name="see", rows="1")).field == "may-0"
+    assert (await root.post("policy", name="see", **{**CLICKED, "scope-0": ""})).field == "scope-0"
+    assert (await root.post("policy", name="see", **{**CLICKED, "buckets-0": "photso"})).is_question
     assert (await root.post("policy", name="see", do="save", **CLICKED)).to == "policies"
-    assert await stored(root, "see") == text_of([Clicks(("list", "read"), ("photos",), "incoming/")])
+    assert await stored(root, "see") == text_of([Clicks(("list", "read"), ("pictures",), "incoming/")])
     page = (await root.get("policy?name=see")).html
-    assert 'value="read" checked' in page
+    assert re.findall(r'value="(\w+)" checked', page) == ["list", "read", "some"]
     assert 'value="incoming/"' in page
-    assert "<textarea" not in page
 
 
-async def test_clicks_go_on_as_text_and_back(root: Any) -> None:
+async def test_the_editors_lose_nothing_between_them(root: Any) -> None:
     page = await root.post("policy", name="see", do="text", **CLICKED)
     text = unescape(page.html.partition("<textarea")[2].partition(">")[2].partition("</textarea>")[0])
-    assert json.loads(text)["Statement"][2]["Resource"] == ["arn:aws:s3:::photos/incoming/*"]
-    again = await root.post("policy", name="see", do="clicks", text=text)
-    assert 'value="incoming/"' in again.html
-    more = await root.post("policy", name="see", do="more", **CLICKED)
-    assert 'name="rows" value="2"' in more.html
+    assert json.loads(text)["Statement"][2]["Resource"] == ["arn:aws:s3:::pictures/incoming/*"]
+    assert 'value="incoming/"' in (await root.post("policy", name="see", do="clicks", text=text)).html
+    assert 'name="rows" value="2"' in (await root.post("policy", name="see", do="more", **CLICKED)).html
+    assert (await root.post("policy", name="see", do="clicks", text=DENIES)).field == "text"
     assert await stored(root, "see") is None
 
 
-async def test_the_text_follows_the_clicks(root: Any) -> None:
-    answer = await root.post("policy-text", name="", **CLICKED)
-    assert unescape(answer.html) == text_of([Clicks(("list", "read"), ("photos",), "incoming/")])
-
-
-async def test_a_mistake_is_named_and_loses_nothing(root: Any) -> None:
-    wrong = DENIES.replace("Action", "Acton")
-    answer = await root.post("policy", name="keep", text=wrong)
-    assert answer.status == 409
-    assert "expected" in answer.text
-    assert "Acton" in answer.text
-    assert wrong in unescape(answer.html)
-    assert await stored(root, "keep") is None
-
-
-async def test_what_clicks_cannot_say_opens_as_text(root: Any) -> None:
+async def test_a_mistake_is_named_at_its_field(root: Any) -> None:
+    for text, words in ((DENIES.replace("Action", "Acton"), "Acton"), ('{\n"a": }', "line 2, column 6")):
+        answer = await root.post("policy", name="keep", text=text)
+        assert (answer.field, words in answer.text) == ("text", True)
     await root.post("policy", name="keep", text=DENIES)
-    page = await root.get("policy?name=keep")
-    assert DENIES in unescape(page.html)
-    again = await root.post("policy", name="keep", before="keep", do="clicks", text=DENIES)
-    assert "it stays as text" in again.text
-    assert DENIES in unescape(again.html)
+    for name in ("keep", "read-only", "a/b"):
+        assert (await root.post("policy", name=name, **CLICKED)).field == "name"
+    assert DENIES in unescape((await root.get("policy?name=keep")).html)
 
 
-async def test_a_new_policy_replaces_no_other_one(root: Any) -> None:
+async def test_changing_or_deleting_a_policy_in_use_names_its_holders(root: Any, visitor: Visitor) -> None:
     await root.post("policy", name="keep", text=DENIES)
-    assert "already" in (await root.post("policy", name="keep", do="save", **CLICKED)).text
+    await root.post("create-user", name="ann")
+    await root.post("create-group", group="team")
+    await root.post("change-rights", user="ann", attach="keep")
+    await root.post("change-rights", group="team", attach="keep")
+    assert "Attached to team ann" in (await root.get("policy?name=keep")).text
+    everything = DENIES.replace("Deny", "Allow").replace("s3:DeleteObject*", "*")
+    assert "administrator access" in (await root.post("policy", name="keep", before="keep", text=everything)).text
+    assert "attached to team, ann." in (await root.post("delete-policy", policy="keep")).text
+    await visitor.ask(ChangeRights("ann", boundary="keep"))
+    assert "permissions boundary" in (await root.post("delete-policy", policy="keep", confirmed="yes")).text
     assert await stored(root, "keep") == DENIES
-    assert (await root.post("policy", name="keep", before="keep", do="save", **CLICKED)).to == "policies"
-    assert (await root.post("delete-policy", policy="keep")).to == "policies"
+    await visitor.ask(ChangeRights("ann", boundary=""))
+    assert (await root.post("delete-policy", policy="keep", confirmed="yes")).to == "policies"
     assert await stored(root, "keep") is None
+
+
+@pytest.mark.slow
+async def test_built_in_policies_are_grouped_and_cannot_be_edited(root: Any) -> None:
+    page = await root.get("policies")
+    assert all(f'href="policy?name={name}"' in page.html for name in ACTIONS)
+    assert re.search("Built-in .* read-only .* from AWS .* ReadOnlyAccess .* from MinIO .* readonly", page.text)
+    assert "cannot be changed" in (await root.get("policy?name=readonly")).text

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from mys3d.web.console import entry
 from mys3d.web.console.replies import Refusal
 
 
@@ -31,7 +30,9 @@ async def test_what_is_missing_is_one_click_away(root: Any, ann: Any) -> None:
     assert "the bucket letters belongs to root, not to ann" in page.text
     commands = commands_in(page.html)
     assert commands == ["mys3d user attach ann read-only --bucket letters"]
-    to = (await root.post("allow", command=commands, **asked)).to
+    question = await root.post("allow", command=commands, **asked)
+    assert "Give ann the permission Read only in letters" in question.text
+    to = (await root.post("allow", command=commands, confirmed="yes", **asked)).to
     assert "ann may do this" in (await root.get(to)).text
 
 
@@ -45,10 +46,7 @@ async def test_a_question_about_nothing_is_answered_with_what_is_wrong(root: Any
 async def refused_as(root: Any, ann: tuple[str, str]) -> str:
     """Sign in as ann and be refused. Returns the number of the request."""
     await root.sign_in(*ann)
-    ticket = await entry.begin_by_key(root.parts, *ann)
-    assert ticket is not None
-    visitor = entry.visitor_of(root.parts, ticket, "", "http")
-    assert visitor is not None
+    visitor = await root.visitor_with(*ann)
     with pytest.raises(Refusal) as refused:
         await visitor.s3("GET", "letters", "secret.txt")
     return refused.value.request
@@ -59,10 +57,10 @@ async def test_an_administrator_reads_why_and_allows_it(root: Any, ann: Any) -> 
     await root.sign_in()
     assert number in (await root.get("why")).html
     page = await root.get(f"why?request={number.lower()}")
-    assert "GetObject letters/secret.txt" in page.text
+    assert "Download letters/secret.txt" in page.text
     assert "belongs to root, not to ann" in page.text
     form = {name: unescape(text) for name, text in re.findall(r'type="hidden" name="(\w+)" value="([^"]*)"', page.html)}
-    form |= {"command": commands_in(page.html)}
+    form |= {"command": commands_in(page.html), "confirmed": "yes"}
     assert "ann may do this" in (await root.get((await root.post("allow", **form)).to)).text
 
 
@@ -82,5 +80,5 @@ async def test_nobody_reads_of_the_requests_of_others(root: Any, ann: Any) -> No
     await root.post("create-user", name="bob")
     await root.sign_in(*await root.new_key("bob"))
     page = await root.get(f"why?request={number}")
-    assert "Nothing is kept" in page.text
+    assert "has no denied request" in page.text
     assert "secret.txt" not in page.html

@@ -117,7 +117,7 @@ const showTimes = (root) => {
     if (isNaN(moment)) continue;
     time.dateTime = moment.toISOString();
     time.title = moment.toLocaleString(document.documentElement.lang, { dateStyle: "medium", timeStyle: "long" });
-    time.textContent = time.hasAttribute("data-relative") ? relative(moment) : moment.toLocaleString(document.documentElement.lang, { dateStyle: "medium", timeStyle: "short" });
+    time.textContent = time.hasAttribute("data-relative") ? relative(moment) : moment.toLocaleString(document.documentElement.lang, { dateStyle: "medium", timeStyle: time.closest("[data-seconds]") ? "medium" : "short" });
   }
 };
 
