@@ -36,7 +36,7 @@ def create_user(person: Person, name: str, bucket: str) -> None:
 
 def test_a_user_for_one_bucket_makes_and_deletes_her_own_key(person: Person) -> None:
     create_user(person, "vera", "letters")
-    person.press("root")
+    person.find(".person > button").click()
     person.press("Sign out")
     person.fill("User name or access key", "vera")
     person.fill("Password or secret key", "correct horse")
@@ -100,6 +100,39 @@ def test_an_administrator_reads_why_a_request_was_denied_and_allows_it(person: P
     person.press("Apply this change")
     person.press("Grant access")
     person.sees("walter may do this")
+
+
+def test_a_policy_survives_both_editors_and_is_attached_to_a_group(person: Person) -> None:
+    person.press("Policies")
+    person.check_accessibility()
+    person.press("Create policy")
+    person.fill("Name", "drop-box")
+    person.tick("Upload")
+    person.press("Save")
+    person.sees("Choose specific buckets or all buckets.")
+    person.tick("Specific buckets")
+    person.fill("Buckets", "demo")
+    person.check_accessibility()
+    person.press("Edit as JSON")
+    assert "arn:aws:s3:::demo/*" in person.field("Policy document (JSON)").get_property("value")
+    person.press("Visual editor")
+    assert person.field("Upload").is_selected()
+    person.press("Save")
+    person.sees("The policy drop-box was saved.")
+    person.press("Users and groups")
+    person.press("Groups")
+    person.press("Create group")
+    person.fill("Name", "scanners")
+    person.press("Create")
+    person.sees("No members yet.")
+    person.press("Attach policy")
+    person.press("Attach")
+    assert person.field("Policy").get_property("validationMessage"), "nothing is preselected"
+    person.choose("Policy", "drop-box")
+    person.check_accessibility()
+    person.press("Attach")
+    person.press("Remove drop-box")
+    person.sees("No permissions yet.")
 
 
 def test_a_key_for_a_locked_bucket_works_and_its_requests_are_seen_live(person: Person) -> None:

@@ -4,7 +4,7 @@ A user that is created here may do nothing until it is given permissions. What a
 the page names the missing permission.
 """
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any, Final
@@ -54,15 +54,25 @@ async def user_names(visit: Visit) -> list[str]:
     return sorted(each["name"] for each in await asked(visit, ListUsers(limit=limits.console_rows)) or [])
 
 
+async def policies_by_name(visit: Visit) -> dict[str, Any]:
+    return {each["name"]: each for each in await asked(visit, ListPolicies()) or []}
+
+
+def keys_of(users: Sequence[Any]) -> list[tuple[str, Any]]:
+    """The access keys of users, each after the name of its user, the newest first."""
+    pairs = [(user["name"], key) for user in users for key in user["keys"]]
+    return sorted(pairs, key=lambda pair: -pair[1]["created_at"])
+
+
 @page("/access")
 async def show_users(visit: Visit) -> Response:
     words = visit.given.get("find", "").strip()
-    users = await asked(visit, ListUsers(find=words, limit=limits.console_rows + 1))
+    users = await asked(visit, ListUsers(find=words, limit=limits.console_users_rows + 1))
     return await visit.show_list(
         "access.html",
         is_hidden=users is None,
-        users=sorted((users or [])[: limits.console_rows], key=lambda user: user["name"].lower()),
-        are_more=len(users or []) > limits.console_rows,
+        users=sorted((users or [])[: limits.console_users_rows], key=lambda user: user["name"].lower()),
+        are_more=len(users or []) > limits.console_users_rows,
         find=words,
         buckets=await bucket_names(visit),
         describe=partial(permissions.describe, visit),
@@ -171,11 +181,12 @@ async def drawn_user(visit: Visit, name: str, made: Any = None) -> Response:
         "access_user.html",
         user=user,
         made=made,
+        keys=keys_of([user]),
         now=visit.visitor.ports.clock.now(),
         boundary="" if rights is None else rights["boundary"],
         usage=[] if user["account"] else await asked(visit, UserUsage(name)) or [],
         buckets=await bucket_names(visit),
-        policies=await asked(visit, ListPolicies()) or [],
+        policies=await policies_by_name(visit),
         joinable=[(each["name"], each["name"]) for each in groups if user["name"] not in each["members"]],
         groups={each["name"]: each["policies"] for each in groups},
         describe=partial(permissions.describe, visit),

@@ -15,7 +15,7 @@ from mys3d.web.console.frame import Visit, page
 async def show(visit: Visit) -> Response:
     """The audit log of all nodes."""
     filters = {name: visit.given.get(name, "").strip() for name in ("user", "bucket", "key", "period", "refused")}
-    limit = visit.whole_in("limit", 1, limits.audit_answer_lines_max) or limits.console_audit_rows
+    limit = min(visit.whole_in("limit", 1, 10**9) or limits.console_audit_rows, limits.console_audit_rows_max)
     found, lacks_bucket = None, filters["key"] != "" and filters["bucket"] == ""
     if not visit.visitor.lacks(SearchAudit):
         found = await visit.visitor.ask(
@@ -33,7 +33,7 @@ async def show(visit: Visit) -> Response:
         found=found,
         filters=filters,
         lacks_bucket=lacks_bucket,
-        more=min(4 * limit, limits.audit_answer_lines_max) if limit < limits.audit_answer_lines_max else 0,
+        more=min(4 * limit, limits.console_audit_rows_max) if limit < limits.console_audit_rows_max else 0,
         sentence=partial(sentence_of, visit),
     )
 

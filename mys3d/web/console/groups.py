@@ -7,9 +7,9 @@ from typing import Any
 from quart import Response
 
 from mys3d import limits
-from mys3d.admin.calls import ChangeRights, CreateGroup, DeleteGroup, ListGroups, ListPolicies
+from mys3d.admin.calls import ChangeRights, CreateGroup, DeleteGroup, ListGroups
 from mys3d.errors import Reason, Rejected
-from mys3d.web.console.access import asked, bucket_names, user_names
+from mys3d.web.console.access import asked, bucket_names, policies_by_name, user_names
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.permissions import confirm_grant, describe, require, some_of
@@ -78,7 +78,7 @@ async def show_group(visit: Visit) -> Response:
         "access_group.html",
         group=group,
         others=sorted(set(await user_names(visit)) - set(group["members"])),
-        policies=await asked(visit, ListPolicies()) or [],
+        policies=await policies_by_name(visit),
         buckets=await bucket_names(visit),
         describe=partial(describe, visit),
     )

@@ -14,11 +14,9 @@ from mys3d import limits
 from mys3d.admin.calls import ChangeKey, CreateKey, DeleteKey, KeyState, ListUsers, Request
 from mys3d.api.restrictions import restrictions_of
 from mys3d.errors import S3Error
-from mys3d.model.access import ROOTS
 from mys3d.policy.work import Budget
-from mys3d.registry import queries
 from mys3d.web.console import permissions
-from mys3d.web.console.access import asked, bucket_names, drawn_user
+from mys3d.web.console.access import asked, bucket_names, drawn_user, keys_of
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.own_keys import OwnKeyExchange, owner_of
@@ -34,21 +32,34 @@ async def _drawn_own(visit: Visit, made: Any = None) -> Response:
     visitor, view = visit.visitor, visit.visitor.ports.registry.view()
     owner = owner_of(view, visitor.principal)
     if owner is None:
-        has_more = visitor.session.is_root and queries.user_named(view, ROOTS) is not None
-        return visit.show("access_no_keys.html", further=ROOTS if has_more else "")
+        return await _drawn_without_keys(visit)
     try:
         (user,), refusal = await visitor.ask(ListUsers(owner.id), OwnKeyExchange), ""
     except S3Error as error:
         user, refusal = None, visit.explain(error)[1]
     restrictions = await restrictions_of(visitor.ports.registry.view(), visitor.principal, Budget())
-    return visit.show(
+    return await visit.show_list(
         "access_keys.html",
         user=user,
+        keys=[] if user is None else keys_of([user]),
         refusal=refusal,
         is_restricted=restrictions is not None and not restrictions.may_renew,
         made=made,
         now=visitor.ports.clock.now(),
         buckets=await bucket_names(visit),
+        describe=partial(permissions.describe, visit),
+    )
+
+
+async def _drawn_without_keys(visit: Visit) -> Response:
+    """For root, who sees the newest keys of the first users in place of its own, and for roles."""
+    users = await visit.visitor.ask(ListUsers(limit=limits.console_rows)) if visit.visitor.principal.is_root else []
+    keys = keys_of(users)
+    return await visit.show_list(
+        "access_no_keys.html",
+        keys=keys[: limits.console_rows],
+        are_more=len(users) == limits.console_rows or len(keys) > limits.console_rows,
+        now=visit.visitor.ports.clock.now(),
         describe=partial(permissions.describe, visit),
     )
 

@@ -20,6 +20,7 @@ from mys3d.model.names import BucketName, parse_bucket_name
 from mys3d.policy.coverage import Access, may_allow
 from mys3d.policy.decide import CLUSTER
 from mys3d.policy.language import VERSIONS, Policy
+from mys3d.policy.ready_made import is_ready_made
 from mys3d.policy.stored import stored
 from mys3d.policy.wildcards import MANY
 from mys3d.registry import queries
@@ -191,6 +192,7 @@ async def change_rights(visit: Visit) -> Response:
 async def _apply(visit: Visit, change: ChangeRights, field: str) -> Response:
     require(visit, ChangeRights)
     confirm_grant(visit, change)
+    _confirm_loss(visit, change)
     with visit.field(field):
         found = await visit.visitor.ask(change)
     if _needs_own_buckets(visit, change):
@@ -199,12 +201,28 @@ async def _apply(visit: Visit, change: ChangeRights, field: str) -> Response:
     return visit.go("group" if change.group else "user", said, name=found["name"])
 
 
+def _confirm_loss(visit: Visit, change: ChangeRights) -> None:
+    """Raise Question before a document is removed that is stored nowhere else."""
+    inline = _inline_policies(visit, change)
+    if lost := [name for name in change.detach if name in inline and not is_ready_made(inline[name])]:
+        visit.confirm(
+            visit.t("Delete the policy {name}?", name=some_of(visit, lost)),
+            visit.t("Only {name} has this policy, so removing it deletes its text.", name=change.user or change.group),
+            button=visit.t("Delete policy"),
+        )
+
+
+def _inline_policies(visit: Visit, change: ChangeRights) -> dict[str, str]:
+    """Those that the user or group has before the change, by name."""
+    view = visit.visitor.ports.registry.view()
+    user = queries.find_user(view, change.user) if change.user else None
+    rights = queries.rights(view, of_group(change.group) if user is None else of_user(user.id))
+    return {} if rights is None else dict(rights.inline)
+
+
 def _needs_own_buckets(visit: Visit, change: ChangeRights) -> bool:
     """True for a new administrator who is still denied to create buckets. Joining a group never lifts that."""
-    view = visit.visitor.ports.registry.view()
-    user = queries.find_user(view, change.user) if change.user and not change.join else None
-    rights = None if user is None else queries.rights(view, of_user(user.id))
-    if rights is None or NO_OWN_BUCKETS not in dict(rights.inline):
+    if change.group or change.join or NO_OWN_BUCKETS not in _inline_policies(visit, change):
         return False
     creating = Access("s3:createbucket", f"arn:aws:s3:::{MANY}")
     return any(is_administrative(each) and may_allow(each, creating) for each in _policies_gained(visit, change))

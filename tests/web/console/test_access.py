@@ -73,7 +73,7 @@ async def test_a_user_whose_set_up_is_refused_is_deleted_again(root: Any, visito
 
 @pytest.mark.slow
 async def test_of_many_users_the_first_are_shown(root: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(limits, "console_rows", 1)
+    monkeypatch.setattr(limits, "console_users_rows", 1)
     await root.post("create-user", name="ann")
     assert "search for the others" not in (await root.get("access")).text
     await root.post("create-user", name="anna")

@@ -23,6 +23,7 @@ async def test_a_secret_is_in_one_answer_alone_and_nothing_is_assumed(root: Any)
 async def test_a_key_is_disabled_enabled_and_deleted(root: Any) -> None:
     await root.post("create-user", name="ann")
     key, secret = await root.new_key("ann")
+    assert f"{key} ann Active" in (await root.get("access-keys")).text
     await root.post("change-key", user="ann", access_key=key, state="disabled")
     assert await entry.begin_by_key(root.parts, key, secret) is None
     assert f"{key} is disabled." in (await root.get("user?name=ann")).text

@@ -154,6 +154,8 @@ async def test_someone_signs_in_with_the_role_and_comes_to_the_page_that_was_wan
     assert answer.status == 200
     assert 'content="0; url=buckets"' in answer.html
     assert "staff/ann" in (await browser.get("buckets")).text
+    assert "A role has no access keys" in (await browser.get("access-keys")).text
+    assert (await browser.post("create-key", own="yes", limit="none", expires="0")).status == 403
     ((form, authorization),) = provider.forms
     assert b64decode(authorization.removeprefix("Basic ")) == b"mys3d:s3cret%2B"
     assert "s3cret" not in str(form)

@@ -1,7 +1,6 @@
 """Users manage their own access keys, and never gain by it."""
 
 import json
-import re
 from typing import Any
 
 import pytest
@@ -134,7 +133,6 @@ async def test_the_number_of_keys_is_bounded_and_the_sign_in_key_stays(
 async def test_root_its_service_accounts_and_roles_have_no_keys_of_their_own(root: Any, visitor: Visitor) -> None:
     assert (await root.post("create-key", **NEW)).status == 403
     await add_user(visitor.ports, ROOTS, account=visitor.principal.user)
-    assert re.search(f'href="user\\?name={ROOTS}"', (await root.get("access-keys")).html)
     await root.sign_in(*await root.new_key(ROOTS))
     assert "Only root manages these keys." in (await root.get("access-keys")).text
     assert (await root.post("create-key", **NEW)).status == 403

@@ -29,6 +29,10 @@ async def test_nothing_is_granted_without_a_choice(root: Any, visitor: Visitor) 
     await root.post("change-rights", user="ann", detach="read-only@photso")
     text = (await root.get("user?name=ann")).text
     assert "Write only in all buckets Remove Read only in pictures Remove May create buckets" in text
+    await visitor.ask(
+        ChangeRights("ann", attach=("own",), text=text_of("read-only").replace("s3:Get*", "s3:GetObject"))
+    )
+    assert "deletes its text" in (await root.post("change-rights", user="ann", detach="own")).text
 
 
 @pytest.mark.slow

@@ -47,7 +47,7 @@ async def test_cookies_stay_with_https_where_a_proxy_speaks_it(stranger: Any) ->
 async def test_an_unknown_key_and_a_wrong_secret_get_the_same_answer(stranger: Any) -> None:
     wrong, unknown = await stranger.sign_in(secret_key="x"), await stranger.sign_in("NOBODY", "x")
     assert wrong.status == unknown.status == 403
-    assert wrong.html == unknown.html
+    assert wrong.html == unknown.html.replace("NOBODY", ACCESS_KEY), "each keeps the name that was typed"
     assert (await stranger.get()).status == 303
 
 
