@@ -11,9 +11,9 @@ from tests.browser.driving import Person
 pytestmark = pytest.mark.slow
 
 
-def client_of(person: Person, key: str, secret: str) -> Any:
+def client_of(person: Person, key: str, secret: str, service: str = "s3") -> Any:
     facts = person.cluster.facts
-    return boto3.Session(key, secret, region_name=facts["region"]).client("s3", endpoint_url=facts["nodes"][0]["s3"])
+    return boto3.Session(key, secret, region_name=facts["region"]).client(service, endpoint_url=facts["nodes"][0]["s3"])
 
 
 def create_user(person: Person, name: str, bucket: str) -> None:
@@ -44,7 +44,10 @@ def test_a_user_for_one_bucket_makes_and_deletes_her_own_key(person: Person) -> 
     person.sees("letters")
     assert "demo" not in person.text
     assert "Users and groups" not in person.text
-    person.find("main [data-missing*='s3:CreateBucket']")
+    person.open("create-bucket")
+    person.type("name", "mine")
+    person.find("main form .primary").click()
+    assert "permission" in person.find(".notice.error, .field-error").text
 
     person.press("Access keys")
     person.press("Create access key")
@@ -58,7 +61,11 @@ def test_a_user_for_one_bucket_makes_and_deletes_her_own_key(person: Person) -> 
     key, secret = (person.find(f"#made-{name}").text for name in ("key", "secret"))
     s3 = client_of(person, key, secret)
     s3.put_object(Bucket="letters", Key="a.txt", Body=b"hello")
-    for refused in (lambda: s3.create_bucket(Bucket="mine"), lambda: s3.list_objects_v2(Bucket="demo")):
+    for refused in (
+        lambda: s3.create_bucket(Bucket="mine"),
+        lambda: s3.list_objects_v2(Bucket="demo"),
+        lambda: client_of(person, key, secret, "iam").create_user(UserName="friend"),
+    ):
         with pytest.raises(ClientError, match="AccessDenied"):
             refused()
 
@@ -76,7 +83,7 @@ def test_a_user_for_one_bucket_makes_and_deletes_her_own_key(person: Person) -> 
     person.sees("No access keys yet")
     with pytest.raises(ClientError, match="InvalidAccessKeyId"):
         s3.list_objects_v2(Bucket="letters")
-    assert person.complaints() == []
+    assert all("403" in each for each in person.complaints())
 
 
 def test_an_administrator_reads_why_a_request_was_denied_and_allows_it(person: Person) -> None:
