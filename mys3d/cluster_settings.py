@@ -56,6 +56,7 @@ class About:
     least: int = 0  # of a number
     most: int = 0
     wrong: str = ""  # the message for a number out of bounds; the same in all releases
+    is_for_tests: bool = False  # the console neither offers nor accepts it
 
 
 class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
@@ -113,6 +114,7 @@ class ClusterSettings(msgspec.Struct, frozen=True, array_like=True):
             "sooner, in every bucket. Object locks always count real days",
             least=100,
             most=24 * 3600 * 1000,
+            is_for_tests=True,
         ),
     ] = 24 * 3600 * 1000
     small_body_bytes: Annotated[

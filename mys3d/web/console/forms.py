@@ -18,6 +18,7 @@ _WHOLE: Final = re.compile(r"\d{1,18}|\d{1,3}(?:,\d{3}){1,5}", re.ASCII)
 _AMBIGUOUS: Final = re.compile(r"[1-9]\d{0,2},\d{3}")  # a thousand times more in English than in French
 _UNITS: Final = (
     ("TB", 10**12), ("TiB", 2**40), ("GB", 10**9), ("GiB", 2**30), ("MB", 10**6), ("MiB", 2**20), ("KB", 10**3),
+    ("KiB", 2**10),
 )  # fmt: skip
 _BYTES: Final = frozenset(("byte", "bytes", "o", "octet", "octets"))
 

@@ -66,13 +66,13 @@ def retold(language: str, sentence: str) -> str:
 
 def _retold(clause: str) -> str:
     for text, french in _SENTENCES.items():
-        values = _values(text, clause)
+        values = values_in(text, clause)
         if values is not None:
             return french.format_map(values)
     return clause
 
 
-def _values(text: str, clause: str) -> dict[str, str] | None:
+def values_in(text: str, clause: str) -> dict[str, str] | None:
     """What stands in a clause for the names in the braces of a text. None: the clause is another one."""
     first, *others = _NAME.split(text)
     rest, values = clause.removeprefix(first), {}
