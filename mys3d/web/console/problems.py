@@ -1,6 +1,6 @@
 """The problems of a status in the reader's language, each with the button that helps.        Floor: web (pure).
 
-Called by: overview, nodes.
+Called by: overview.
 Law: a button does what a command of the remedy does, so it is offered only where that works.
 """
 
@@ -61,11 +61,6 @@ def notices_of(status: ClusterStatus, language: str) -> list[Notice]:
         text = translate(language, "An import from {source} is running.", {"source": job.address})
         notices.append(Notice(text, "", *_IMPORT))
     return notices
-
-
-def remedies_of(status: ClusterStatus, language: str) -> dict[str, str]:
-    """By subject: the remedy of its most urgent problem."""
-    return {problem.subject: _notice(problem, language).remedy for problem in reversed(status.problems)}
 
 
 def _notice(problem: Problem, language: str) -> Notice:

@@ -13,14 +13,17 @@ import pytest
 import trio
 from quart_trio import QuartTrio
 
+from mys3d.admin.capacity import Configured
 from mys3d.admin.console import Links
 from mys3d.admin.services import Services as Calls
 from mys3d.api.services import Services
 from mys3d.audit.log import AuditLog
 from mys3d.auth.issuers import Issuers
 from mys3d.duties.duty import run_duties
+from mys3d.duties.gc import Collector
 from mys3d.duties.history import History
 from mys3d.duties.recent import Recent
+from mys3d.duties.reclaim import Reclaimer
 from mys3d.duties.rotation import write_down
 from mys3d.duties.usage import Usage
 from mys3d.engine.budget import BufferBudget
@@ -135,6 +138,8 @@ async def stranger(
         "links": Links(ORIGIN),
         "steps": History(ports),
         "recent": Recent(ports.clock),
+        "reclaimer": Reclaimer(ports, Collector(ports, node.missing), float),
+        "configured": Configured(),
     }
     calls = Calls(**{each.name: given.get(each.name) for each in fields(Calls)})  # pages that are tested use no others
     parts = Parts(partial(serve, services), services, calls, "http", 9000)

@@ -1,0 +1,160 @@
+"""Plans and refusals about nodes and disks, in the words of the console.        Floor: web. Called by: the pages.
+
+The admin calls advise someone at a terminal, with commands and flags. Each sentence that is known here is replaced by
+one that names the controls of the console. Any other is shown as it came.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http import HTTPStatus
+from typing import Final
+
+from mys3d.admin.plans import Plan
+from mys3d.admin.tolerance import Tolerance
+from mys3d.errors import Rejected
+from mys3d.web.console.drawing import size
+from mys3d.web.console.durations import estimate
+from mys3d.web.console.forms import FieldError
+from mys3d.web.console.frame import Visit
+from mys3d.web.console.words import retold, values_in
+
+_OVERRIDABLE: Final = ": check where the disk is mounted; --force uses it all the same"
+_ALREADY: Final = "{path} is already a disk of this node."
+_TOO_FEW_LEFT: Final = "Too few disks would remain: {left} of the {count} that are needed. Add a disk first."
+_SYSTEM_DISK: Final = "{path} is on the same file system as {place}. Its own disk may not be mounted."
+_NO_ROOM: Final = "The copies would not fit on {node}. Delete {size} of objects, or add a disk there."
+
+# The first entry that matches counts. {rest} stands for the advice that is dropped.
+REWORDED: Final = {
+    # Paths of disks
+    "expected an absolute path{rest}": "Enter the full path at which the disk is mounted, such as /mnt/disk5.",
+    "{path} is a disk of this node that is out of service{rest}": "{path} has failed. Press Replace in its row.",
+    "{path} is a disk of this node already{rest}": _ALREADY,
+    "{path} is a directory of this node already{rest}": _ALREADY,
+    "{path} is not a disk of {node}: {rest}": "{path} is not a disk of {node}. Load the page again.",
+    "{path} is in service: to change its disk{rest}": "{path} is in service. Remove it first, then replace it.",
+    "{path} is in service: {rest}": "{path} is in service. Mount the new disk at another path, and enter that one.",
+    "the data directory {path} cannot get another path{rest}": "The data directory keeps its path. Enter {path}.",
+    "{path} is not empty ({names}): {rest}": "{path} is not empty: it contains {names}. Enter an empty directory.",
+    "{path} is not a directory": "{path} is not a directory.",
+    "{path} has too little free space{rest}": "{path} has too little free space.",
+    "{path} belongs to cluster {rest}": "{path} holds the data of another cluster. Erase the disk first.",
+    "{path} belongs to the node {rest}": "{path} holds the data of another node. Erase the disk first.",
+    "{path} and {other}, a directory of this node, would lie{rest}": "{path} overlaps with the disk {other}.",
+    "{path} holds the directory that this node knows as {other}: {rest}": (
+        "{path} holds the disk that was at {other}. Press Replace in the row of that disk, and enter this path."
+    ),
+    "a witness stores no objects{rest}": "A witness stores no objects, so it takes no further disks.",
+    # Doubts about a path, which the operator may override
+    "nothing is mounted at {path}, where {rest}": "Nothing is mounted at {path}, although /etc/fstab lists it.",
+    "{path} is on the same disk ({disk}) as {other}, so they would fail together": (
+        "{path} is on the same physical disk as {other}, so they would fail together."
+    ),
+    "{path} is on the same file system as {place}, is its own disk mounted?": _SYSTEM_DISK,
+    "{path} is on the same file system as {place}: is its own disk mounted?": _SYSTEM_DISK,
+    "{path} is on the system disk": "{path} is on the system disk.",
+    "{path} holds blobs of this cluster that may{rest}": "{path} holds data that may belong to another node.",
+    # Too few disks, or too little room
+    "no other directory than {rest}": "This is the only disk in service. Add another disk first.",
+    "each blob is kept on {count} disks, and {left} would be left{rest}": _TOO_FEW_LEFT,
+    "the metadata is kept on {count} disks, and {left} would be left{rest}": _TOO_FEW_LEFT,
+    "without {path} there is room for {room} of blobs, and this node holds {size}: {rest}": (
+        "The other disks have room for {room}, and this node holds {size}. Add a disk first, or delete objects."
+    ),
+    "survive {survive} needs {needed} disks{where}, and {node} has {count} in service{rest}": (
+        "This fault tolerance needs {needed} separate disks on {node}, which has {count}. Add a disk there."
+    ),
+    "{stored} of objects do not fit on {node} with {count} copies: delete {size}, {rest}": _NO_ROOM,
+    "with survive {survive}, {node} would keep {count} copies, which do not fit: delete {size}, {rest}": _NO_ROOM,
+    "the software of {node} does not know{rest}": "The software of {node} is too old. Upgrade it first.",
+    # Nodes
+    "{node} does not answer, {rest}": "{node} is offline, and is needed for this. Start it first.",
+    "{node} does not answer: {rest}": "{node} is offline. Start it, or replace it if it is lost.",
+    "only {node} can hold the objects{rest}": "{node} is the only node that stores objects. Add another node first.",
+    "{node} is running: {other} reaches it{rest}": "{node} still answers {other}. Repair the network, or stop it.",
+    "{node} holds the only copy of {what} last writes: {command}": (
+        "{node} has the only copy of some writes. Start it. To accept their loss instead, run `{command}`."
+    ),
+    "{node} answers{rest}": "{node} is online. Only a node that is offline can be replaced.",
+    # Notes of a plan
+    "{path} stays": "The removal of {path} is cancelled.",
+    "until it is empty, {rest}": "You can cancel the removal until the disk is empty.",
+    "objects that have their only copy on {path} stay unreadable{rest}": (
+        "Objects that have their only copy on {path} stay unreadable. `mys3d lost` lists them."
+    ),
+    "if the command that starts the node names only {path}, name a remaining disk there": (
+        "If the command that starts the node names only {path}, change it to name a remaining disk."
+    ),
+    "partitions move between the nodes{rest}": "Data is rebalanced between the nodes, by their new capacities.",
+    "to survive the loss of a disk, add another{rest}": "To survive a disk failure, add a second disk or node.",
+    "{node} has one disk, and is down if{rest}": "{node} has one disk, and stops if that disk fails.",
+    "the disks do not protect each other{rest}": "The disks do not protect each other at a fault tolerance of 0.",
+    "{node} is down if the disk with its metadata fails{rest}": (
+        "At a fault tolerance of 0, {node} stops if the disk with its metadata fails."
+    ),
+    "with two disks on each machine, survive 2{rest}": (
+        "With two disks in each node, a fault tolerance of 2 also covers the loss of a node and a disk at once."
+    ),
+    "three machines keep a copy of every object{rest}": (
+        "Three nodes keep a copy of every object, so this setting matters only if the cluster shrinks to two or one."
+    ),
+    "a write is acknowledged when two of them{rest}": (
+        "A write is acknowledged once two nodes have it. Until the third has it too, it survives one failure."
+    ),
+    "the usable space is then {after} instead of {before}": "Usable space changes from {before} to {after}.",
+    "{node} then keeps every object on {count} disks": "{node} then keeps every object on {count} disks.",
+}
+
+
+def reworded(visit: Visit, sentence: str) -> str:
+    """Return a sentence of an admin call as the console says it. Commands stand in backticks."""
+    if sentence.endswith(_OVERRIDABLE):
+        doubts = [reworded(visit, doubt) for doubt in sentence.removesuffix(_OVERRIDABLE).split("; ")]
+        return " ".join([*doubts, visit.t("Check where the disk is mounted, or tick “Use this path anyway”.")])
+    for original, text in REWORDED.items():
+        if (values := values_in(original, sentence)) is not None:
+            return visit.t(text, **values)
+    return retold(visit.language, sentence)
+
+
+@contextmanager
+def refusal_at(visit: Visit, field: str) -> Iterator[None]:
+    """Show the refusal of an admin call next to this field, reworded."""
+    try:
+        yield
+    except Rejected as error:
+        raise FieldError(field, reworded(visit, error.detail), status=HTTPStatus.CONFLICT) from error
+
+
+def effects_of(visit: Visit, action: str, plan: Plan) -> list[str]:
+    """Return the paragraphs of the question before a change of disks or of the fault tolerance."""
+    before, after, stored, copied = (
+        size(count, visit.language)
+        for count in (plan.usable_before_bytes, plan.usable_after_bytes, plan.stored_bytes, plan.copied_bytes)
+    )
+    if before == after:
+        effects = [visit.t("Usable space stays at {size}.", size=after)]
+    else:
+        effects = [visit.t("Usable space changes from {before} to {after}.", before=before, after=after)]
+    effects[0] += " " + visit.t("Stored now: {size}.", size=stored)
+    if plan.copied_bytes:
+        text = visit.t(
+            "About {size} will be copied while requests continue. On busy hard disks that takes {time}.",
+            size=copied,
+            time=estimate(visit, plan.seconds_most),
+        )
+        effects.append(text)
+    if plan.lowers:
+        figures = "; ".join(retold(visit.language, figure) for figure in plan.lowers)
+        effects.append(f"{visit.t('This lowers the protection:')} {figures}.")
+    return [f"{action} {_survived(visit, plan.tolerance)}", *effects, *(reworded(visit, note) for note in plan.notes)]
+
+
+def _survived(visit: Visit, tolerance: Tolerance) -> str:
+    if not tolerance.disks_without_loss:
+        return visit.t("Afterwards, the failure of one disk can lose data.")
+    return visit.tn(
+        tolerance.disks_without_loss,
+        "Afterwards, any {count} disk can fail without loss of data.",
+        "Afterwards, any {count} disks can fail without loss of data.",
+    )

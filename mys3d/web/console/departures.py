@@ -1,0 +1,107 @@
+"""Maintenance, draining, replacement and removal of a node.        Floor: web. Called by: frame.
+
+Each has a page with its plan. A node is removed only after its name was typed.
+"""
+
+from http import HTTPStatus
+
+from quart import Response
+
+from mys3d.admin.calls import Act, Depart, Remove, Status
+from mys3d.admin.members import INSIST, Departure
+from mys3d.admin.status import NodeState
+from mys3d.auth.admission import member_called
+from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable
+from mys3d.registry import queries
+from mys3d.web.console.advice import refusal_at, reworded
+from mys3d.web.console.drawing import size
+from mys3d.web.console.durations import estimate
+from mys3d.web.console.forms import FieldError
+from mys3d.web.console.frame import Visit, page
+
+
+@page("/plan")
+async def show_plan(visit: Visit) -> Response:
+    """What would move, and what may fail meanwhile."""
+    act = Act(visit.given["act"])
+    node = await _node(visit)
+    try:
+        plan = await visit.visitor.ask(Depart(act=act, node=node.id))
+    except Unavailable as error:
+        if NO_MAJORITY not in str(error):
+            raise
+        return visit.show("recover.html", HTTPStatus.SERVICE_UNAVAILABLE)
+    except Rejected as error:
+        if _needs_successor(error):
+            return visit.show("successor.html", node=node)
+        refusal = reworded(visit, error.detail)
+        return visit.show("plan.html", HTTPStatus.CONFLICT, node=node, act=act.value, refusal=refusal)
+    notes = [reworded(visit, note) for note in plan.notes if not note.startswith("afterwards")]  # `lowers` says it
+    time = estimate(visit, plan.seconds)
+    return visit.show("plan.html", node=node, act=act.value, refusal="", plan=plan, notes=notes, time=time)
+
+
+async def _node(visit: Visit) -> NodeState:
+    """The node that the field `node` names. Raises FieldError."""
+    nodes: dict[str, NodeState] = {node.id: node for node in (await visit.visitor.ask(Status())).nodes}
+    name = visit.given["node"]
+    try:
+        member = member_called(queries.members(visit.visitor.ports.registry.view()), name)
+        return nodes[member.id]
+    except (Rejected, KeyError) as error:
+        raise FieldError("", visit.t("There is no node {name}.", name=name), status=HTTPStatus.NOT_FOUND) from error
+
+
+def _needs_successor(error: Rejected) -> bool:
+    """True if the only obstacle to removing a node is that fewer than three would remain."""
+    return error.reason is Reason.STILL_NEEDED and "members would remain" in error.detail
+
+
+@page("/depart", "POST")
+async def depart(visit: Visit) -> Response:
+    """Begin what was planned, or take it back."""
+    act, node = Act(visit.given["act"]), visit.given["node"]
+    with refusal_at(visit, ""):
+        if act in (Act.LEAVE, Act.REPLACE):
+            _confirm_removal(visit, await visit.visitor.ask(Depart(act=act, node=node)))
+        name = (await visit.visitor.ask(Depart(act=act, node=node, dry_run=False))).name
+    said = {
+        Act.DRAIN: visit.t("{node} is being drained.", node=name),
+        Act.LEAVE: visit.t("{node} is being drained, and then leaves the cluster.", node=name),
+        Act.REPLACE: visit.t("{node} was removed. The other nodes rebuild its copies.", node=name),
+        Act.PAUSE: visit.t("{node} is in maintenance.", node=name),
+        Act.STAY: visit.t("{node} is back in service.", node=name),
+    }
+    return visit.go("nodes", said[act])
+
+
+def _confirm_removal(visit: Visit, plan: Departure) -> None:
+    visit.confirm(
+        visit.t("Remove {node}", node=plan.name),
+        visit.t("{node} leaves the cluster permanently. To return, it needs a new join token.", node=plan.name),
+        visit.t("About {size} will be copied to other nodes.", size=size(plan.moved_bytes, visit.language)),
+        button=visit.t("Remove permanently"),
+        name=plan.name,
+    )
+
+
+@page("/remove-node", "POST")
+async def remove(visit: Visit) -> Response:
+    """Remove a lost node without a replacement, although fewer than three remain. Other obstacles are not forced."""
+    node, force = await _node(visit), 0
+    with refusal_at(visit, ""):
+        try:
+            await visit.visitor.ask(Depart(act=Act.REPLACE, node=node.id))
+        except Rejected as error:
+            if not _needs_successor(error):
+                raise
+            force = INSIST
+        effects = [
+            visit.t("{node} leaves the cluster permanently. To return, it needs a new join token.", node=node.name)
+        ]
+        if force:
+            effects.append(visit.t("Fewer than three nodes remain, so requests can stop when one of them is offline."))
+        title = visit.t("Remove {node}", node=node.name)
+        visit.confirm(title, *effects, button=visit.t("Remove permanently"), name=node.name)
+        await visit.visitor.ask(Remove(node.id, force))
+    return visit.go("nodes", visit.t("{node} was removed.", node=node.name))

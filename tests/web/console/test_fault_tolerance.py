@@ -1,0 +1,21 @@
+"""The fault tolerance changes after its plan, and only as far as the disks allow."""
+
+from typing import Any
+
+from mys3d.registry import queries
+from tests.reports import machine
+from tests.web.console.grids import base_grid, cluster, make_grid, nodes_count
+
+__all__ = ["base_grid", "cluster", "make_grid", "nodes_count"]
+
+
+async def test_it_is_raised_and_lowered_after_a_plan(root: Any, cluster: Any) -> None:
+    cluster[0].blobs.usage = lambda: machine(2)["disk"]
+    assert "The disks do not protect each other" in (await root.get("fault-tolerance")).text
+    answer = await root.post("fault-tolerance", failures="2")
+    assert (answer.field, "needs 3 separate disks on n1, which has 2" in answer.text) == ("failures", True)
+    assert "Usable space changes from 180 GB to 90.0 GB" in (await root.post("fault-tolerance", failures="1")).text
+    assert (await root.post("fault-tolerance", failures="1", confirmed="yes")).to == "fault-tolerance"
+    question = await root.post("fault-tolerance", failures="0")
+    assert "Lower the protection" in question.text and "can lose data" in question.text
+    assert queries.settings(cluster[0].ports.registry.view()).survive == 1
