@@ -34,6 +34,7 @@ from mys3d.s3 import replication as syntax
 from mys3d.s3 import schema, version_ids, xml
 from mys3d.s3.replication import DISABLED, ENABLED, ROOT, ReplicationConfiguration, Rule, Switch
 
+WOULD_CREATE: Final = "the other bucket does not exist, and would be created"  # a note of a dry run
 _FAILURES_MAX: Final = 100  # of one link in one answer
 
 
@@ -88,6 +89,8 @@ async def add(ports: Ports, vault: Vault, request: calls.AddReplication, caller:
     added = ReplicationRule(name, prefix=request.prefix, copies_deletes=request.deletes)
     await authors.check(ports, caller, needs_of(bucket, [added, *(old for old in before.rules if old.target == name)]))
     target, notes = await connect(ports, vault, bucket, request, Replication((added, *before.rules)))
+    if request.dry_run:
+        return {"bucket": bucket.name, "target": target.name, "notes": notes, "capabilities": None}
     if bucket.versioning is not Versioning.ENABLED:
         await ports.registry.propose(SetVersioning(bucket.id, Versioning.ENABLED))
         notes.append(f"enabled versioning on {bucket.name}")
@@ -99,7 +102,7 @@ async def add(ports: Ports, vault: Vault, request: calls.AddReplication, caller:
         filter=wanted,
         status=ENABLED,
         criteria=syntax.Criteria(replica_changes=Switch(ENABLED)),
-        existing=Switch(ENABLED),
+        existing=Switch(DISABLED if request.skip_existing else ENABLED),
         destination=syntax.Destination(syntax.arn_of(target.name, target.option("bucket"))),
         markers=Switch(ENABLED),
         deletes=Switch(ENABLED if request.deletes else DISABLED),
@@ -149,6 +152,8 @@ async def connect(
     command = PutTarget(target, vault.generation, replaces=former is not None)
     remote = RemoteBucket(ports, target, request.secret, site_of(bucket))
     try:
+        if request.dry_run:
+            return target, [] if await _exists(remote) else [WOULD_CREATE]
         notes = await _prepare(remote, bucket)
         capabilities = None if rules is None else await probing.probe(ports, bucket.id, remote, rules)
     except Unavailable as error:
@@ -159,14 +164,21 @@ async def connect(
     return target, notes
 
 
-async def _prepare(remote: RemoteBucket, bucket: Bucket) -> list[str]:
-    """Create the other bucket if it is missing. Enable its versioning if it is new, or in a mys3d."""
-    notes = []
+async def _exists(remote: RemoteBucket) -> bool:
+    """Raises Unavailable."""
     try:
         await remote.check()
     except Unavailable as error:
-        if not (isinstance(error.__cause__, Refused) and error.__cause__.status == 404):
-            raise
+        if isinstance(error.__cause__, Refused) and error.__cause__.status == 404:
+            return False
+        raise
+    return True
+
+
+async def _prepare(remote: RemoteBucket, bucket: Bucket) -> list[str]:
+    """Create the other bucket if it is missing. Enable its versioning if it is new, or in a mys3d."""
+    notes = []
+    if not await _exists(remote):
         region = remote.target.option("region", "us-east-1")
         place = xml.write("CreateBucketConfiguration", {"LocationConstraint": region})
         locks = {} if bucket.lock is None else {"x-amz-bucket-object-lock-enabled": "true"}

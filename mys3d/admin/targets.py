@@ -5,12 +5,15 @@ Law: the secret of a target is never shown again.
 
 import ssl
 from contextlib import aclosing, suppress
-from typing import TypedDict
+from typing import Final, TypedDict
+
+from msgspec.structs import replace
 
 from mys3d.admin import calls
 from mys3d.auth.targets import seal, secret_of
 from mys3d.auth.vault import Vault
 from mys3d.duties.events import discard_oldest, publisher_for
+from mys3d.duties.remote_bucket import RemoteBucket
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.changes import Dropped, Stream
@@ -20,9 +23,12 @@ from mys3d.registry import dropped_events, outbox, targets
 from mys3d.registry.codec import FORMAT
 from mys3d.registry.commands import AcknowledgeDropped, PutTarget, RemoveTarget
 from mys3d.registry.events import queue_of
+from mys3d.remote.errors import printable
 from mys3d.s3.dates import iso_date
 from mys3d.s3.events import trial_message
 from mys3d.s3.notification import arns_of
+
+_NO_SITE: Final = "0" * 16  # in the place of a bucket's site, for a test on behalf of no bucket
 
 
 class Named(TypedDict):
@@ -72,14 +78,36 @@ class Shown(Named):
 async def add(ports: Ports, vault: Vault, request: calls.AddTarget) -> Shown:
     """Raises Rejected (INVALID_COMMAND, NAME_TAKEN, TOO_MANY, KEYS_ROTATED), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
+    if request.keep_secret:
+        request = replace(request, secret=_stored_secret(ports, vault, request))
     target = target_of(ports, vault, request)
+    if request.dry_run:
+        if trouble := await _trouble_with(ports, vault, target):
+            raise Rejected(Reason.INVALID_COMMAND, printable(trouble))
+        return _shown(ports, target)
     await ports.registry.propose(PutTarget(target, vault.generation, request.replace))
     return _shown(ports, targets.target(ports.registry.view(), target.name) or target)
 
 
+def _stored_secret(ports: Ports, vault: Vault, request: calls.AddTarget) -> str:
+    """Another server could read the secret, so it is kept only for the same one. Raises Rejected, Unavailable."""
+    former = targets.target(ports.registry.view(), request.name)
+    if former is None or request.name in INTERNAL or former.kind is not request.kind:
+        raise Rejected(Reason.NO_SUCH_TARGET, request.name)
+    if request.secret:
+        raise Rejected(Reason.INVALID_COMMAND, "give a new secret or keep the stored one, not both")
+    if not former.is_at(request.address, request.authority, _options_of(request)):
+        raise Rejected(Reason.INVALID_COMMAND, "a stored secret is not sent to another server: give it again")
+    return secret_of(vault, former)
+
+
+def _options_of(request: calls.AddTarget) -> dict[str, str]:
+    return {name: value for name, _, value in (each.partition("=") for each in request.options)}
+
+
 def target_of(ports: Ports, vault: Vault, request: calls.AddTarget) -> Target:
     """Raises Rejected INVALID_COMMAND."""
-    options = {name: value for name, _, value in (each.partition("=") for each in request.options)}
+    options = _options_of(request)
     if wrong := mistake(request.name, request.kind, request.address, options) or _mistake_in_trust(request):
         raise Rejected(Reason.INVALID_COMMAND, wrong)
     return Target(
@@ -150,12 +178,20 @@ def _loss(dropped: Dropped | None) -> Loss | None:
 async def try_out(ports: Ports, vault: Vault, request: calls.TryTarget) -> Tried:
     """Raises as `_receiver`."""
     target = await _receiver(ports, request.name)
+    return {"name": target.name, "trouble": await _trouble_with(ports, vault, target)}
+
+
+async def _trouble_with(ports: Ports, vault: Vault, target: Target) -> str:
+    """Send a test event, or ask for the bucket of a replication target. Empty: it worked."""
     try:
+        if target.kind is Kind.S3:
+            await RemoteBucket(ports, target, secret_of(vault, target), _NO_SITE).check()
+            return ""
         async with aclosing(publisher_for(ports, target)) as publisher:
             await publisher.publish(target, secret_of(vault, target), [trial_message(ports.clock.now())])
     except Unavailable as error:
-        return {"name": target.name, "trouble": str(error)}
-    return {"name": target.name, "trouble": ""}
+        return str(error)
+    return ""
 
 
 async def ensure_webhook(ports: Ports, vault: Vault, name: str, address: str, token: str) -> None:

@@ -22,7 +22,7 @@ IMPORT: Final = ":import"  # the row with the keys of the store that an import r
 INTERNAL: Final = (ALERTS, IMPORT)
 NO_BUCKET: Final = ("/",)  # as `Target.buckets`: a pattern that matches no name
 ALLOW_WITHOUT: Final = "allow-without"  # an option: features, separated by commas, that replicas may lack
-_NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}")  # it is part of ARNs
+NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}")  # it is part of ARNs
 _ADDRESS: Final = re.compile(r"[!-~]+")
 
 
@@ -56,7 +56,7 @@ FORMS: Final[Mapping[Kind, Form]] = {
     Kind.NATS: Form(("nats", "tls"), ("subject",), ("user", "jetstream")),
     Kind.REDIS: Form(("redis", "rediss"), ("key",), ("user", "type")),
 }
-_CHOICES: Final[Mapping[str, tuple[str, ...]]] = {
+CHOICES: Final[Mapping[str, tuple[str, ...]]] = {
     "jetstream": ("on", "off"),
     "mechanism": ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"),
     "type": ("list", "stream"),
@@ -84,6 +84,11 @@ class Target(msgspec.Struct, frozen=True, array_like=True):
         """True when the operator has accepted that replicas lack a feature which the target does not have."""
         return feature in self.option(ALLOW_WITHOUT).split(",")
 
+    def is_at(self, address: str, authority: str, options: Mapping[str, str]) -> bool:
+        """True when a target with these values would send its secret to the same servers, in the same way."""
+        is_same = all(self.option(name) == options.get(name, "") for name in ("other-brokers", "mechanism"))
+        return is_same and (self.address, self.authority) == (address, authority)
+
     def admits(self, bucket: str) -> bool:
         """True when the bucket of this name may use it."""
         return not self.buckets or any(fnmatchcase(bucket, pattern) for pattern in self.buckets)
@@ -92,23 +97,24 @@ class Target(msgspec.Struct, frozen=True, array_like=True):
 def mistake(name: str, kind: Kind, address: str, options: Mapping[str, str]) -> str:
     """What is wrong with the definition of a target. Empty: nothing."""
     form = FORMS[kind]
-    if not _NAME.fullmatch(name):
+    if not NAME.fullmatch(name):
         return "the name of a target has 1 to 64 letters, digits, dots, hyphens and underscores"
     known = (*form.required, *form.optional)
     if unknown := [each for each in options if each not in known]:
         return f"a target of kind {kind} has no option {unknown[0]}; it has: {', '.join(known) or 'none'}"
     if missing := [each for each in form.required if not options.get(each)]:
         return f"a target of kind {kind} needs the option {missing[0]}"
-    if wrong := [each for each in options if each in _CHOICES and options[each] not in _CHOICES[each]]:
-        return f"the option {wrong[0]} is {' or '.join(_CHOICES[wrong[0]])}"
+    if wrong := [each for each in options if each in CHOICES and options[each] not in CHOICES[each]]:
+        return f"the option {wrong[0]} is {' or '.join(CHOICES[wrong[0]])}"
     if any(each not in OPTIONAL for each in options.get(ALLOW_WITHOUT, "").split(",") if each):
         return f"the option {ALLOW_WITHOUT} is a list, separated by commas, of: {', '.join(OPTIONAL)}"
     if not all(value.isprintable() for value in options.values()):
         return "an option contains a control character"
-    return _mistake_in_address(address, form)
+    return mistake_in_address(address, form)
 
 
-def _mistake_in_address(address: str, form: Form) -> str:
+def mistake_in_address(address: str, form: Form) -> str:
+    """Empty: nothing is wrong with it."""
     expected = f"expected an address such as {' or '.join(f'{scheme}://HOST:PORT' for scheme in form.schemes)}"
     try:
         parts = urlsplit(address)

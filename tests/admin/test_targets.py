@@ -98,3 +98,23 @@ async def test_a_visitor_of_the_console_is_not_shown_the_events_of_all_buckets(m
     ports = (await make_grid(1))[0].ports
     with pytest.raises(S3Error, match="mys3d target skip"):
         await skip(ports, calls.SkipEvents("any"), Author("a" * 64))
+
+
+async def test_a_stored_secret_is_kept_only_for_the_same_server(ports: Ports) -> None:
+    broker = calls.AddTarget("bus", Kind.KAFKA, "kafka://broker", ("topic=t",), "hush")
+    again = replace(broker, options=("topic=other",), secret="", replace=True, keep_secret=True)
+    with pytest.raises(Rejected, match=Reason.NO_SUCH_TARGET):
+        await add(ports, VAULT, again)
+    await add(ports, VAULT, broker)
+    for changed, words in [
+        ({"address": "kafka://other"}, "another server"),
+        ({"address": "kafka://other", "dry_run": True}, "another server"),
+        ({"options": ("topic=t", "other-brokers=other:1")}, "another server"),
+        ({"authority": "other"}, "another server"),
+        ({"secret": "new"}, "not both"),
+    ]:
+        with pytest.raises(Rejected, match=words):
+            await add(ports, VAULT, replace(again, **changed))
+    await add(ports, VAULT, again)
+    (found,) = targets.targets(ports.registry.view())
+    assert (secret_of(VAULT, found), found.option("topic")) == ("hush", "other")

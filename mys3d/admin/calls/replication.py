@@ -26,6 +26,8 @@ class AddReplication(Request, frozen=True):
         tuple[str, ...],
         Meta(max_length=8, description="What copies may lack if the target does: encryption, tags, locks, metadata."),
     ] = ()
+    skip_existing: Annotated[bool, Meta(description="Copy only what is written from now on.")] = False
+    dry_run: Annotated[bool, Meta(description="Change nothing: check the address and the credentials.")] = False
 
 
 @call("replication-status", "replication.status", Right.READ)

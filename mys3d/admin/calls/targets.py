@@ -32,6 +32,8 @@ class AddTarget(Request, frozen=True):
         Meta(max_length=100, description="Buckets that may use it, such as logs-*. Without it: all; for s3, none."),
     ] = ()
     replace: Annotated[bool, Meta(description="Replace the target of this name and kind.")] = False
+    keep_secret: Annotated[bool, Meta(description="Keep its stored secret. Only for the same server.")] = False
+    dry_run: Annotated[bool, Meta(description="Save nothing: send a test event, or for s3 check its bucket.")] = False
 
 
 @call("target-list", "targets.list_all", Right.READ)
