@@ -28,7 +28,7 @@ def test_a_deleted_object_is_previewed_and_downloaded_from_a_snapshot(person: Pe
     person.press("note.txt")
     person.sees("as it was")
     person.press("Share")
-    person.press("Create the link")
+    person.press("Create presigned URL")
     link = person.find("#link").text
     assert link.startswith("http://127.0.0.1:"), "these tests reach no other machine"
     with urllib.request.urlopen(link, timeout=10) as response:

@@ -1,113 +1,96 @@
-"""Deleting many objects, and folders with all that is in them.        Floor: web. Called by: frame.
+"""Delete objects, versions and folders.        Floor: web. Called by: frame.
 
-Law: the number is said before anything is deleted, and what came into a folder after that stays. One request deletes at
-most as many as S3 allows; the page sends the next one, so none takes long and closing the page stops it.
+Nothing is deleted without a question unless the visitor can undo it with one click, and a folder is always counted
+first. What came into a folder after it was counted stays.
 Source: S3 API, DeleteObjects.
 """
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from urllib.parse import quote, unquote
+from urllib.parse import urlencode
 
 from quart import Response
 
 from mys3d import limits
+from mys3d.admin import calls
 from mys3d.errors import S3Error
+from mys3d.model.buckets import Bucket, Versioning
+from mys3d.registry import queries
 from mys3d.s3 import dates
-from mys3d.web.console import listing
+from mys3d.web.console import object_locks, undeleting
+from mys3d.web.console.batches import Batch
 from mys3d.web.console.emptying import Target, delete_targets
+from mys3d.web.console.forms import CONFIRMED
 from mys3d.web.console.frame import Visit, page
-
-
-@dataclass(slots=True)
-class Done:
-    deleted_count: int = 0
-    kept_count: int = 0
-    reason: str = ""  # why some were kept: the first one that S3 gave
-
-
-@page("/count-selected", "POST")
-async def count(visit: Visit) -> Response:
-    """Say what would be deleted, and ask."""
-    targets, folders = _targets(visit), visit.listed("folder")
-    inside_count, is_all, clock = 0, True, visit.visitor.ports.clock
-    until = clock.monotonic() + limits.contents_call_seconds
-    for number, folder in enumerate(folders, 1):
-        if not is_all:
-            break
-        found, is_all = await _count(visit, visit.given["bucket"], unquote(folder))
-        inside_count += found
-        is_all &= clock.monotonic() <= until or number == len(folders)  # a form may name thousands of folders
-    return visit.show(
-        "objects_delete.html",
-        rows=visit.listed("row"),
-        folders=folders,
-        count=len(targets) + inside_count,
-        is_all=is_all,
-        is_final=any(target.version for target in targets)
-        or not listing.has_versions(visit.visitor, visit.given["bucket"]),
-        before=dates.iso_date(visit.visitor.ports.clock.now()),
-        done=None,
-    )
-
-
-async def _count(visit: Visit, bucket: str, prefix: str) -> tuple[int, bool]:
-    """How many objects there are below a prefix, and whether that is all."""
-    count, after = 0, ""
-    for _ in range(limits.console_search_pages):
-        found = await listing.objects(visit.visitor, bucket, prefix, after, deep=True)
-        count += len(found.rows)
-        if not found.next:
-            return count, True
-        after = found.next["after"]
-    return count, False
-
-
-def _targets(visit: Visit) -> list[Target]:
-    """The selected rows. Raises S3Error InvalidArgument."""
-    rows = [row.partition("/") for row in visit.listed("row")]
-    if len(rows) > limits.delete_keys_max:
-        text = visit.t("At most {count} objects are deleted at once.", count=limits.delete_keys_max)
-        raise S3Error("InvalidArgument", text)
-    return [Target(unquote(key), version) for version, _, key in rows]
+from mys3d.web.console.named import Named
+from mys3d.web.console.selection import Selection, count, selected
 
 
 @page("/delete-selected", "POST")
 async def delete(visit: Visit) -> Response:
-    """Delete the selected rows, or a part of a folder. The answer goes on by itself until all is done."""
-    bucket, targets, folders = visit.given["bucket"], _targets(visit), visit.listed("folder")
-    done = Done(int(visit.given.get("deleted", 0)), int(visit.given.get("kept", 0)), visit.given.get("reason", ""))
-    after = ""
-    if targets:
-        await _delete(visit, bucket, targets, done)
-    elif folders:
-        prefix = unquote(folders[0])
-        found = await listing.objects(visit.visitor, bucket, prefix, unquote(visit.given.get("after", "")), deep=True)
-        older = [Target(row.key) for row in found.rows if row.modified <= visit.given["before"]]
-        done.kept_count += len(found.rows) - len(older)
-        await _delete(visit, bucket, older, done)
-        after = quote(found.next.get("after", ""))
-        folders = folders if after else folders[1:]
-    if folders:
-        before = visit.given["before"]
-        return visit.show("objects_delete.html", rows=[], folders=folders, after=after, before=before, done=done)
-    said = _said(visit, done)
-    is_final = any(target.version for target in targets) or not listing.has_versions(visit.visitor, bucket)
-    if done.deleted_count and not is_final:
-        said += " " + visit.t("To undo this, show deleted objects and versions.")
-    return visit.go("objects", said, bucket=bucket, prefix=unquote(visit.given.get("prefix", "")))
+    """Ask, or delete the next part."""
+    selection = selected(visit)
+    bucket = visit.visitor.bucket(selection.bucket)
+    if bucket is None:
+        raise S3Error("NoSuchBucket")
+    way = undeleting.way_back(visit.visitor, bucket, selection)
+    if not visit.is_confirmed() and (way is None or selection.folders):
+        return await _ask(visit, bucket, selection, can_undo=way is not None)
+    batch, before = Batch.resume(visit, selection), visit.given["before"] if selection.folders else ""
+    undo = {name: visit.given[name] for name in ("way", "since") if name in visit.given}
+    if way is not None and "index" not in visit.given:
+        undo = {"way": way.value, "since": str(await undeleting.start_mark(visit.visitor, way))}
+    with batch.step():
+        await _delete_part(batch, before)
+    if not batch.is_over:
+        return batch.show_progress("delete-selected", visit.t("Deleting"), {CONFIRMED: "yes", "before": before, **undo})
+    if undo:
+        undo["until"] = str(undeleting.end_mark(visit.visitor, undeleting.Way(undo["way"])))
+    return _outcome(batch, bucket, undo)
 
 
-def _said(visit: Visit, done: Done) -> str:
-    said = visit.t("Deleted: {count}.", count=done.deleted_count)
-    if done.kept_count:
-        reason = done.reason or visit.t("they came later")
-        said += " " + visit.t("Not deleted: {count}, because: {reason}", count=done.kept_count, reason=reason)
-    return said
+async def _ask(visit: Visit, bucket: Bucket, selection: Selection, *, can_undo: bool) -> Response:
+    versions = [row for row in selection.rows if row.version]
+    if bucket.lock is not None and len(selection.keys) == len(versions) == 1 and not versions[0].is_marker:
+        named = Named(bucket.name, versions[0].key, versions[0].version)
+        if (lock := await object_locks.lock_in_force(visit, named)) is not None:
+            return visit.show("object_locked.html", named=named, lock=lock, now=object_locks.now(visit))
+    registry = visit.visitor.ports.registry
+    await registry.barrier()
+    before = dates.iso_date(queries.now(registry.view()))  # objects have their dates from this clock
+    return visit.show(
+        "objects_delete.html",
+        selection=selection,
+        counted=await count(visit.visitor, selection),
+        before=before,
+        versions=versions,
+        keeps_versions=bucket.versioning is Versioning.ENABLED and not versions,
+        is_suspended=bucket.versioning is Versioning.SUSPENDED and not versions,
+        trash_days=bucket.trash_days,
+        can_undo=can_undo,
+    )
 
 
-async def _delete(visit: Visit, bucket: str, targets: Sequence[Target], done: Done) -> None:
-    result = await delete_targets(visit.visitor, bucket, targets)
-    done.deleted_count += result.removed_count
-    done.kept_count += len(result.refused)
-    done.reason = done.reason or next((reason for _, reason in result.refused), "")
+async def _delete_part(batch: Batch, before: str) -> None:
+    """`before`: when the folders were counted. Selected rows have no date. Raises Refusal."""
+    visit, targets = batch.visit, []
+    for row in await batch.walk.take(visit.visitor, limits.list_keys_max):
+        if row.modified <= before:
+            targets.append(Target(row.key, row.version))
+        else:
+            batch.fail(row.key, visit.t("It was written after the folder was counted."))
+    result = await delete_targets(visit.visitor, batch.walk.selection.bucket, targets)
+    batch.done_count += result.removed_count
+    for key, message in result.refused:
+        batch.fail(key, visit.explain(S3Error("AccessDenied", message))[1])
+
+
+def _outcome(batch: Batch, bucket: Bucket, undo: dict[str, str]) -> Response:
+    visit, has_versions = batch.visit, any(row.version for row in batch.walk.selection.rows)
+    if has_versions:
+        sentence = visit.tn(batch.done_count, "Deleted {count} version.", "Deleted {count} versions.")
+    else:
+        sentence = visit.tn(batch.done_count, "Deleted {count} object.", "Deleted {count} objects.")
+    is_in_trash = bucket.trash_days and (has_versions or bucket.versioning is not Versioning.ENABLED)
+    link = None
+    if is_in_trash and not visit.visitor.lacks(calls.ListTrash, bucket.name):
+        link = (f"trash?{urlencode({'name': bucket.name})}", visit.t("Open the trash"))
+    return batch.show_outcome(sentence, undo=undo, link=link)

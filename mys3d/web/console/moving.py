@@ -1,118 +1,218 @@
-"""Rename an object, and move a folder, inside a bucket.        Floor: web. Called by: the pages of objects.
+"""Copy, move and rename objects and folders.        Floor: web. Called by: frame.
 
-Law: every step is one RenameObject of the visitor that replaces nothing, so an object is always there under exactly one
-of its names, and nothing in the way is lost. A folder is moved a part with each call; after an interruption the same
-call goes on. In a bucket that keeps versions the old key keeps its older ones, below a delete marker.
-Source: S3 API, RenameObject, ListObjectsV2.
+Nothing at the destination is replaced unless the reader has confirmed that. A move within a bucket is a RenameObject,
+so the object always has exactly one of its names. A move to another bucket deletes only what it has copied.
+In a bucket with versioning, the old key keeps its versions below a delete marker.
+Source: S3 API, CopyObject, RenameObject, DeleteObject.
 """
 
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
-from typing import Final
-from urllib.parse import unquote
+from dataclasses import dataclass, replace
+from http import HTTPStatus
+from urllib.parse import quote, unquote, urlencode
 
-import trio
+from quart import Response
 
 from mys3d import limits
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import S3Error
+from mys3d.model.buckets import Versioning
+from mys3d.registry import queries
 from mys3d.s3.uri import encode
-from mys3d.web.console.replies import Refusal, Reply
-from mys3d.web.console.slices import pause
-
-S3 = Callable[..., Awaitable[Reply]]  # Visitor.s3
-IN_THE_WAY: Final = "PreconditionFailed"  # there is an object of the new name
-_GONE: Final = ("NoSuchKey", "NoSuchVersion")
-_WITHIN: Final = "InvalidRequest"
-
-
-@dataclass(frozen=True, slots=True)
-class Kept:
-    """An object that was not moved. `code`: of S3, such as IN_THE_WAY or AccessDenied. `request`: its id."""
-
-    key: str
-    target: str
-    code: str
-    request: str = ""
+from mys3d.web.console import drawing
+from mys3d.web.console.batches import Batch, for_each
+from mys3d.web.console.described import describe, exists
+from mys3d.web.console.forms import FieldError
+from mys3d.web.console.frame import Visit, page
+from mys3d.web.console.listing import Row
+from mys3d.web.console.named import Named
+from mys3d.web.console.replies import Refusal
+from mys3d.web.console.selection import Counted, Selection, Walk, count, selected
 
 
 @dataclass(frozen=True, slots=True)
-class Moved:
-    """What one call did. `after`: give it to the next call; empty: that was all."""
+class Destination:
+    bucket: str
+    prefix: str  # takes the place of the prefix of the selection
+    is_move: bool
+    replaces: bool = False
 
-    moved_count: int
-    kept: tuple[Kept, ...]
-    after: str
+    @property
+    def fields(self) -> dict[str, str]:
+        """As the form of the next part has it."""
+        flags = {name: "on" for name, is_set in (("moves", self.is_move), ("replaces", self.replaces)) if is_set}
+        return {"to_bucket": self.bucket, "to_prefix": quote(self.prefix), **flags}
+
+    def of(self, selection: Selection, key: str) -> Named:
+        return Named(self.bucket, self.prefix + key.removeprefix(selection.prefix))
 
 
-async def rename(s3: S3, bucket: str, key: str, target: str, etag: str = "") -> None:
-    """Give an object another key. `etag`: only if the object is still this one. Raises Refusal, IN_THE_WAY if there is
-    an object with that key."""
-    headers = {"x-amz-rename-source": encode(key.encode(), safe="/"), "if-none-match": "*"}
-    if etag:
-        headers["x-amz-rename-source-if-match"] = etag
-    await s3("PUT", bucket, target, {"renameObject": ""}, headers)
+@page("/copy-form", "POST")
+async def show_form(visit: Visit) -> Response:
+    """Ask for the destination of a copy or, with `moves`, of a move."""
+    visitor, selection = visit.visitor, selected(visit)
+    snapshot = visitor.snapshot(selection.bucket)
+    own = snapshot[0].name if snapshot else selection.bucket
+    buckets = await visitor.ports.registry.scan(lambda reader: queries.buckets(reader, "", limits.buckets_listed_max))
+    names = {own, *(each.name for each in await visitor.listable(buckets, limits.buckets_listed_max))}
+    is_move = "moves" in visit.given
+    return visit.show("objects_copy.html", selection=selection, is_move=is_move, buckets=sorted(names), own=own)
 
 
-async def move_folder(s3: S3, bucket: str, folder: str, target: str, after: str = "") -> Moved:
-    """Move some of the objects whose keys begin with `folder`, so that they begin with `target`. Both end with `/`.
+@page("/copy-selected", "POST")
+async def start(visit: Visit) -> Response:
+    """Check the destination, and copy or move the first part."""
+    selection, typed = selected(visit), visit.given["to"].strip().strip("/")
+    flags = ("moves" in visit.given, "replaces" in visit.given)
+    to = Destination(visit.given["to_bucket"], f"{typed}/" if typed else "", *flags)
+    if visit.visitor.bucket(to.bucket) is None:
+        raise FieldError("to_bucket", visit.t("This bucket does not exist."), status=HTTPStatus.NOT_FOUND)
+    if (to.bucket, to.prefix) == (selection.bucket, selection.prefix):
+        raise FieldError("to", visit.t("The selection is in this folder already. Choose another folder or bucket."))
+    return await _begin(visit, selection, to, "to")
 
-    Raises Rejected INVALID_COMMAND when a folder would be moved into itself, Refusal when it may not be listed or S3 is
-    overloaded: what was moved is moved, and the same call goes on.
-    """
-    _check(folder, target)
-    found, following = await _page(s3, bucket, folder, after)
-    kept: list[Kept] = []
-    moved_count = 0
-    places = trio.CapacityLimiter(limits.moves_together_max)
 
-    async def move(key: str, etag: str) -> None:
-        nonlocal moved_count
-        new = target + key.removeprefix(folder)
-        if new.startswith(folder):  # a later call would find it there and move it once more
-            kept.append(Kept(key, new, _WITHIN))
-            return
-        async with places:
-            await pause()  # a rename that is refused at once waits for nothing
-            try:
-                await rename(s3, bucket, key, new, etag)
-                moved_count += 1
-            except Refusal as refusal:
-                if refusal.status >= 500:
-                    raise
-                if refusal.code not in _GONE:  # someone else was faster
-                    kept.append(Kept(key, new, await _why(s3, bucket, new, refusal), refusal.request))
+@page("/copy-next", "POST")
+async def resume(visit: Visit) -> Response:
+    given = visit.given
+    to = Destination(given["to_bucket"], unquote(given["to_prefix"]), "moves" in given, "replaces" in given)
+    return await _step(Batch.resume(visit, selected(visit)), to)
 
+
+@page("/rename-form", "POST")
+async def show_rename_form(visit: Visit) -> Response:
+    selection = selected(visit)
+    return visit.show("objects_rename.html", selection=selection, named=Named(selection.bucket, selection.keys[0]))
+
+
+@page("/rename-selected", "POST")
+async def rename(visit: Visit) -> Response:
+    """Give one object or folder a name that is not taken. With `opens`, go to the page of the object."""
+    selection, name = selected(visit), visit.given["name"].strip().strip("/")
+    (key,) = selection.keys
+    old = Named(selection.bucket, key)
+    new = Named(old.bucket, old.folder + name + ("/" if selection.folders else ""))
+    if not name or new == old:
+        raise FieldError("name", visit.t("Enter a new name."))
+    if selection.folders:
+        return await _begin(visit, replace(selection, prefix=key), Destination(new.bucket, new.key, True), "name")
+    with visit.field("name"):
+        if reason := await _transfer(visit, old, new, "", Destination(new.bucket, new.key, True)):
+            raise FieldError("name", reason, status=HTTPStatus.CONFLICT)
+    said = visit.t("Renamed to {name}.", name=name)
+    if "opens" in visit.given:
+        return visit.go("object", said, **new.query)
+    return Batch(visit, Walk(selection), done_count=1).show_outcome(said)
+
+
+async def _begin(visit: Visit, selection: Selection, to: Destination, field: str) -> Response:
+    if to.bucket == selection.bucket and to.prefix.startswith(selection.folders):
+        raise FieldError(field, visit.t("A folder cannot be put into itself."))
+    counted = await count(visit.visitor, selection)
+    if to.replaces:
+        _confirm_replacing(visit, to, counted)
+    return await _step(Batch(visit, Walk(selection), counted.count if counted.is_all else 0), to)
+
+
+def _confirm_replacing(visit: Visit, to: Destination, counted: Counted) -> None:
+    """Raises Question."""
+    bucket = visit.visitor.bucket(to.bucket)
+    if bucket is not None and bucket.versioning is Versioning.ENABLED:
+        return
+    values = {"size": drawing.size(counted.size, visit.language), "place": f"{to.bucket}/{to.prefix}"}
+    exactly, at_least = (
+        visit.tn(
+            counted.count,
+            "{count} object ({size}) is written to {place}.",
+            "{count} objects ({size}) are written to {place}.",
+            **values,
+        ),
+        visit.tn(
+            counted.count,
+            "At least {count} object ({size}) is written to {place}.",
+            "At least {count} objects ({size}) are written to {place}.",
+            **values,
+        ),
+    )
+    if visit.visitor.has_trash(to.bucket):
+        effect = visit.t("Objects with the same names there go to the trash.")
+    else:
+        effect = visit.t("Objects with the same names there are replaced permanently.")
+    visit.confirm(
+        visit.t("Replace existing objects?"), effect, exactly if counted.is_all else at_least, button=visit.t("Replace")
+    )
+
+
+async def _step(batch: Batch, to: Destination) -> Response:
+    visit, selection = batch.visit, batch.walk.selection
+    is_within = to.bucket == selection.bucket
+    keys = {row.key for row in selection.rows}
+
+    async def transfer(row: Row) -> None:
+        new = to.of(selection, row.key)
+        if not new.key:  # it has the name of the open folder
+            return batch.fail(row.key, visit.t("It needs a destination folder."))
+        if is_within and (new.key in keys or new.key.startswith(selection.folders)):  # it would be taken a second time
+            return batch.fail(row.key, visit.t("Its new name is part of the selection."))
+        try:
+            reason = await _transfer(visit, Named(selection.bucket, row.key), new, row.etag, to)
+        except S3Error as refusal:
+            status, reason = visit.explain(refusal)
+            if status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+                raise
+        if reason:
+            return batch.fail(row.key, reason)
+        batch.done_count += 1
+        return None
+
+    with batch.step():
+        bytes_max = None if is_within and to.is_move else limits.copied_bytes_at_once_max
+        await for_each(await batch.walk.take(visit.visitor, limits.moves_at_once_max, bytes_max), transfer)
+    if not batch.is_over:
+        return batch.show_progress("copy-next", visit.t("Moving") if to.is_move else visit.t("Copying"), to.fields)
+    if to.is_move:
+        sentence = visit.tn(batch.done_count, "Moved {count} object.", "Moved {count} objects.")
+    else:
+        sentence = visit.tn(batch.done_count, "Copied {count} object.", "Copied {count} objects.")
+    address = f"objects?{urlencode({'bucket': to.bucket, 'prefix': to.prefix})}"
+    return batch.show_outcome(sentence, link=(address, visit.t("Open the destination")))
+
+
+async def _transfer(visit: Visit, old: Named, new: Named, etag: str, to: Destination) -> str:
+    """Copy or move one object. Returns why not; empty: it is done. `etag`: as listed, if it was. Raises Refusal."""
+    headers = {} if to.replaces else {"if-none-match": "*"}
     try:
-        async with trio.open_nursery() as nursery:
-            for key, etag in found.items():
-                nursery.start_soon(move, key, etag)
-    except* Refusal as refusals:
-        raise refusals.exceptions[0] from None
-    return Moved(moved_count, tuple(sorted(kept, key=lambda each: each.key)), following)
+        if not to.is_move or old.bucket != new.bucket:
+            return await _copy(visit, old, new, headers, is_move=to.is_move)
+        headers["x-amz-rename-source"] = encode(old.key.encode(), safe="/")
+        headers |= {"x-amz-rename-source-if-match": f'"{etag}"'} if etag else {}
+        await visit.visitor.s3("PUT", new.bucket, new.key, {"renameObject": ""}, headers)
+    except Refusal as refusal:  # a failed condition speaks of the new key, or of the old one
+        if refusal.status != HTTPStatus.PRECONDITION_FAILED or to.replaces or not await _is_taken(visit, new):
+            raise
+        return visit.t("An object with this name already exists.")
+    return ""
 
 
-async def _why(s3: S3, bucket: str, target: str, refusal: Refusal) -> str:
-    """A failed condition speaks of the new key or of the old one, which may have changed since it was listed."""
-    if refusal.code != IN_THE_WAY:
-        return refusal.code
+async def _is_taken(visit: Visit, named: Named) -> bool:
+    """Someone may write where they may not read. Then the name is the likely reason."""
+    return bool(visit.visitor.lacks("s3:GetObject", named.bucket, named.key)) or await exists(visit.visitor, named)
+
+
+async def _copy(visit: Visit, old: Named, new: Named, headers: dict[str, str], *, is_move: bool) -> str:
+    """As `_transfer`."""
     try:
-        await s3("HEAD", bucket, target)
-    except Refusal as missing:
-        return "OperationAborted" if missing.status == 404 else IN_THE_WAY
-    return IN_THE_WAY
-
-
-def _check(folder: str, target: str) -> None:
-    if not (folder.endswith("/") and (target.endswith("/") or not target)):
-        raise Rejected(Reason.INVALID_COMMAND, "the name of a folder ends with a slash")
-    if target.startswith(folder):
-        raise Rejected(Reason.INVALID_COMMAND, f"{folder} cannot be moved into itself")
-
-
-async def _page(s3: S3, bucket: str, prefix: str, after: str) -> tuple[dict[str, str], str]:
-    """Some keys with their entity tags, and where the next page begins; empty: this is the last one."""
-    limit = str(limits.moves_at_once_max)
-    query = {"list-type": "2", "prefix": prefix, "max-keys": limit, "encoding-type": "url", "start-after": after}
-    found = (await s3("GET", bucket, "", query)).tree
-    keys = {unquote(each["Key"]): each["ETag"] for each in found.get("Contents", ())}
-    return keys, max(keys) if found.get("IsTruncated") == "true" else ""
+        found = await describe(visit.visitor, old)
+    except Refusal as refusal:
+        if refusal.status != HTTPStatus.BAD_REQUEST:
+            raise
+        return visit.t("It is encrypted with a customer key (SSE-C). Use an S3 client with that key.")
+    if found.size > limits.put_bytes_max:
+        return visit.t("It is larger than 5 GiB. Use an S3 client, which copies it in parts.")
+    etag = f'"{found.etag}"'
+    source = {"x-amz-copy-source": old.copy_source(), "x-amz-copy-source-if-match": etag}
+    await visit.visitor.s3("PUT", new.bucket, new.key, headers=headers | source | found.kept_by_copy)
+    if is_move:
+        try:
+            await visit.visitor.s3("DELETE", old.bucket, old.key, headers={"if-match": etag})
+        except Refusal as refusal:
+            return visit.t("It was copied, but not deleted here. {reason}", reason=visit.explain(refusal)[1])
+    return ""

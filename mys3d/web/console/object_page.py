@@ -4,22 +4,27 @@ from http import HTTPStatus
 
 from quart import Response
 
+from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.model.buckets import Versioning
 from mys3d.model.snapshots import address_of
 from mys3d.operations.objects import object_key
 from mys3d.s3 import version_ids
-from mys3d.web.console import described, links, listing
+from mys3d.web.console import described, links, listing, object_locks
 from mys3d.web.console.described import Described
 from mys3d.web.console.frame import Visit, page
-from mys3d.web.console.listing import Row, has_versions
+from mys3d.web.console.listing import Row
 from mys3d.web.console.named import Named, in_address
 from mys3d.web.console.replies import Refusal
+from mys3d.web.console.selection import value_of
+from mys3d.web.console.sharing import public_url
 
 
 @page("/object")
 async def show(visit: Visit) -> Response:
     """An object, one of its versions, or what is left of it."""
     named = in_address(visit)
+    bucket = visit.visitor.bucket(named.bucket)
     versions, are_all = await _versions(visit, named)
     needs_key = False
     try:
@@ -39,6 +44,12 @@ async def show(visit: Visit) -> Response:
         tags=await _tags(visit, named, found),
         versions=versions,
         are_all=are_all,
+        value_of=value_of,
+        row=Row(named.key, found.size if found else 0, version=named.version),
+        public_url=public_url(visit, named) if found else "",
+        is_lockable=bucket is not None and bucket.lock is not None,
+        now=object_locks.now(visit),
+        day_of=object_locks.day_of,
     )
 
 
@@ -54,10 +65,13 @@ def _is_well_formed(named: Named) -> bool:
 
 async def _versions(visit: Visit, named: Named) -> tuple[list[Row], bool]:
     """The newest versions of an object and its delete markers, newest first, and whether they are all."""
-    if not has_versions(visit.visitor, named.bucket) or visit.visitor.lacks("s3:ListBucketVersions", named.bucket):
+    visitor, count = visit.visitor, limits.console_versions_max
+    bucket = visitor.bucket(named.bucket)
+    if bucket is None or bucket.versioning is Versioning.NEVER or visitor.lacks("s3:ListBucketVersions", bucket.name):
         return [], True
-    found = await listing.versions(visit.visitor, named.bucket, named.key, deep=True)
-    return [row for row in found.rows if row.key == named.key], found.next.get("after") != named.key
+    found = await listing.versions(visitor, named.bucket, named.key, deep=True, count_max=count + 1)
+    rows = [row for row in found.rows if row.key == named.key]
+    return rows[:count], len(rows) <= count
 
 
 async def _tags(visit: Visit, named: Named, found: Described | None) -> list[tuple[str, str]]:

@@ -1,6 +1,6 @@
-"""A folder as one zip file, written while it is sent.        Floor: web. Called by: frame.
+"""A folder or a selection as one zip file, written while it is sent.        Floor: web. Called by: frame.
 
-Law: it holds one piece of one object at a time, and never a file. Each object is read with the rights of the visitor.
+Law: it holds one piece of one object at a time, and never a file. Each object is read as the visitor.
 What cannot be read is named in a text inside the zip; an object is whole in it, or not in it at all.
 Source: PKWARE, APPNOTE.TXT 6.3.9: 4.3.9 (sizes after the data), 4.5.3 (zip64), appendix D (names in UTF-8).
 """
@@ -11,7 +11,8 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping, Sequence
 from contextlib import aclosing
-from datetime import datetime
+from dataclasses import replace
+from email.utils import parsedate_to_datetime
 from http import HTTPStatus
 from typing import Final
 from urllib.parse import quote
@@ -25,10 +26,10 @@ from mys3d import limits
 from mys3d.errors import S3Error, Unavailable
 from mys3d.s3.message import Response as S3Response
 from mys3d.s3.message import texts
-from mys3d.web.console import listing
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.listing import Row
 from mys3d.web.console.replies import Refusal, length_of, pieces_of
+from mys3d.web.console.selection import Selection, Walk, selected
 from mys3d.web.console.slices import in_slices
 from mys3d.web.console.visitor import Visitor
 
@@ -45,16 +46,29 @@ log = structlog.get_logger("mys3d.console")
 @page("/zip")
 async def download(visit: Visit) -> Response:
     """All objects below `prefix`. Raises S3Error when there are too many; Unavailable."""
-    bucket, prefix = visit.given["bucket"], visit.given.get("prefix", "")
+    prefix = visit.given.get("prefix", "")
+    return await _zip(visit, Selection(visit.given["bucket"], prefix, (), (prefix,)))
+
+
+@page("/zip-selected", "POST")
+async def download_selected(visit: Visit) -> Response:
+    """A single folder gives the file its name."""
+    selection = selected(visit)
+    is_one_folder = not selection.rows and len(selection.folders) == 1
+    return await _zip(visit, replace(selection, prefix=selection.folders[0]) if is_one_folder else selection)
+
+
+async def _zip(visit: Visit, selection: Selection) -> Response:
+    bucket, prefix = selection.bucket, selection.prefix
     _check_room(visit)
     name = prefix.rstrip("/").rpartition("/")[2] or bucket
     _running.append(bucket)  # its list takes memory too
     try:
-        files = await named(await _rows(visit, bucket, prefix), prefix, name)
+        files = await named(await _rows(visit, selection), prefix, name)
     finally:
         _running.remove(bucket)
     if not files:
-        raise S3Error("NoSuchKey", visit.t("There is nothing here."))
+        raise S3Error("NoSuchKey", visit.t("There are no objects to download."))
     disposition = f"attachment; filename*=UTF-8''{quote(name, safe='')}.zip"
     written = _written(visit, bucket, files)
     return Response(written, 200, {"content-disposition": disposition}, content_type="application/zip")
@@ -66,21 +80,24 @@ def _check_room(visit: Visit) -> None:
         raise Unavailable(visit.t("This node makes as many zip files as it can: try again later, or at another node."))
 
 
-async def _rows(visit: Visit, bucket: str, prefix: str) -> list[Row]:
+async def _rows(visit: Visit, selection: Selection) -> list[Row]:
     found: list[Row] = []
-    after, name_bytes = "", 0
-    while len(found) <= limits.zip_objects_max:
-        listed = await listing.objects(visit.visitor, bucket, prefix, after, deep=True)
-        found += listed.rows
-        name_bytes += sum(len(row.key.encode()) for row in listed.rows)
+    walk, name_bytes = Walk(selection), 0
+    while not walk.is_over:
+        rows = await walk.take(visit.visitor, limits.list_keys_max)
+        found += rows
+        name_bytes += sum(len(row.key.encode()) for row in rows)
         if name_bytes > limits.zip_name_bytes_max:
-            text = "The names here are too long for one zip file: take single folders, or an S3 client."
-            raise S3Error("InvalidRequest", visit.t(text))
-        if not listed.next and len(found) <= limits.zip_objects_max:
-            return found
-        after = listed.next.get("after", "")
-    text = "There are more than {count} objects here, too many for a zip file: take single folders, or an S3 client."
-    raise S3Error("InvalidRequest", visit.t(text, count=limits.zip_objects_max))
+            text = visit.t("The names are too long for one zip file. Download fewer folders, or use an S3 client.")
+            raise S3Error("InvalidRequest", text)
+        if len(found) > limits.zip_objects_max:
+            text = visit.tn(
+                limits.zip_objects_max,
+                "A zip file holds at most {count} object. Download fewer folders, or use an S3 client.",
+                "A zip file holds at most {count} objects. Download fewer folders, or use an S3 client.",
+            )
+            raise S3Error("InvalidRequest", text)
+    return found
 
 
 async def named(rows: Sequence[Row], prefix: str, folder: str) -> list[tuple[str, Row]]:
@@ -135,9 +152,10 @@ async def _written(visit: Visit, bucket: str, files: Sequence[tuple[str, Row]]) 
         missing: list[str] = []
         with ZipFile(sink, "w") as archive:  # type: ignore[call-overload] # it needs no more than `_Sink` has
             async for name, row in in_slices(files):  # a small object is read without waiting
-                info = _info(name, row)
+                info = None
                 try:
                     response = await _opened(visit.visitor, bucket, row.key, {})
+                    info = _info(name, response)
                     with archive.open(info, "w", force_zip64=length_of(response) >= _LARGE) as entry:
                         async with aclosing(_content(visit.visitor, bucket, row.key, response)) as content:
                             async for piece in content:
@@ -155,8 +173,8 @@ async def _written(visit: Visit, bucket: str, files: Sequence[tuple[str, Row]]) 
         _running.remove(bucket)
 
 
-def _info(name: str, row: Row) -> ZipInfo:
-    modified = datetime.fromisoformat(row.modified)
+def _info(name: str, response: S3Response) -> ZipInfo:
+    modified = parsedate_to_datetime(texts(tuple(response.headers))["last-modified"])
     info = ZipInfo(name, (max(1980, modified.year), *modified.timetuple()[1:6]))
     info.extra = struct.pack("<HHBI", _MODIFIED, 5, 1, int(modified.timestamp()) & 0xFFFFFFFF)
     info.external_attr = _FOLDER if name.endswith("/") else _FILE

@@ -12,6 +12,7 @@ from urllib.parse import urlencode
 import pytest
 import trio
 from quart_trio import QuartTrio
+from trio.testing import MockClock
 
 from mys3d.admin.capacity import Configured
 from mys3d.admin.console import Links
@@ -164,3 +165,9 @@ async def visitor(root: Reader) -> Visitor:
     assert found is not None
     await found.s3("PUT", "pictures")
     return found
+
+
+@pytest.fixture
+def jumping_clock() -> MockClock:
+    """Time runs as usual, and a test may `jump`. The clock of the registry, which dates objects, follows it."""
+    return MockClock(rate=1)

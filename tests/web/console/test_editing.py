@@ -3,12 +3,10 @@
 from dataclasses import replace
 from typing import Any
 
-import pytest
-
 from mys3d.web.console.described import describe, tags_of
-from mys3d.web.console.listing import versions
+from mys3d.web.console.listing import Row, versions
 from mys3d.web.console.named import Named
-from mys3d.web.console.replies import Refusal
+from mys3d.web.console.selection import value_of
 from mys3d.web.console.visitor import Visitor
 from tests.operations.test_encryption import AES, customer
 from tests.web.console.test_object_page import VERSIONS
@@ -21,14 +19,17 @@ async def test_a_deletion_is_undone_and_an_earlier_version_restored(root: Any, v
     await visitor.s3("PUT", "pictures", query={"versioning": ""}, body=VERSIONS)
     first = (await visitor.s3("PUT", "pictures", KEY, body=b"first")).headers["x-amz-version-id"]
     await visitor.s3("PUT", "pictures", KEY, body=b"second")
-    await root.post("delete-object", path=OBJECT.path)
+    await visitor.s3("DELETE", "pictures", KEY)
+    assert (await root.post("undelete-object", path=OBJECT.path, version=first)).status == 409, "it is no marker"
     marker = (await versions(visitor, "pictures", KEY, deep=True)).rows[0]
     assert marker.is_marker
-    assert (await root.post("delete-version", path=OBJECT.path, version=marker.version)).status == 303
+    assert (await root.post("undelete-object", path=OBJECT.path, version=marker.version)).status == 303
     assert (await visitor.s3("GET", "pictures", KEY)).body == b"second"
     assert (await root.post("restore-version", path=OBJECT.path, version=first)).status == 303
     assert (await visitor.s3("GET", "pictures", KEY)).body == b"first"
-    assert "The earlier version is the newest again." in (await root.get(f"object{OBJECT.address}")).text
+    assert "The version was restored." in (await root.get(f"object{OBJECT.address}")).text
+    await visitor.s3("PUT", "pictures", query={"versioning": ""}, body=VERSIONS.replace(b"Enabled", b"Suspended"))
+    assert (await root.post("restore-version", path=OBJECT.path, version=first)).is_question
 
 
 async def test_tags_are_replaced(root: Any, visitor: Visitor) -> None:
@@ -51,23 +52,13 @@ async def test_metadata_is_replaced_and_the_rest_stays(root: Any, visitor: Visit
     assert (await root.post("save-metadata", **form)).status == 412
 
 
-async def test_a_new_key_is_one_that_nobody_has(root: Any, visitor: Visitor) -> None:
-    await visitor.s3("PUT", "pictures", KEY, body=b"1")
-    await visitor.s3("PUT", "pictures", "taken", body=b"2")
-    refused = await root.post("rename-object", path=OBJECT.path, to="taken")
-    assert (refused.status, "There is an object with this key already: taken" in refused.text) == (412, True)
-    assert (
-        await root.post("rename-object", path=OBJECT.path, to="c/d é")
-    ).to == "object?bucket=pictures&key=c%2Fd+%C3%A9"
-    assert (await visitor.s3("GET", "pictures", "c/d é")).body == b"1"
-    with pytest.raises(Refusal):
-        await visitor.s3("HEAD", "pictures", KEY)
-
-
 async def test_a_name_that_no_header_has_is_refused(root: Any, visitor: Visitor) -> None:
     await visitor.s3("PUT", "pictures", KEY, body=b"1")
     refused = await root.post("save-metadata", path=OBJECT.path, etag="", name="a b", value="1")
-    assert (refused.status, "not a b" in refused.text) == (400, True)
+    assert (refused.status, refused.field) == (400, "name")
+    for names in (["a", "a"], ["a", ""]):
+        refused = await root.post("save-tags", path=OBJECT.path, name=names, value=["1", "2"])
+        assert (refused.field, refused.headers["console-index"]) == ("name", "1")
 
 
 async def test_an_encrypted_object_stays_encrypted_and_has_a_preview(root: Any, visitor: Visitor) -> None:
@@ -78,7 +69,7 @@ async def test_an_encrypted_object_stays_encrypted_and_has_a_preview(root: Any, 
         ("restore-version", {"version": first["x-amz-version-id"]}),
     ):
         assert (await root.post(page, path=OBJECT.path, **form)).status == 303
-        assert "AES256" in (await root.get(f"object{OBJECT.address}")).text
+        assert "SSE-S3" in (await root.get(f"object{OBJECT.address}")).text
     assert "a private note" in (await root.get(f"preview{OBJECT.address}")).text
 
 
@@ -86,5 +77,7 @@ async def test_an_object_with_a_customers_key_is_explained_and_can_be_moved(root
     visitor = replace(visitor, scheme="https")
     await visitor.s3("PUT", "pictures", KEY, headers=customer("k"), body=b"data")
     assert "(SSE-C)" in (await root.get(f"object{OBJECT.address}")).text
-    await root.post("rename-object", path=OBJECT.path, to="moved")
-    assert (await visitor.s3("GET", "pictures", "moved", headers=customer("k"))).body == b"data"
+    selection = {"bucket": "pictures", "prefix": "a/", "row": value_of(Row(KEY))}
+    assert "(SSE-C)" in (await root.post("copy-selected", to_bucket="pictures", to="", **selection)).text
+    await root.post("rename-selected", name="moved", **selection)
+    assert (await visitor.s3("GET", "pictures", "a/moved", headers=customer("k"))).body == b"data"

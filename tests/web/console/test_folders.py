@@ -3,9 +3,8 @@
 from typing import Any
 from urllib.parse import quote
 
-from mys3d import limits
 from mys3d.web.console.visitor import Visitor
-from tests.web.console.test_deleting import fields, keys
+from tests.web.console.test_batches import keys, put
 
 
 async def test_a_new_folder_is_there_while_it_is_empty(root: Any, visitor: Visitor) -> None:
@@ -18,16 +17,7 @@ async def test_a_new_folder_is_there_while_it_is_empty(root: Any, visitor: Visit
     assert (await visitor.s3("GET", "pictures", "notes/")).body
 
 
-async def test_a_folder_is_moved_part_by_part_and_nothing_is_replaced(
-    root: Any, visitor: Visitor, monkeypatch: Any
-) -> None:
-    for key in ("a/1", "a/2", "a/b/3", "c/2"):
-        await visitor.s3("PUT", "pictures", key, body=key.encode())
-    monkeypatch.setattr(limits, "moves_at_once_max", 1)
-    answer = await root.post("move-folder", bucket="pictures", prefix="a/", to="/c")
-    while answer.status == 200:
-        answer = await root.post("move-folder", **fields(answer.html))
-    assert await keys(visitor) == ["a/2", "c/1", "c/2", "c/b/3"]
-    assert "Moved: 2. Not moved: 1, the first one is a/2: there is c/2 already" in (await root.get(answer.to)).text
-    assert (await visitor.s3("GET", "pictures", "c/2")).body == b"c/2"
-    assert (await root.post("move-folder", bucket="pictures", prefix="c/", to="c/d")).status == 409
+async def test_the_folders_of_a_destination_are_offered(root: Any, visitor: Visitor) -> None:
+    await put(visitor, "a/sea/1", "a/sky/1", "a/land/1", "a/stone")
+    assert (await root.get("subfolders?to_bucket=pictures&to=a/s")).text == "Parent folder sea/ sky/"
+    assert (await root.get("subfolders?to_bucket=nothing")).text == "This bucket does not exist."

@@ -1,102 +1,108 @@
-"""Objects and folders get other names, and nothing is replaced or lost on the way."""
+"""Objects and folders are copied, moved and renamed, and nothing is replaced or lost on the way."""
 
 from typing import Any
-from urllib.parse import unquote
+from urllib.parse import quote
 
 import pytest
 
 from mys3d import limits
-from mys3d.errors import Rejected
-from mys3d.web.console import entry
-from mys3d.web.console.moving import IN_THE_WAY, Kept, Moved, move_folder, rename
-from mys3d.web.console.replies import Refusal, Reply
+from mys3d.admin.calls import CreateSnapshot
+from mys3d.web.console.described import describe
+from mys3d.web.console.named import Named
+from mys3d.web.console.visitor import Visitor
+from tests.operations.test_encryption import AES
+from tests.web.console.test_batches import fields, finish, keys, put, sign_in_without
+from tests.web.console.test_object_page import VERSIONS
+
+MOVE = {"bucket": "pictures", "to_bucket": "pictures", "moves": "on"}
 
 
-@pytest.fixture
-async def s3(stranger: Any) -> Any:
-    """Requests of root to a bucket."""
-    parts = stranger.parts
-    visitor = entry.visitor_of(parts, await entry.begin_as_root(parts), "192.0.2.7", "http")
-    assert visitor is not None
-    await visitor.s3("PUT", "pictures")
-    return visitor.s3
-
-
-async def put(s3: Any, *keys: str) -> None:
-    for key in keys:
-        await s3("PUT", "pictures", key, body=key.encode())
-
-
-async def contents(s3: Any) -> dict[str, str]:
+async def contents(visitor: Visitor, bucket: str = "pictures") -> dict[str, str]:
     """The bytes of each object, which are the key that it began with."""
-    found = (await s3("GET", "pictures", query={"list-type": "2", "encoding-type": "url"})).tree.get("Contents", [])
-    return {(key := unquote(each["Key"])): (await s3("GET", "pictures", key)).body.decode() for each in found}
+    return {key: (await visitor.s3("GET", bucket, key)).body.decode() for key in await keys(visitor, bucket)}
 
 
-async def test_an_object_gets_another_key_and_replaces_none(s3: Any) -> None:
-    await put(s3, "a+b ü%2F", "taken", "pictures/x", "x")
-    await rename(s3, "pictures", "a+b ü%2F", "new")
-    with pytest.raises(Refusal) as refused:
-        await rename(s3, "pictures", "new", "taken")
-    assert refused.value.code == IN_THE_WAY
-    await rename(s3, "pictures", "pictures/x", "moved")
-    assert await contents(s3) == {"new": "a+b ü%2F", "taken": "taken", "moved": "pictures/x", "x": "x"}
+async def test_an_object_gets_another_name_and_replaces_none(root: Any, visitor: Visitor) -> None:
+    await put(visitor, "a+b ü%2F", "taken", "pictures/x", "x")
+    form = fields((await root.post("rename-form", bucket="pictures", row=f"/1/{quote('a+b ü%2F')}")).html)
+    for name, words in (("taken", "already exists"), (" / ", "Enter a new name"), ("x" * 1025, "too long")):
+        refused = await root.post("rename-selected", name=name, **form)
+        assert (refused.field, words in refused.text) == ("name", True), refused.text
+    assert (await root.post("rename-selected", name="new", **form)).text == "Renamed to new."
+    opened = await root.post("rename-selected", bucket="pictures", row="/1/pictures/x", name="y", opens="on")
+    assert opened.to == "object?bucket=pictures&key=pictures%2Fy"
+    assert await contents(visitor) == {"new": "a+b ü%2F", "taken": "taken", "pictures/y": "pictures/x", "x": "x"}
 
 
-async def test_an_object_that_was_replaced_since_it_was_shown_stays(s3: Any) -> None:
-    await put(s3, "a")
-    with pytest.raises(Refusal, match="PreconditionFailed"):
-        await rename(s3, "pictures", "a", "b", '"another"')
-    assert await contents(s3) == {"a": "a"}
-
-
-async def test_a_folder_is_moved_in_parts_and_says_what_is_in_the_way(s3: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_folder_is_renamed_in_parts_and_says_what_is_in_the_way(
+    root: Any, visitor: Visitor, monkeypatch: Any
+) -> None:
     monkeypatch.setattr(limits, "moves_at_once_max", 2)
-    await put(s3, "a/", "a/1", "a/2", "a/3 +\x01", "a/sub/4", "b/2", "other")
-    done = [await move_folder(s3, "pictures", "a/", "b/")]
-    while done[-1].after:
-        done.append(await move_folder(s3, "pictures", "a/", "b/", done[-1].after))
-    assert [each.moved_count for each in done] == [2, 1, 1]
-    (kept,) = [kept for each in done for kept in each.kept]
-    assert (kept.key, kept.target, kept.code) == ("a/2", "b/2", IN_THE_WAY)
-    found = await contents(s3)
+    await put(visitor, "a/", "a/1", "a/2", "a/3 +\x01", "a/sub/4", "b/2", "ab")
+    done = await finish(root, await root.post("rename-selected", bucket="pictures", folder="a/", name="b"))
+    assert "Moved 4 objects. 1 was skipped:" in done.text
+    assert "2: An object with this name already exists." in done.text
     moved = {"b/": "a/", "b/1": "a/1", "b/3 +\x01": "a/3 +\x01", "b/sub/4": "a/sub/4"}
-    assert found == {"a/2": "a/2", "b/2": "b/2", "other": "other"} | moved
+    assert await contents(visitor) == {"a/2": "a/2", "b/2": "b/2", "ab": "ab"} | moved
 
 
-async def test_a_folder_keeps_its_older_versions_where_versions_are_kept(s3: Any) -> None:
-    wanted = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-    await s3("PUT", "pictures", query={"versioning": ""}, body=wanted)
-    await put(s3, "a/1", "a/1")
-    assert await move_folder(s3, "pictures", "a/", "b/") == Moved(1, (), "")
-    assert await contents(s3) == {"b/1": "a/1"}
-    found = (await s3("GET", "pictures", query={"versions": "", "prefix": "a/"})).tree
+async def test_a_move_to_another_bucket_replaces_only_after_a_question(root: Any, visitor: Visitor) -> None:
+    await visitor.s3("PUT", "letters")
+    await put(visitor, "in/taken", bucket="letters")
+    await put(visitor, "a/taken", "a/sub/1")
+    await visitor.s3("PUT", "pictures", "a/sub/2", headers={**AES, "x-amz-tagging": "a=1"}, body=b"2")
+    asked = await root.post("copy-form", bucket="pictures", prefix="a/", row="/7/a/taken", folder="a/sub/", moves="on")
+    assert "Destination bucket letters" in asked.text
+    form = fields(asked.html) | {"to_bucket": "letters", "to": "/in"}
+    assert "Moved 2 objects. 1 was skipped" in (await finish(root, await root.post("copy-selected", **form))).text
+    assert await contents(visitor, "letters") == {"in/sub/1": "a/sub/1", "in/sub/2": "2", "in/taken": "in/taken"}
+    moved = await describe(visitor, Named("letters", "in/sub/2"))
+    assert (bool(moved.encryption), moved.tags_count, await keys(visitor)) == (True, 1, ["a/taken"])
+    question = await root.post("copy-selected", replaces="on", **form)
+    assert question.is_question
+    assert "replaced permanently. 1 object (7 bytes) is written to letters/in/." in question.text
+    await finish(root, await root.post("copy-selected", replaces="on", confirmed="yes", **form))
+    assert ((await contents(visitor, "letters"))["in/taken"], await keys(visitor)) == ("a/taken", [])
+
+
+async def test_nothing_is_moved_twice_or_into_itself(root: Any, visitor: Visitor) -> None:
+    await put(visitor, "a/", "a/a/b/1", "a/a/2", "a/b/3")
+    selection = {"prefix": "a/", "folder": ["a/a/", "a/b/"], "row": "/2/a/"}
+    for to in ("a/b/c", "a"):
+        assert (await root.post("copy-selected", to=to, **MOVE, **selection)).field == "to"
+    done = await finish(root, await root.post("copy-selected", to="", **MOVE, **selection))
+    assert "Moved 2 objects. 2 were skipped" in done.text
+    assert await contents(visitor) == {"a/": "a/", "a/a/b/1": "a/a/b/1", "a/2": "a/a/2", "b/3": "a/b/3"}
+
+
+async def test_a_folder_keeps_its_older_versions_where_versions_are_kept(root: Any, visitor: Visitor) -> None:
+    await visitor.s3("PUT", "pictures", query={"versioning": ""}, body=VERSIONS)
+    await put(visitor, "a/1", "a/1")
+    await root.post("copy-selected", folder="a/", to="b", **MOVE)
+    assert await contents(visitor) == {"b/a/1": "a/1"}
+    found = (await visitor.s3("GET", "pictures", query={"versions": "", "prefix": "a/"})).tree
     assert (len(found["Version"]), len(found["DeleteMarker"])) == (2, 1)
 
 
-async def test_nothing_is_moved_twice_or_into_itself(s3: Any) -> None:
-    await put(s3, "a/b/b/1", "a/b/2")
-    done = await move_folder(s3, "pictures", "a/b/", "a/")
-    assert done == Moved(1, (Kept("a/b/b/1", "a/b/1", "InvalidRequest"),), "")
-    assert await contents(s3) == {"a/b/b/1": "a/b/b/1", "a/2": "a/b/2"}
-    with pytest.raises(Rejected, match="into itself"):
-        await move_folder(s3, "pictures", "a/", "a/c/")
-    with pytest.raises(Rejected, match="ends with a slash"):
-        await move_folder(s3, "pictures", "a", "b/")
+@pytest.mark.slow
+async def test_objects_are_copied_out_of_a_snapshot(root: Any, visitor: Visitor, monkeypatch: Any) -> None:
+    await put(visitor, "a/1", "a/large")
+    snapshot = (await visitor.ask(CreateSnapshot("pictures", "monday"))).read_as
+    await visitor.s3("DELETE", "pictures", "a/1")
+    monkeypatch.setattr(limits, "put_bytes_max", 5)
+    form = fields((await root.post("copy-form", bucket=snapshot, folder="a/")).html)
+    done = await root.post("copy-selected", to_bucket="pictures", to="old", **form)
+    assert "a/large: It is larger than 5 GiB." in done.text
+    assert await contents(visitor) == {"a/large": "a/large", "old/a/1": "a/1"}
 
 
-async def test_an_overload_ends_the_call_and_the_next_one_goes_on(s3: Any) -> None:
-    await put(s3, "a/1", "a/2", "a/3")
-    count = 0
-
-    async def busy(method: str, *words: Any) -> Reply:
-        nonlocal count
-        count += method == "PUT"
-        if count == 2:
-            raise Refusal(503, "SlowDown", "", "")
-        return await s3(method, *words)  # type: ignore[no-any-return]
-
-    with pytest.raises(Refusal, match="SlowDown"):
-        await move_folder(busy, "pictures", "a/", "b/")
-    await move_folder(s3, "pictures", "a/", "b/")
-    assert await contents(s3) == {"b/1": "a/1", "b/2": "a/2", "b/3": "a/3"}
+@pytest.mark.slow
+async def test_a_source_that_may_not_be_deleted_stays_and_is_named(stranger: Any, visitor: Visitor) -> None:
+    await put(visitor, "a")
+    await sign_in_without(stranger, visitor, "s3:DeleteObject")
+    await visitor.s3("PUT", "letters")
+    policy = (await visitor.s3("GET", "pictures", query={"policy": ""})).body
+    await visitor.s3("PUT", "letters", query={"policy": ""}, body=policy.replace(b"pictures", b"letters"))
+    done = await stranger.post("copy-selected", row="/1/a", to="", **MOVE | {"to_bucket": "letters"})
+    assert "a: It was copied, but not deleted here. You do not have permission" in done.text
+    assert await keys(visitor) == await keys(visitor, "letters") == ["a"]

@@ -37,14 +37,14 @@ async def test_a_deleted_object_shows_its_versions(root: Any, visitor: Visitor) 
     await visitor.s3("DELETE", "pictures", "a")
     page = await root.get("object?bucket=pictures&key=a")
     assert "This object was deleted" in page.text
-    assert page.html.count('<li class="latest"') == 1
+    assert page.text.count("Delete marker") == 1
     (version,) = re.findall(r'href="(object\?[^"]*version=[^"]*)"', page.html)
     page = await root.get(unescape(version))
     assert "This is one version of the object." in page.text
 
 
 async def test_more_versions_than_fit_a_page_are_one_click_away(root: Any, visitor: Visitor, monkeypatch: Any) -> None:
-    monkeypatch.setattr(limits, "console_rows", 3)
+    monkeypatch.setattr(limits, "console_versions_max", 2)
     await visitor.s3("PUT", "pictures", query={"versioning": ""}, body=VERSIONS)
     for key in ("a", "a", "ab"):
         await visitor.s3("PUT", "pictures", key, body=b"1")

@@ -9,28 +9,44 @@ from urllib.parse import parse_qsl
 from mys3d import limits
 from mys3d.admin.access import create_key, create_user
 from mys3d.admin.calls import CreateKey, CreateUser
+from mys3d.web.console.objects import icon_of
 from mys3d.web.console.visitor import Visitor
+from tests.web.console.test_batches import put
 
 STRANGE = "a b/<script>alert(1)</script>\r\n\x01&amp;+%2F ü?#.txt"
+NAME = re.compile(r'<a class="(?:folder|object)".*?<bdi class="key">(.*?)</bdi>')
 
 
 def links(answer: Any, page: str) -> list[str]:
     return [unescape(link) for link in re.findall(rf'href="({page}\?[^"]*)"', answer.html)]
 
 
-async def test_folders_and_objects_stand_in_the_order_of_s3(root: Any, visitor: Visitor) -> None:
-    for key in ("b.txt", "a/1", "a/2", "c/1", "B.txt"):
-        await visitor.s3("PUT", "pictures", key, body=b"12345")
-    page = await root.get("objects?bucket=pictures")
-    assert re.findall(r'<bdi class="key">(.*?)</bdi></a>', page.html.partition("<tbody>")[2]) == [
-        "B.txt",
-        "a/",
-        "b.txt",
-        "c/",
-    ]
-    assert "5 bytes" in page.text
-    inside = await root.get(links(page, "objects")[-2])
-    assert "b.txt" not in inside.text
+async def names(root: Any, query: str = "") -> list[list[str]]:
+    """Those of the first page, and of each click on "Load more"."""
+    page, seen = await root.get(f"objects?bucket=pictures{query}"), []
+    while True:
+        seen.append(NAME.findall(page.html))
+        more = re.search(r'hx-get="([^"]*)"', page.html)
+        if more is None:
+            return seen
+        page = await root.get(unescape(more[1]), **{"hx-request": "true"})
+        assert "<html" not in page.html
+
+
+async def test_folders_come_first_and_objects_are_sorted_and_filtered(
+    root: Any, visitor: Visitor, jumping_clock: Any
+) -> None:
+    for key, size in (("b.txt", 1), ("z/", 0), ("z/1", 1), ("a/1", 1), ("C.png", 3), ("a.zip", 2)):
+        jumping_clock.jump(1)
+        await visitor.s3("PUT", "pictures", key, body=bytes(size))
+    assert await names(root) == [["a/", "z/", "a.zip", "b.txt", "C.png"]]
+    assert await names(root, "&sort=-name") == [["z/", "a/", "C.png", "b.txt", "a.zip"]]
+    assert await names(root, "&sort=-size") == [["a/", "z/", "C.png", "a.zip", "b.txt"]]
+    assert await names(root, "&sort=date") == [["a/", "z/", "b.txt", "C.png", "a.zip"]]
+    assert await names(root, "&filter=Z") == [["z/", "a.zip"]]
+    assert await names(root, "&prefix=z/") == [["1"]]
+    assert "2 folders · 3 objects · 6 bytes" in (await root.get("objects?bucket=pictures")).text
+    assert [icon_of(key) for key in ("a.JPG", "a.tar.gz", "zip")] == ["file-image", "file-archive", "file"]
 
 
 async def test_a_name_is_text_whatever_it_holds(root: Any, visitor: Visitor) -> None:
@@ -41,32 +57,31 @@ async def test_a_name_is_text_whatever_it_holds(root: Any, visitor: Visitor) -> 
     assert dict(parse_qsl(link.partition("?")[2]))["key"] == STRANGE
 
 
-async def test_a_long_list_goes_on_where_it_ended(root: Any, visitor: Visitor, monkeypatch: Any) -> None:
-    monkeypatch.setattr(limits, "console_rows", 2)
-    for key in ("1", "2", "3/x", "3/y", "4"):
-        await visitor.s3("PUT", "pictures", key, body=b"1")
-    page, seen = await root.get("objects?bucket=pictures"), []
-    while True:
-        seen += re.findall(r'class="(?:folder|object)" [^>]*><bdi class="key">(.*?)</bdi>', page.html)
-        more = re.search(r'hx-get="([^"]*)"', page.html)
-        if more is None:
-            break
-        page = await root.get(unescape(more[1]), **{"hx-request": "true"})
-        assert "<html" not in page.html
-    assert seen == ["1", "2", "3/", "4"]
+async def test_a_large_folder_is_sorted_in_windows_and_says_so(root: Any, visitor: Visitor, monkeypatch: Any) -> None:
+    monkeypatch.setattr(limits, "console_rows", 3)
+    monkeypatch.setattr(limits, "list_keys_max", 2)
+    monkeypatch.setattr(limits, "console_sorted_pages", 2)
+    await put(visitor, "1", "2", "3", "4/x", "4/y", "5", "6/x", "65")
+    assert await names(root) == [["4/", "1", "2"], ["3"], ["6/", "5", "65"]]
+    page = await root.get("objects?bucket=pictures")
+    assert "There are more than 4 entries here." in page.text
+    assert await names(root, "&filter=6") == [["6/", "65"]]
+    assert "names that begin with “5”" in (await root.get("objects?bucket=pictures&filter=5")).text
+    await visitor.s3("DELETE", "pictures", "1")
+    assert NAME.findall((await root.get(links(page, "objects")[-1])).html) == ["3", "5"], "no row is passed over"
 
 
 async def test_deleted_objects_are_shown_when_asked_for(root: Any, visitor: Visitor) -> None:
-    assert "Show deleted" not in (await root.get("objects?bucket=pictures")).text
+    assert "Show versions" not in (await root.get("objects?bucket=pictures")).text
     body = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
     await visitor.s3("PUT", "pictures", query={"versioning": ""}, body=body)
     await visitor.s3("PUT", "pictures", "gone", body=b"1")
     await visitor.s3("DELETE", "pictures", "gone")
     page = await root.get("objects?bucket=pictures")
-    assert "There is nothing here." in page.text
+    assert "This bucket is empty Drop files" in page.text
     page = await root.get("objects?bucket=pictures&deleted=on")
-    assert "gone deleted" in page.text
-    assert "gone earlier version" in page.text
+    assert "gone Delete marker" in page.text
+    assert "gone Earlier version" in page.text
 
 
 async def test_a_bucket_that_is_not_there_says_so(root: Any) -> None:
@@ -89,5 +104,4 @@ async def test_who_may_only_write_objects_may_upload_at_the_top_of_a_bucket(stra
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
     await stranger.sign_in(made["access_key"], made["secret_key"])
     page = await stranger.get("objects?bucket=pictures")
-    missing = dict(re.findall(r'data-missing="You need the permission ([^"]*)\."[^>]*>([^<]*)</button>', page.html))
-    assert missing == {"s3:DeleteObject": "Delete"}
+    assert set(re.findall(r'data-missing="You need the permission ([^"]*)\."', page.html)) == {"s3:DeleteObject"}

@@ -13,8 +13,11 @@ async def test_names_are_found_below_a_prefix_in_any_case(root: Any, visitor: Vi
     for key in ("a/Sea.png", "a/b/ÜBERSEA <1>.png", "a/lake.png", "sea.png"):
         await visitor.s3("PUT", "pictures", key, body=b"1")
     page = await root.get("search?bucket=pictures&prefix=a/&text=sea")
-    assert re.findall(r'<bdi class="key">(.*?)</bdi></a></td>', page.html) == ["Sea.png", "b/ÜBERSEA &lt;1&gt;.png"]
-    assert "Looked at all 3 objects." in page.text
+    assert re.findall(r'<a class="object".*?<bdi class="key">(.*?)</bdi>', page.html) == [
+        "Sea.png",
+        "b/ÜBERSEA &lt;1&gt;.png",
+    ]
+    assert "Searched the names of 3 objects." in page.text
 
 
 async def test_a_long_search_says_how_far_it_looked_and_goes_on(root: Any, visitor: Visitor, monkeypatch: Any) -> None:
@@ -25,8 +28,8 @@ async def test_a_long_search_says_how_far_it_looked_and_goes_on(root: Any, visit
     found = await search(visitor, "pictures", "", "6", "")
     assert (found.rows, found.looked_count, found.after) == ([], 4, "3")
     page = await root.get("search?bucket=pictures&text=6")
-    assert "Looked at 4 objects, up to: 3" in page.text
+    assert "Searched the names of 4 objects. Search further" in page.text
     (more,) = re.findall(r'hx-get="([^"]*)"', page.html)
     page = await root.get(unescape(more), **{"hx-request": "true"})
-    assert "Looked at all 7 objects." in page.text
+    assert "Searched the names of 7 objects." in page.text
     assert ">6</bdi>" in page.html

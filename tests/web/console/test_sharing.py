@@ -1,5 +1,6 @@
 """Links for people who have no access key."""
 
+import json
 import re
 from html import unescape
 from typing import Any
@@ -13,6 +14,7 @@ from mys3d.web.console.replies import Given
 from mys3d.web.console.sharing import picture_of
 from mys3d.web.console.visitor import Visitor
 from tests.operations.conftest import ACCESS_KEY
+from tests.web.console.test_batches import fields
 
 DAY = 86_400
 
@@ -34,7 +36,7 @@ async def test_a_lasting_key_signs_a_link_that_outlives_the_session(root: Any, v
     link, said = await link_from(root, seconds=str(7 * DAY))
     assert f"X-Amz-Credential={ACCESS_KEY}%2F" in link
     assert "Security-Token" not in link
-    assert "end then" not in said
+    assert "signed it ends" not in said
     clock = visitor.ports.clock
     clock.date += (7 * DAY - 1) * 1000  # type: ignore[attr-defined]
     assert await status_of(root.parts, link) == 200
@@ -50,7 +52,11 @@ async def test_a_link_of_a_key_that_ends_says_so(stranger: Any, visitor: Visitor
     await stranger.sign_in(made["access_key"], made["secret_key"])
     link, said = await link_from(stranger, seconds=str(7 * DAY))
     assert f"X-Amz-Expires={DAY}&" in link
-    assert "The credentials that signed it end then." in said
+    assert "when the session or key that signed it ends" in said
+    assert (await stranger.post("share-form", bucket="pictures", row="/5/a%20b.txt")).status == 403
+    await change_rights(services.ports, ChangeRights("ann", attach=("read-only",)))
+    offered = (await stranger.post("share-form", bucket="pictures", row="/5/a%20b.txt")).text
+    assert "12 hours 1 day As long as possible A URL cannot outlast" in offered
 
 
 async def test_a_link_can_make_browsers_save_the_object(root: Any, visitor: Visitor) -> None:
@@ -75,3 +81,23 @@ async def test_a_secret_that_was_replaced_signs_links_only_while_it_is_accepted(
     assert await status_of(root.parts, link) == 200
     services.ports.clock.date += (DAY + 1) * 1000
     assert await status_of(root.parts, link) == 403
+
+
+async def test_only_a_public_object_shows_its_public_url(root: Any, visitor: Visitor) -> None:
+    statement = {
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": "s3:GetObject",
+        "Resource": "arn:aws:s3:::pictures/open/*",
+    }
+    await visitor.s3("PUT", "pictures", query={"policy": ""}, body=json.dumps({"Statement": [statement]}).encode())
+    for key in ("open/a b", "closed"):
+        await visitor.s3("PUT", "pictures", key)
+    url = "http://console.test:9000/pictures/open/a%20b"
+    assert url in (await root.get("object?bucket=pictures&key=open/a b")).text
+    assert await status_of(root.parts, url) == 200
+    assert url in (await root.post("share-form", bucket="pictures", row="/0/open/a%20b")).text
+    assert "Public" not in (await root.get("object?bucket=pictures&key=closed")).text
+    both = await root.post("share-form", bucket="pictures", row=["/0/open/a%20b", "/0/closed"])
+    assert "3 days 7 days" in both.text
+    assert (await root.post("share", seconds="900", **fields(both.html))).text.count("X-Amz-Signature") == 2

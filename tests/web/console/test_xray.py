@@ -11,10 +11,10 @@ from mys3d.web.console.xray import shelves_of
 async def test_it_shows_each_node_with_its_copies(root: Any, visitor: Visitor) -> None:
     await visitor.s3("PUT", "pictures", "a", body=b"hello")
     page = await root.get("xray?bucket=pictures&key=a", **{"hx-request": "true"})
-    assert "All copies were read and verified just now: 1 of every piece." in page.text
+    assert "Verified just now: 1 good copy." in page.text
     assert "1 good" in page.text
     await visitor.s3("PUT", "pictures", "empty")
-    assert "no bytes" in (await root.get("xray?bucket=pictures&key=empty", **{"hx-request": "true"})).text
+    assert "is empty" in (await root.get("xray?bucket=pictures&key=empty", **{"hx-request": "true"})).text
 
 
 def test_copies_are_sorted_by_their_nodes() -> None:

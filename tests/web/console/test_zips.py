@@ -15,6 +15,8 @@ from mys3d.web.console.listing import Row
 from mys3d.web.console.replies import reply_of
 from mys3d.web.console.zips import named
 from tests.operations.test_encryption import AES, LONG, customer
+from tests.web.console.conftest import ORIGIN
+from tests.web.console.test_batches import fields
 from tests.web.console.test_transfers import visitor_of
 
 
@@ -46,11 +48,25 @@ async def test_a_folder_comes_as_a_zip(root: Any, bucket: str) -> None:
     assert "pictures/other" in whole.namelist()
 
 
+@pytest.mark.slow
+async def test_a_selection_comes_as_a_zip(root: Any, bucket: str) -> None:
+    token = fields((await root.get("objects?bucket=pictures")).html)["console-token"][0]
+    headers = {"host": ORIGIN[7:], "origin": ORIGIN, "console-token": token}
+    for form, names in (
+        ({"row": "/1/trip/a.txt", "folder": "trip/sub/"}, ["trip/a.txt", "trip/sub/ü ☃.txt"]),
+        ({"folder": "trip/sub/"}, ["sub/ü ☃.txt"]),
+    ):
+        response = await root.client.post(
+            "/zip-selected", form={"bucket": bucket, "prefix": "trip/", **form}, headers=headers
+        )
+        assert ZipFile(io.BytesIO(await response.get_data())).namelist() == names
+
+
 async def test_nothing_and_too_much_are_refused(root: Any, bucket: str, monkeypatch: pytest.MonkeyPatch) -> None:
     assert (await root.get(f"zip?bucket={bucket}&prefix=nowhere/")).status == 404
     monkeypatch.setattr(limits, "zip_objects_max", 2)
     answer = await root.get(f"zip?bucket={bucket}")
-    assert (answer.status, "more than 2 objects" in answer.text) == (400, True)
+    assert (answer.status, "at most 2 objects" in answer.text) == (400, True)
     monkeypatch.setattr(limits, "zips_max", 0)
     assert (await root.get(f"zip?bucket={bucket}")).status == 503
 
