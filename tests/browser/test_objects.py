@@ -73,7 +73,7 @@ def shows(person: Person, *names: str) -> None:
 
 
 @pytest.mark.slow
-def test_objects_are_sorted_filtered_copied_moved_and_deleted_with_undo(person: Person, tmp_path: Path) -> None:
+def test_objects_are_sorted_filtered_downloaded_copied_and_moved(person: Person, tmp_path: Path) -> None:
     client = person.cluster.client()
     for bucket in ("desk", "shelf"):
         client.create_bucket(Bucket=bucket)
@@ -117,14 +117,23 @@ def test_objects_are_sorted_filtered_copied_moved_and_deleted_with_undo(person: 
     person.fill("New name", "done")
     person.press("Rename")
     shows(person, "done/", "b.png", "a.txt")
+    assert person.complaints() == []
 
+
+@pytest.mark.slow
+def test_a_deletion_is_confirmed_when_permanent_and_undone_with_the_trash(person: Person) -> None:
+    client = person.cluster.client()
+    client.create_bucket(Bucket="drawer")
+    for key, size in (("a.txt", 2), ("b.png", 30), ("done/1.csv", 5), ("done/2.csv", 5), ("done/c.zip", 1)):
+        client.put_object(Bucket="drawer", Key=key, Body=bytes(size))
+    person.open("objects?bucket=drawer")
     person.press("Actions for a.txt")
     person.press("Delete")
     person.sees("This deletes 1 object (2 bytes). This is permanent and cannot be undone.")
     person.check_accessibility()
     person.press("Delete permanently")
     shows(person, "done/", "b.png")
-    person.cluster.command("trash", "on", "desk")
+    person.cluster.command("trash", "on", "drawer")
     person.tick("Select all")
     person.press("Delete")
     person.sees("This deletes 4 objects (41 bytes).")
