@@ -20,6 +20,7 @@ _UNRESOLVED: Final = re.compile(r"Name or service not known|name resolution|node
 _WEBHOOK_STATUS: Final = re.compile(r"expected status 2xx, found (\d+)")
 _REGION: Final = re.compile(r"its region is ([^,]+), not ")
 _STORE_STATUS: Final = re.compile(r"the target answered (\d+).* for the bucket ")
+_STORE_REFUSAL: Final = re.compile(r"the target answered (\d+)[^:]*:? ?(.*)")
 
 
 def name_in(visit: Visit) -> str:
@@ -106,6 +107,8 @@ def _diagnosis(visit: Visit, trouble: str) -> tuple[str, str]:
         return "region", visit.t("The remote bucket is in the region {region}.", region=region[1])
     if status := _STORE_STATUS.match(trouble):
         return _of_store(visit, int(status[1]))
+    if refusal := _STORE_REFUSAL.fullmatch(trouble):
+        return "address", _of_refusal(visit, int(refusal[1]), refusal[2])
     if "the target is this same bucket" in trouble:
         return "remote", visit.t("This is the source bucket itself, or a restored copy of it. Choose another bucket.")
     if "CERTIFICATE_VERIFY_FAILED" in trouble:
@@ -133,6 +136,13 @@ def _of_store(visit: Visit, status: int) -> tuple[str, str]:
     return "address", visit.t(
         "The server answered with HTTP {status}. Check that this is the address of its S3 API.", status=status
     )
+
+
+def _of_refusal(visit: Visit, status: int, message: str) -> str:
+    """`message`: the other store's own, which may be the only hint at the cause."""
+    if status == 403 and message.lower().rstrip(".") in ("", "access denied"):
+        return visit.t("The remote store denied access. Check the permissions of the access key there.")
+    return f"{visit.t('The remote store refused the request (HTTP {status}).', status=status)} {message}".strip()
 
 
 def _of_network(visit: Visit, trouble: str) -> str:

@@ -3,6 +3,7 @@
 The browser carries the cursor and the totals from one step to the next, so the node keeps nothing.
 """
 
+from functools import partial
 from typing import Final
 
 from quart import Response
@@ -51,5 +52,10 @@ async def step(visit: Visit) -> Response:
     totals["queued"] += len({(each["key"], each["version"]) for each in found["differences"] if each["is_queued"]})
     fields["cursor"] = found["cursor"]
     return await visit.show_list(
-        "replication_verified.html", fields=fields, totals=totals, differences=shown, trouble=""
+        "replication_verified.html",
+        fields=fields,
+        totals=totals,
+        differences=shown,
+        trouble="",
+        plain=partial(in_plain_words, visit),
     )

@@ -26,6 +26,8 @@ class English:
         ("the target answered 404 for the bucket b: create it", "does not exist"),
         ("the target answered 405 for the bucket b", "address of its S3 API"),
         ("the target is this same bucket, or was restored from its backup", "source bucket itself"),
+        ("the target answered 403 AccessDenied: Access Denied", "Check the permissions"),
+        ("the target answered 403 QuotaExceeded: It is full.", "refused the request (HTTP 403). It is full."),
         ("the broker refused: Not authorized", "The broker refused: Not authorized"),
         ("hook:80: Network is unreachable", "hook:80: Network is unreachable"),
     ],

@@ -4,7 +4,8 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin.calls import ListEncryptionKeys
+from mys3d.admin.calls import ListEncryptionKeys, Settings
+from mys3d.cluster_settings import AutoEncryption
 from tests.web.console.outside import sign_in_with, with_ports
 
 
@@ -16,7 +17,10 @@ async def test_a_key_is_created_and_rotated_after_a_question(root: Any, visitor:
     assert (await root.post("rotate-encryption-key", name="aws/s3")).is_question
     assert (await visitor.ask(ListEncryptionKeys()))[0]["versions"] == 1
     await root.post("rotate-encryption-key", name="aws/s3", confirmed="yes")
-    assert "aws/s3 Default for SSE-KMS 2" in (await root.get("encryption")).text
+    page = await root.get("encryption")
+    assert "aws/s3 Default for SSE-KMS 2" in page.text and "Automatic encryption Off" in page.text
+    await visitor.ask(Settings(auto_encryption=AutoEncryption.ON))
+    assert "Automatic encryption On" in (await root.get("encryption")).text
 
 
 @pytest.mark.slow
