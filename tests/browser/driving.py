@@ -108,9 +108,9 @@ class Person:
         """Click a checkbox or a radio button."""
         self.field(label).click()
 
-    def look(self, width: int = 1360, theme: str = "light") -> None:
+    def look(self, width: int = 1360, theme: str = "light", height: int = 900) -> None:
         """Show the page as a screen of this width does."""
-        size = {"width": width, "height": 900 if width > 500 else 844, "deviceScaleFactor": 1, "mobile": False}
+        size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
         self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
         scheme = {"features": [{"name": "prefers-color-scheme", "value": theme}]}
         self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", scheme)

@@ -1,24 +1,21 @@
 """Takes the pictures of the console for README and docs: `make pictures`.
 
-A fresh cluster gets some objects and a minute of traffic, so that pages have something to show.
+A fresh cluster gets some objects and two minutes of traffic, so that pages have something to show.
 """
 
-import shutil
-import sys
+import math
 import tempfile
 import time
 from pathlib import Path
 
-from selenium.webdriver import Chrome, ChromeOptions, ChromeService
-
-from tests.browser.driving import Person
+from tests.browser.driving import Person, start_chromium
+from tests.browser.tour import fill
 from tests.free_ports import free_port_run
 from tests.system.conftest import DevCluster, start_dev
 
 PLACE = Path(__file__).parent.parent.parent / "docs" / "images"
-PAGES = {"overview": "", "objects": "objects?bucket=photos&prefix=2026/"}
-TRAFFIC_SECONDS = 60.0
-BUCKETS = ("photos", "backups", "website")
+PAGES = {"overview": "", "objects": "objects?bucket=photos&prefix=2026/", "settings": "bucket-protection?name=backups"}
+TRAFFIC_SECONDS = 120.0
 
 
 def main() -> None:
@@ -27,49 +24,34 @@ def main() -> None:
         cluster = start_dev(Path(folder) / "data", free_port_run(), MYS3D_STATE=folder)
         try:
             fill(cluster)
-            for theme in ("light", "dark"):
-                take(cluster, theme)
+            cluster.command("backup", "schedule", "set", f"{folder}/backups")
+            send_traffic(cluster)
+            take(cluster, Path(folder) / "profile")
         finally:
             cluster.stop()
 
 
-def fill(cluster: DevCluster) -> None:
-    """Objects, a user, and traffic for the charts."""
-    s3 = cluster.client()
-    for bucket in BUCKETS:
-        s3.create_bucket(Bucket=bucket)
-    for name in ("harbour.jpg", "market.jpg", "old town/bridge.jpg", "old town/tower.jpg", "notes.txt"):
-        s3.put_object(Bucket="photos", Key=f"2026/{name}", Body=bytes(len(name) * 41_003))
-    cluster.command("handover", "backups", "--user", "ann")
-    end, number = time.monotonic() + TRAFFIC_SECONDS, 0
-    while time.monotonic() < end:
+def send_traffic(cluster: DevCluster) -> None:
+    s3, end, number = cluster.client(), time.monotonic() + TRAFFIC_SECONDS, 0
+    while (now := time.monotonic()) < end:
         number += 1
-        s3.put_object(Bucket="backups", Key=f"pack/{number % 50}", Body=bytes(200_000 if number % 9 else 2_000_000))
-        s3.get_object(Bucket="photos", Key="2026/notes.txt")["Body"].read()
-        time.sleep(0.02 * (number % 5))
+        s3.put_object(Bucket="website", Key=f"pages/{number % 500}", Body=bytes(200_000 if number % 9 else 1_000_000))
+        s3.get_object(Bucket="photos", Key="2026/Itinerary.pdf")["Body"].read()
+        time.sleep(0.03 * (1 + math.sin(now / 8)))
 
 
-def take(cluster: DevCluster, theme: str) -> None:
-    options = ChromeOptions()
-    options.binary_location = shutil.which("chromium") or sys.exit("this needs chromium and chromedriver")
-    for argument in (
-        "--headless=new",
-        "--no-sandbox",
-        "--disable-dev-shm-usage",
-        "--window-size=1200,860",
-        "--lang=en",
-    ):
-        options.add_argument(argument)
-    driver = Chrome(options=options, service=ChromeService(shutil.which("chromedriver")))
+def take(cluster: DevCluster, profile: Path) -> None:
+    driver = start_chromium(profile)
     try:
         person = Person(driver, cluster)
         person.sign_in()
-        driver.add_cookie({"name": "mys3d_theme", "value": theme})
+        driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
         for name, page in PAGES.items():
-            person.open(page)
-            person.sees("mys3d")
-            time.sleep(2)  # charts are drawn from their second step on
-            driver.save_screenshot(str(PLACE / f"console-{name}-{theme}.png"))
+            for theme in ("light", "dark"):
+                person.look(theme=theme, height=800 if name == "overview" else 720)
+                person.open(page)
+                time.sleep(1)  # charts fetch their data
+                driver.save_screenshot(str(PLACE / f"console-{name}-{theme}.png"))
     finally:
         driver.quit()
 

@@ -137,11 +137,11 @@ const signInByLink = () => {
   if (!byLink || location.hash.length <= 1 || location.hash === "#main") return;
   byLink.elements.link.value = location.hash.slice(1);
   history.replaceState(null, "", location.pathname);
-  byLink.submit();
+  byLink.requestSubmit();
 };
 
 prepare();
 new MutationObserver(prepare).observe(document.body, { childList: true, subtree: true });
 document.querySelector(".tabs [aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
-signInByLink();
+addEventListener("DOMContentLoaded", signInByLink); // forms.js has run by then
 addEventListener("hashchange", signInByLink);

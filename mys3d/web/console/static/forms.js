@@ -1,5 +1,5 @@
 // Sends forms without leaving the page, so that a refusal appears next to its field and the input stays.
-// forms.py describes the answers. A form with data-plain is sent by the browser, for a download or a sign-in.
+// forms.py describes the answers. A form with data-plain is sent by the browser, as a download needs.
 "use strict";
 {
   const parsed = (html) => {
