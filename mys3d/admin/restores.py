@@ -42,6 +42,8 @@ class Block(msgspec.Struct, frozen=True):
     kind: str  # a `Blocker`, or "cannot-begin"
     text: str
     remedy: str  # commands stand in backticks; empty: the text has it
+    needed_bytes: int = 0  # the least quota that is enough; 0: it is not a quota of this unit
+    needed_objects: int = 0
 
 
 class RestorePlan(msgspec.Struct, frozen=True):
@@ -232,7 +234,8 @@ def _blocks(reader: Reader, bucket: Bucket, command: BeginRestore, tally: Tally)
         else:
             added, most, option = counted(objects_count, "object"), f"{excess.most:,}", f"--objects {excess.needed}"
         text = f"the restore adds {added}, which exceeds the quota of {whose}, {most}; what snapshots hold counts too"
-        yield Block("quota", text, f"raise it to at least `mys3d quota {words} {option}`")
+        needed = (excess.needed, 0) if excess.unit == "bytes" else (0, excess.needed)
+        yield Block("quota", text, f"raise it to at least `mys3d quota {words} {option}`", *needed)
     for kind, (blocked_count, first) in () if command.skips_blocked else tally.blocked.items():
         text = f"{counted(blocked_count, 'object')} cannot be restored, such as {first.key}: {first.reason}"
         yield Block(kind, text, "correct that, or leave them out with --skip-blocked")
