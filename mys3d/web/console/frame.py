@@ -115,6 +115,11 @@ class Visit:
         text = one if is_singular(self.language, count) else many
         return self.t(text, count=drawing.count(count, self.language), **values)
 
+    def amount(self, count: int, bytes_count: int) -> str:
+        """Such as `1,204 objects (3.1 GB)`, for the effect of a change."""
+        size = drawing.size(bytes_count, self.language)
+        return self.tn(count, "{count} object ({size})", "{count} objects ({size})", size=size)
+
     def show(self, template: str, code: int = 200, **values: object) -> Response:
         """Draw a page, or a piece of one."""
         return self._html("".join(drawing.draw(template, self, values)), code)

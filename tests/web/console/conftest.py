@@ -71,6 +71,12 @@ class Answer:
     def to(self) -> str:
         return str(self.headers.get("location", ""))
 
+    def hidden(self, action: str) -> dict[str, str]:
+        """The hidden fields of the first form with this action."""
+        form = self.html.partition(f'action="{action}"')[2].partition("</form>")[0]
+        assert form, self.text
+        return {name: unescape(text) for name, text in re.findall(r'"hidden" name="(.*?)" value="(.*?)"', form, re.S)}
+
 
 @dataclass
 class Reader:

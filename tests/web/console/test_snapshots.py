@@ -39,8 +39,10 @@ async def test_a_snapshot_is_taken_browsed_and_deleted(root, visitor, monkeypatc
     archive = await root.client.get(f"/zip?bucket={MONDAY}", headers={"host": ORIGIN[7:]})
     assert ZipFile(BytesIO(await archive.get_data())).namelist()[0].endswith("z/old.txt")
     own = re.search(r'name="id" value="(\d+)"', listed)[1]
-    assert (await root.post("delete-snapshot", name="pictures", snapshot="monday", id=int(own) + 1)).status == 409
-    assert (await root.post("delete-snapshot", name="pictures", snapshot="monday", id=own)).status == 303
+    form = {"name": "pictures", "snapshot": "monday"}
+    assert "permanently deletes 1 object (9 bytes)" in (await root.post("delete-snapshot", **form, id=own)).text
+    assert (await root.post("delete-snapshot", **form, id=int(own) + 1, confirmed="yes")).status == 409
+    assert (await root.post("delete-snapshot", **form, id=own, confirmed="yes")).status == 303
     assert "no snapshots" in (await root.get("snapshots?name=pictures")).text
 
 
@@ -59,7 +61,8 @@ async def test_permissions_for_one_bucket_reach_no_other_and_protect_it_from_del
     assert (await root.post("create-snapshot", name="others", snapshot="monday")).status == 403
     assert [(await root.get(f"snapshots?name={name}")).status for name in ("pictures", "others", "")] == [200, 403, 403]
     assert (await root.post("set-trash", name="pictures", days="3")).status == 403
-    assert (await root.post("delete-snapshot", name="pictures", snapshot="monday", id="0")).status == 403
+    refused = await root.post("delete-snapshot", name="pictures", snapshot="monday", id="0", confirmed="yes")
+    assert refused.status == 403
 
     assert 'name="with_bucket"' not in (await root.get("bucket-contents?name=pictures")).html
     form = {"name": "pictures", "typed": "pictures", "with_bucket": "on", "until": 10**9, "total": 1}

@@ -1,6 +1,7 @@
 """The trash in the console."""
 
 import json
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -9,7 +10,6 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.calls import CreateUser
 from mys3d.auth.authors import author_of
 from mys3d.auth.sessions import principal_of
 from mys3d.errors import S3Error
@@ -20,32 +20,101 @@ from tests.ports.test_requesters import events
 from tests.s3.test_notification import document, entry
 
 
-async def test_a_bucket_and_its_objects_come_back(root: Any, visitor: Any, monkeypatch: Any) -> None:
-    monkeypatch.setattr(limits, "trash_listed_max", 1)
-    assert "whole number" in (await root.post("set-trash", name="pictures", days="x")).text
-    await root.post("set-trash", name="pictures", days="3")
-    for key in ("<a>\n", "b", "c", "d"):
+async def fill_trash(visitor: Any, *keys: str) -> None:
+    await visitor.ask(calls.SetTrash("pictures", 3))
+    for key in keys:
         await visitor.s3("PUT", "pictures", key, body=b"1")
-        assert "goes to the trash" in (await root.get("bucket-contents?name=pictures")).text
         await visitor.s3("DELETE", "pictures", key)
-    await visitor.s3("DELETE", "pictures")
-    assert "Deleted buckets pictures@" in (await root.get("buckets")).text
-    assert "Restore the bucket" in (await root.get("trash?name=pictures")).text
-    await root.post("undo-bucket", name="pictures")
-    assert 'value="%3Ca%3E%0A"' in (await root.get("trash?name=pictures")).html
-    assert (await root.post("undo-object", name="pictures", key="%3Ca%3E%0A", id="0")).status == 303
-    assert "Objects restored: 2. Keep this page" in (await root.post("undo-objects", name="pictures", count="0")).text
-    await root.post("empty-trash", name="pictures", count="0", until=str(10**15))
-    page = await root.get("bucket?name=pictures")
-    assert "Objects 3 Size" in page.text
-    assert "Objects in the trash: 0" in page.text
 
 
-async def test_the_trash_needs_rights_of_its_own(root: Any, visitor: Any) -> None:
-    await visitor.ask(CreateUser("ann"))
+async def sign_in_with(root: Any, visitor: Any, *actions: str) -> None:
+    """Sign in as a user who has only these permissions."""
+    policy = json.dumps({"Statement": [{"Effect": "Allow", "Action": actions, "Resource": "*"}]})
+    await visitor.ask(calls.CreateUser("ann"))
+    await visitor.ask(calls.ChangeRights(user="ann", attach=("own",), text=policy))
     await root.sign_in(*await root.new_key("ann"))
+
+
+async def trashed(visitor: Any) -> list[str]:
+    return [each.key for each in (await visitor.ask(calls.ListTrash("pictures"))).objects]
+
+
+async def test_objects_come_back_alone_selected_or_all_and_emptying_asks(
+    root: Any, visitor: Any, monkeypatch: Any
+) -> None:
+    await fill_trash(visitor, "<a>\n", "b", "c", "d", "e", "x/1", "x/2")
+    page = await root.get("trash?name=pictures")
+    assert "7 objects (7 bytes)" in page.text
+    assert 'value="%3Ca%3E%0A"' in page.html
+    assert (await root.post("undo-object", name="pictures", key="%3Ca%3E%0A", id="0")).status == 303
+    await root.post("undo-selected", name="pictures", item=re.findall(r'name="item" value="(.*?)"', page.html)[1:3])
+    assert await trashed(visitor) == ["d", "e", "x/1", "x/2"]
+
+    emptying = {"name": "pictures", "prefix": "x/", "until": 10**15}
+    assert "permanently deletes 2 objects (2 bytes)" in (await root.post("empty-trash", **emptying)).text
+    monkeypatch.setattr(limits, "trash_listed_max", 1)
+    assert "at least 1 object" in (await root.post("empty-trash", **emptying)).text
+    assert len(await trashed(visitor)) == 4
+    going = await root.post("empty-trash", **emptying, confirmed="yes")
+    assert (await root.post("empty-trash", **going.hidden("empty-trash"))).status == 303
+    going = await root.post("undo-objects", name="pictures")
+    assert "Keep this page open" in going.text
+    assert "The trash is empty" in (await root.get("trash?name=pictures")).text
+
+
+@pytest.mark.slow
+async def test_the_trash_is_turned_on_and_turning_it_off_asks(root: Any, visitor: Any) -> None:
+    assert "Turn on the trash" in (await root.get("trash?name=pictures")).text
+    for days in ("x", "", "99999"):
+        assert (await root.post("set-trash", name="pictures", days=days)).field == "days"
+    assert (await root.post("set-trash", name="pictures", days="9", back="trash")).to == "trash?name=pictures"
+    await fill_trash(visitor, "a")
+    assert (await root.post("set-trash", name="pictures", days="1")).to == "bucket-protection?name=pictures"
+    assert (await root.post("set-trash", name="pictures", days="0")).is_question
+    await root.post("set-trash", name="pictures", days="0", confirmed="yes")
+    assert "The trash is off. These objects stay" in (await root.get("trash?name=pictures")).text
+    assert "No key in the trash" in (await root.get("trash?name=pictures&prefix=z")).text
+
+
+@pytest.mark.slow
+async def test_a_deleted_bucket_comes_back_and_is_purged_only_by_its_name(root: Any, visitor: Any) -> None:
+    await fill_trash(visitor, "a")
+    await visitor.s3("DELETE", "pictures")
+    page = await root.get("trash?name=pictures")
+    question = await root.post("empty-trash", **page.hidden("empty-trash"), confirmed="yes")
+    assert "Type pictures to confirm" in question.text
+    form = page.hidden("undo-bucket") | {"with_objects": "on"}
+    assert (await root.post("undo-bucket", **form, **{"as": "No name"})).field == "as"
+    going = await root.post("undo-bucket", **form, **{"as": "again"})
+    await root.post("undo-objects", **going.hidden("undo-objects"))
+    assert (await visitor.s3("GET", "again", "a")).body == b"1"
+    await visitor.s3("DELETE", "again", "a")
+    await visitor.s3("DELETE", "again")
+    form = (await root.get("trash?name=again")).hidden("empty-trash")
+    assert (await root.post("empty-trash", **form, confirmed="again")).to == "buckets"
+
+
+@pytest.mark.slow
+async def test_recent_changes_are_undone_after_a_question(root: Any, visitor: Any) -> None:
+    assert (await root.post("undo-objects", name="pictures", hours="2")).field == "hours"
+    await fill_trash(visitor, "a")
+    assert "This restores 1 object (1 byte)" in (await root.post("undo-objects", name="pictures", hours="2")).text
+    assert await trashed(visitor) == ["a"]
+    await root.post("undo-objects", name="pictures", hours="2", confirmed="yes")
+    assert await trashed(visitor) == []
+
+
+async def test_the_trash_needs_permissions_of_its_own(root: Any, visitor: Any) -> None:
+    await sign_in_with(root, visitor, "s3:*")
     assert (await root.get("trash?name=pictures")).status == 403
-    assert "mys3d:EmptyTrash" in (await root.post("empty-trash", name="pictures", count="0", until="1")).text
+    assert "mys3d:EmptyTrash" in (await root.post("empty-trash", name="pictures", until="1", confirmed="yes")).text
+
+
+@pytest.mark.slow
+async def test_objects_that_the_visitor_may_not_write_stay_in_the_trash(root: Any, visitor: Any) -> None:
+    await fill_trash(visitor, "a")
+    await sign_in_with(root, visitor, "s3:ListBucket", "mys3d:UndoObjects")
+    assert "1 object stays in the trash" in (await root.post("undo-objects", name="pictures")).text
 
 
 @pytest.mark.parametrize(
