@@ -124,7 +124,7 @@ def test_objects_are_sorted_filtered_downloaded_copied_and_moved(person: Person,
 def test_a_deletion_is_confirmed_when_permanent_and_undone_with_the_trash(person: Person) -> None:
     client = person.cluster.client()
     client.create_bucket(Bucket="drawer")
-    for key, size in (("a.txt", 2), ("b.png", 30), ("done/1.csv", 5), ("done/2.csv", 5), ("done/c.zip", 1)):
+    for key, size in (("a.txt", 2), ("b.png", 30), ("done/1.csv", 5), ("done/2.csv", 5), ("old/c.zip", 1)):
         client.put_object(Bucket="drawer", Key=key, Body=bytes(size))
     person.open("objects?bucket=drawer")
     person.press("Actions for a.txt")
@@ -132,7 +132,7 @@ def test_a_deletion_is_confirmed_when_permanent_and_undone_with_the_trash(person
     person.sees("This deletes 1 object (2 bytes). This is permanent and cannot be undone.")
     person.check_accessibility()
     person.press("Delete permanently")
-    shows(person, "done/", "b.png")
+    shows(person, "done/", "old/", "b.png")
     person.cluster.command("trash", "on", "drawer")
     person.tick("Select all")
     person.press("Delete")
@@ -142,15 +142,15 @@ def test_a_deletion_is_confirmed_when_permanent_and_undone_with_the_trash(person
     person.check_accessibility()
     person.press("Undo")
     person.sees("Restored 4 objects.")
-    shows(person, "done/", "b.png")
+    shows(person, "done/", "old/", "b.png")
     assert person.complaints() == []
 
     person.press("b.png")
     person.press("Actions")
     person.press("Delete")
-    shows(person, "done/")
+    shows(person, "done/", "old/")
     person.press("Undo")
-    shows(person, "done/", "b.png")
+    shows(person, "done/", "old/", "b.png")
 
 
 @pytest.mark.slow

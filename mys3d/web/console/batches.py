@@ -68,8 +68,9 @@ class Batch:
         hidden = [*self.walk.selection.fields, *state.items(), *fields.items()]
         hidden += [("failure", each) for each in self.failures]
         is_first = "index" not in self.visit.given
-        values = {"address": address, "title": title, "hidden": hidden, "is_first": is_first}
-        return self.visit.show("objects_progress.html", batch=self, **values)
+        return self.visit.show(
+            "objects_progress.html", batch=self, address=address, title=title, hidden=hidden, is_first=is_first
+        )
 
     def show_outcome(
         self, sentence: str, *, undo: Mapping[str, str] | None = None, link: tuple[str, str] | None = None
