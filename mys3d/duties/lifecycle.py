@@ -6,6 +6,7 @@ large one delays no other, and after each page and command the duty rests for re
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -16,7 +17,8 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.duties.duty import Duty
 from mys3d.meters import Counter
-from mys3d.model.lifecycle import Rule, Standing, precedence
+from mys3d.model.buckets import Bucket
+from mys3d.model.lifecycle import Lifecycle, Rule, Standing, precedence
 from mys3d.model.names import BucketId, Instant, UploadId, VersionId
 from mys3d.ports import Ports
 from mys3d.registry import buckets, imports, listing, queries
@@ -38,6 +40,18 @@ class _Page(NamedTuple):
     cursor: Cursor  # after all of them
 
 
+@dataclass(slots=True)
+class Preview:
+    """What rules would delete now. Delete markers are not counted."""
+
+    objects_count: int = 0
+    versions_count: int = 0  # noncurrent ones
+    bytes_count: int = 0  # of both
+    uploads_count: int = 0
+    later_count: int = 0  # versions that match a rule that deletes, and are not due yet
+    is_complete: bool = True  # False: there are more rows than were read
+
+
 def lifecycle(ports: Ports) -> Duty:
     def rest_seconds() -> float:
         return min(limits.lifecycle_tick_seconds, _period_ms(ports.registry.view()) / 1000 / _LOOKS_PER_PERIOD)
@@ -55,6 +69,43 @@ async def run_due(ports: Ports) -> None:
             found, after = await ports.registry.scan(partial(_due, after=after, now=ports.clock.now()))
             for bucket, cursor in found:
                 has_more |= await _turn(ports, bucket, cursor)
+
+
+def preview(reader: Reader, bucket: Bucket, document: Lifecycle, now: Instant) -> Preview:
+    """Count what a round with these rules would delete, in a bounded number of rows. Changes nothing."""
+    judge, counted = Judge(reader, bucket, document, now), Preview()
+    rows_left = min(limits.lifecycle_preview_rows, limits.lifecycle_preview_checks // max(1, len(document.rules)))
+    for prefix in _prefixes(_rules(judge, of_uploads=False)):
+        page = listing.list_versions(reader, bucket.id, prefix, "", listing.Start(), max(1, rows_left))
+        rows_left -= len(page.entries)
+        counted.is_complete &= not page.is_truncated
+        for entry, standing in zip(page.entries, _standings(judge, page.entries), strict=True):
+            _count(counted, judge, entry, standing)
+    rules = _rules(judge, of_uploads=True)
+    for prefix in _prefixes(rules):
+        rows_max = max(1, limits.lifecycle_page_rows // len(rules))
+        steps, last = _of_uploads(reader, judge, rules, Cursor(now, b"", prefix=prefix), rows_max)
+        counted.uploads_count += len(steps)
+        counted.is_complete &= last is None
+    return counted
+
+
+def _count(counted: Preview, judge: Judge, entry: listing.Entry, standing: Standing) -> None:
+    rules = [
+        rule
+        for rule in judge.rules
+        if rule.matches(entry.key, entry.version)
+        and any(not each.storage_class for each in (rule.noncurrent if standing.newer_count else rule.current))
+    ]
+    if entry.version.is_marker or not rules:
+        return
+    actions = (judge.action(rule, entry.key, entry.version, standing) for rule in rules)
+    if not any(action is not None and not action.storage_class for action in actions):
+        counted.later_count += 1
+        return
+    counted.versions_count += standing.newer_count > 0
+    counted.objects_count += standing.newer_count == 0
+    counted.bytes_count += entry.version.length
 
 
 def _period_ms(reader: Reader) -> int:
