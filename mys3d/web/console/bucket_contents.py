@@ -15,7 +15,9 @@ from mys3d.model.buckets import Versioning
 from mys3d.model.names import BucketName, LogIndex
 from mys3d.objects.bulk_delete import Progress
 from mys3d.registry import queries
+from mys3d.web.console.bucket_documents import named_bucket, require
 from mys3d.web.console.emptying import go_on, right_to_list
+from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 
 _NUMBER: Final = re.compile(r"[0-9]{1,18}")
@@ -25,18 +27,15 @@ _CURSOR: Final = re.compile(r"(0[0-3]([0-9a-f]{2})*)?")  # of `contents.removabl
 @page("/bucket-contents")
 async def count(visit: Visit) -> Response:
     """Count for about a second. `after`: where the last part ended; `until`: when the first one began."""
-    name, prefix, visitor = visit.given["name"], visit.given.get("prefix", ""), visit.visitor
-    await visitor.s3("GET", name, query={"location": ""})
-    view = visitor.ports.registry.view()
-    bucket = queries.bucket(view, BucketName(name))
-    if bucket is None:
-        raise S3Error("NoSuchBucket")
-    if missing := visitor.lacks(right_to_list(bucket), name):  # who may list everything may know how much it is
-        raise S3Error("AccessDenied", visit.t("You need the permission {name}.", name=missing))
+    bucket, prefix = await named_bucket(visit), visit.given.get("prefix", "")
+    name, view = bucket.name, visit.visitor.ports.registry.view()
+    require(visit, name, right_to_list(bucket))  # who may list everything may know how much it is
     return _show(
         visit,
         name=name,
         prefix=prefix,
+        with_bucket="with_bucket" in visit.given and not prefix,
+        has_locks=bucket.lock is not None,
         until=visit.given.get("until") or str(queries.applied(view)[0]),
         contents=await visit.parts.calls.answer(CountContents(name, prefix, visit.given.get("after", ""))),
         needed="s3:DeleteObject" if bucket.versioning is Versioning.NEVER else "s3:DeleteObjectVersion",
@@ -54,8 +53,7 @@ async def empty(visit: Visit) -> Response:
     given = visit.given
     name, typed, with_bucket = given["name"], given["typed"].strip(), given.get("with_bucket", "") != ""
     if typed != name:
-        why = visit.t("This is not the name of the bucket. Nothing was deleted.")
-        raise S3Error("InvalidRequest", why)
+        raise FieldError("typed", visit.t("This is not the name of the bucket. Nothing was deleted."))
     prefix, progress = given.get("prefix", ""), _progress(visit)
     if with_bucket and prefix:
         raise S3Error("InvalidRequest", visit.t("A bucket is deleted as a whole, and not with a folder."))
@@ -72,7 +70,7 @@ async def empty(visit: Visit) -> Response:
             await _delete_bucket(visit, name, progress.until)
             return visit.go("buckets", visit.t("{name} was deleted.", name=name))
     except (S3Error, Unavailable) as error:
-        return _show(visit, progress=progress, error=_words(error), **values)
+        return _show(visit, progress=progress, error=visit.explain(error)[1], **values)
     return _show(visit, progress=progress, **values)
 
 
@@ -84,10 +82,6 @@ async def _delete_bucket(visit: Visit, name: str, counted_at: LogIndex) -> None:
     if bucket is not None and bucket.newest_snapshot > counted_at:
         raise S3Error("OperationAborted", visit.t("A snapshot was taken after the count, so the bucket stays."))
     await visit.visitor.s3("DELETE", name)
-
-
-def _words(error: S3Error | Unavailable) -> str:
-    return error.message or error.code if isinstance(error, S3Error) else str(error)
 
 
 def _progress(visit: Visit) -> Progress:

@@ -1,6 +1,6 @@
-"""The list of buckets, and creating one.        Floor: web. Called by: frame.
+"""The list of buckets.        Floor: web. Called by: frame.
 
-Law: a page costs the same however many buckets there are; who looks for a name reads a bounded number of them.
+A page costs the same however many buckets there are; a search reads a bounded number of names.
 """
 
 from dataclasses import dataclass
@@ -9,16 +9,16 @@ from typing import Final
 from quart import Response
 
 from mys3d.admin.calls import ListDeletedBuckets
-from mys3d.model.buckets import Bucket
-from mys3d.model.names import BucketName
+from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.usage import Held
 from mys3d.registry import counters, queries
+from mys3d.registry.encryption import ENCRYPTION
+from mys3d.registry.lifecycle import LIFECYCLE
+from mys3d.registry.replication import REPLICATION
 from mys3d.s3.dates import iso_date
 from mys3d.web.console.access import asked
-from mys3d.web.console.exposure import Exposure, exposure_of
+from mys3d.web.console.exposure import Exposure
 from mys3d.web.console.frame import Visit, page
-from mys3d.web.console.publishing import publish
-from mys3d.web.console.replies import Refusal
 from mys3d.web.console.visitor import Visitor
 
 _SHOWN: Final = 100  # buckets of one page
@@ -32,7 +32,7 @@ class Row:
 
     name: str
     created: str
-    versioning: str | None
+    features: list[str]
     exposure: Exposure | None
     held: Held | None
 
@@ -88,76 +88,27 @@ async def _of_others(visitor: Visitor, part: str) -> list[tuple[str, str]]:
 
 
 def _row(visitor: Visitor, name: str, created: str) -> Row:
-    bucket = bucket_row(visitor, name)
+    bucket = visitor.bucket(name)
     if bucket is None:  # it was deleted a moment ago
-        return Row(name, created, None, None, None)
-    may_see = not visitor.lacks("s3:GetBucketPolicyStatus", name)
+        return Row(name, created, [], None, None)
     return Row(
         name,
         created,
-        None if visitor.lacks("s3:GetBucketVersioning", name) else bucket.versioning,
-        exposure_of(visitor.ports, bucket, visitor.page_budget(bucket)) if may_see else None,
+        features_of(visitor, bucket),
+        visitor.exposure(bucket),
         None if visitor.lacks("s3:ListBucket", name) else counters.held(visitor.ports.registry.view(), bucket.id),
     )
 
 
-def bucket_row(visitor: Visitor, name: str) -> Bucket | None:
-    """The bucket as it is applied here now. Show of it what the visitor may know."""
-    return queries.bucket(visitor.ports.registry.view(), BucketName(name))
-
-
-@page("/create-bucket")
-async def ask_for_name(visit: Visit) -> Response:
-    return _ask(visit)
-
-
-def _ask(visit: Visit, refusal: Refusal | None = None) -> Response:
-    """The form, with what was typed and why it was refused."""
-    message = "" if refusal is None else visit.t(refusal.message or refusal.code)
-    return visit.show(
-        "bucket_new.html",
-        200 if refusal is None else refusal.status,
-        name=visit.given.get("name", "").strip(),
-        keeps_versions="keeps_versions" in visit.given,
-        is_public="is_public" in visit.given,
-        message=message,
+def features_of(visitor: Visitor, bucket: Bucket) -> list[str]:
+    """What is turned on in a bucket, as far as the visitor may know. `bucket_parts.features` has their labels."""
+    default = ENCRYPTION.of(visitor.ports.registry.view(), bucket.id) if ENCRYPTION.kind in bucket.heeded else None
+    features = (
+        ("versioning", bucket.versioning is Versioning.ENABLED, "s3:GetBucketVersioning"),
+        ("lock", bucket.lock is not None, "s3:GetBucketObjectLockConfiguration"),
+        ("trash", bucket.trash_days > 0, "s3:ListBucket"),
+        ("encryption", default is not None and default.method is not None, "s3:GetEncryptionConfiguration"),
+        ("lifecycle", LIFECYCLE.kind in bucket.heeded, "s3:GetLifecycleConfiguration"),
+        ("replication", REPLICATION.kind in bucket.heeded, "s3:GetReplicationConfiguration"),
     )
-
-
-@page("/create-bucket", "POST")
-async def create(visit: Visit) -> Response:
-    name = visit.given["name"].strip()
-    try:
-        await _check_free(visit, name)
-        await visit.visitor.s3("PUT", name)
-    except Refusal as refusal:
-        return _ask(visit, refusal)
-    try:
-        await _set_up(visit, name)
-    except Refusal as refusal:
-        why = refusal.message or refusal.code
-        return visit.go("bucket", visit.t("{name} was created, and not set up: {why}", name=name, why=why), name=name)
-    return visit.go("bucket", visit.t("{name} was created.", name=name), name=name)
-
-
-async def _set_up(visit: Visit, name: str) -> None:
-    """Do what else the form asks for. Raises Refusal."""
-    if "keeps_versions" in visit.given:
-        body = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-        await visit.visitor.s3("PUT", name, query={"versioning": ""}, body=body)
-    bucket = bucket_row(visit.visitor, name)
-    if "is_public" in visit.given and bucket is not None:
-        await publish(visit.visitor, bucket, lists=False)
-
-
-async def _check_free(visit: Visit, name: str) -> None:
-    """Raise Refusal for a bucket of the visitor: S3 answers 200 to who creates its own again."""
-    if not name:
-        raise Refusal(400, "InvalidBucketName", visit.t("A bucket needs a name."), "")
-    try:
-        await visit.visitor.s3("HEAD", name)
-    except Refusal as refusal:
-        if refusal.status in (403, 404):
-            return
-        raise
-    raise Refusal(409, "BucketAlreadyOwnedByYou", visit.t("You have a bucket with this name already."), "")
+    return [name for name, is_on, action in features if is_on and not visitor.lacks(action, bucket.name)]

@@ -53,7 +53,7 @@ async def test_it_can_be_paused_and_goes_on_from_there(root: Any, photos: Any, m
     assert "Paused" in page.text
     while "of 2 deleted" in page.text:
         page = await root.post("empty-bucket", **fields_of(page))
-    assert "2 versions and uploads were deleted." in page.text
+    assert "2 items were deleted." in page.text
     assert "Objects 0 Size 0 bytes" in (await root.get("bucket-contents?name=photos")).text
 
 
@@ -73,8 +73,8 @@ async def test_a_folder_leaves_the_bucket(root: Any, photos: Any) -> None:
     page = await root.get("bucket-contents?name=photos&prefix=b/")
     assert "Objects 1" in page.text
     fields = {**fields_of(page), "typed": "photos"}
-    assert (await root.post("empty-bucket", **fields, with_bucket="on")).status == 400
-    assert "1 versions" in (await root.post("empty-bucket", **fields)).text
+    assert (await root.post("empty-bucket", **fields | {"with_bucket": "on"})).status == 400
+    assert "1 item was" in (await root.post("empty-bucket", **fields)).text
     assert "Objects 1" in (await root.get("bucket-contents?name=photos")).text
 
 
@@ -89,7 +89,7 @@ async def test_an_error_of_a_part_stays_on_the_page_with_a_way_on(
     await photos.s3("PUT", "photos", query={"policy": ""}, body=json.dumps({"Statement": deny}).encode())
     answer = await root.post("empty-bucket", **fields)
     assert "You need the permission s3:ListBucket." in answer.text
-    assert "Go on" in answer.text
+    assert "Continue" in answer.text
     assert fields_of(answer)["total"] == "2"
     assert (await root.post("empty-bucket", **{**fields, "total": "x"})).status == 400
     assert (await root.post("empty-bucket", **{**fields, "after": "ff"})).status == 400
@@ -101,6 +101,6 @@ async def test_a_user_empties_its_own_bucket_and_does_not_learn_what_others_hold
     key: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
     await root.sign_in(key["access_key"], key["secret_key"])
     await root.post("create-bucket", name="anns-own")
-    page = await root.get("bucket-contents?name=anns-own")
-    assert (await root.post("empty-bucket", **fields_of(page), with_bucket="on")).to == "buckets"
+    page = await root.get("bucket-contents?name=anns-own&with_bucket=on")
+    assert (await root.post("empty-bucket", **fields_of(page), typed="anns-own")).to == "buckets"
     assert (await root.get("bucket-contents?name=photos")).status == 403

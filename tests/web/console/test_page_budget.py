@@ -61,7 +61,7 @@ async def test_a_page_of_buckets_with_usual_policies_fits_the_budget(
     for number in range(98):
         await make_public(visitor, f"usual-{number}", 2)
     await root.sign_in(*key)
-    assert (await root.get("buckets")).text.count("Everyone may read") == 98
+    assert (await root.get("buckets")).html.count("</span>Public</span>") == 98
 
 
 async def test_a_list_of_costly_buckets_leaves_out_what_it_cannot_tell(root: Any, visitor: Visitor) -> None:
@@ -69,16 +69,16 @@ async def test_a_list_of_costly_buckets_leaves_out_what_it_cannot_tell(root: Any
         await make_public(visitor, f"ruled-{number}", 400)
     page = await root.get("buckets?part=ruled")
     assert (page.status, page.text.count("ruled-"), page.text.count("Private")) == (200, 40, 0)
-    assert 0 < page.text.count("Everyone may read") < 40
+    assert 0 < page.html.count("</span>Public</span>") < 40
 
 
 @pytest.mark.usefixtures("no_budget_for_buckets")
 async def test_a_bucket_that_cannot_be_decided_on_may_be_public(root: Any, visitor: Visitor) -> None:
     await make_public(visitor, "ruled", 2)
-    page = await root.get("bucket?name=ruled")
+    page = await root.get("bucket-access?name=ruled")
     assert (page.status, "This bucket may be public." in page.text) == (200, True)
     assert "Private" not in page.text
-    assert "Make private" in page.text
+    assert "Make bucket private" in page.text
 
 
 async def test_what_a_page_enforces_is_refused_without_a_decision(
