@@ -210,6 +210,7 @@ console_trail_folders_max: Final = 32  # linked above a list: each link repeats 
 console_slice_seconds: Final = 0.003  # of long work for a page, such as decoding or drawing long keys
 console_command_chars_max: Final = 24 * KIB  # of a proposed command with a whole policy: 10 ms to split it
 console_short_bytes_max: Final = 4 * KIB  # a longer query or form is read in a slice of its own
+console_bucket_choices_max: Final = 1_000  # in the list from which a form takes a bucket
 console_replication_reasons_max: Final = 5  # buckets whose failures the list of all replications reads
 console_replication_failures: Final = 5  # shown for each target on the tab of a bucket
 console_lists_max: Final = 2  # that pages fetch and read at a time

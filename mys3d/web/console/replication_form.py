@@ -10,6 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 from quart import Response
 
+from mys3d import limits
 from mys3d.admin.calls import AddReplication, AddTarget
 from mys3d.admin.replication import WOULD_CREATE, Added
 from mys3d.admin.usage import used_by
@@ -37,7 +38,11 @@ _STEM_CHARS_MAX: Final = 60  # of the name of a target, before a hyphen and its 
 async def show_new(visit: Visit) -> Response:
     """`name`: the source bucket. Without it the form asks for one."""
     name = visit.given.get("name", "").strip()
-    listed = {} if name else (await visit.visitor.s3("GET", query={"max-buckets": "1000"})).tree
+    listed = (
+        {}
+        if name
+        else (await visit.visitor.s3("GET", query={"max-buckets": str(limits.console_bucket_choices_max)})).tree
+    )
     buckets = [each["Name"] for each in (listed.get("Buckets") or {}).get("Bucket", ())]
     return visit.show("replication_form.html", name=name, buckets=buckets, former=None)
 

@@ -46,6 +46,11 @@ async def send_test_event(visit: Visit) -> Response:
     return show_result(visit, visit.t("{name} accepted the test event.", name=name))
 
 
+@page("/skip-events")
+async def ask_how_many(visit: Visit) -> Response:
+    return visit.show("targets_skip.html", name=visit.given["target"])
+
+
 @page("/skip-events", "POST")
 async def skip(visit: Visit) -> Response:
     name, count = visit.given["target"], visit.whole_in("count", 1, limits.changes_dropped_max) or 1

@@ -28,6 +28,7 @@ async def test_waiting_events_are_counted_before_they_are_skipped_or_discarded(
     outside.status = 0
     assert "The connection was refused." in (await root.post("test-target", target="hook")).text
 
+    assert "Number of events" in (await root.get("skip-events?target=hook")).text
     assert (await root.post("skip-events", target="hook", count="0")).field == "count"
     assert "3 events will never" in (await root.post("skip-events", target="hook", count="9")).text
     assert "key-0" in (await root.post("skip-events", target="hook", count="1", confirmed="yes")).text
