@@ -19,19 +19,18 @@ from mys3d.s3 import notification, schema, xml
 from mys3d.s3.events import whats_of
 from mys3d.web.console import rule_lists
 from mys3d.web.console.connections import in_plain_words
+from mys3d.web.console.documents import EVENTS
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.rule_lists import Stored
 from mys3d.web.console.targets import event_targets
 
-_QUERY: Final = "notification"
-_ROOT: Final = "NotificationConfiguration"
-_PUT: Final = "s3:PutBucketNotification"
+_NO_RULES: Final = notification.NotificationConfiguration()
 
 
 @page("/bucket-events")
 async def show(visit: Visit) -> Response:
-    stored = await rule_lists.read(visit, _QUERY)
+    stored = await rule_lists.read(visit, EVENTS)
     return await visit.show_list(
         "bucket_events.html",
         stored=stored,
@@ -44,7 +43,7 @@ async def show(visit: Visit) -> Response:
 @page("/bucket-event-rule")
 async def show_rule(visit: Visit) -> Response:
     """`rule`: the id of the one to edit. `target`: the one to choose for a new rule."""
-    stored = await rule_lists.read(visit, _QUERY)
+    stored = await rule_lists.read(visit, EVENTS)
     rule = _named(visit, _rules(stored))
     chosen = visit.given.get("target", "") if rule is None else rule.target
     targets = await _usable(visit, stored)
@@ -53,7 +52,7 @@ async def show_rule(visit: Visit) -> Response:
 
 @page("/bucket-event-rule", "POST")
 async def save_rule(visit: Visit) -> Response:
-    stored = await rule_lists.read_to_change(visit, _QUERY, _PUT)
+    stored = await rule_lists.read_to_change(visit, EVENTS)
     rules = _rules(stored)
     former = _named(visit, rules)
     rule = _wanted(visit, stored, former)
@@ -69,7 +68,7 @@ async def save_rule(visit: Visit) -> Response:
 
 @page("/delete-event-rule", "POST")
 async def delete_rule(visit: Visit) -> Response:
-    stored = await rule_lists.read_to_change(visit, _QUERY, _PUT)
+    stored = await rule_lists.read_to_change(visit, EVENTS)
     rules = _rules(stored)
     rule = _named(visit, rules)
     if rule is None:
@@ -82,22 +81,22 @@ async def delete_rule(visit: Visit) -> Response:
 
 @page("/bucket-events-text")
 async def show_text(visit: Visit) -> Response:
-    return visit.show("bucket_rules_text.html", stored=await rule_lists.read(visit, _QUERY), tab="bucket-events")
+    return visit.show("bucket_rules_text.html", stored=await rule_lists.read(visit, EVENTS), tab="bucket-events")
 
 
 @page("/bucket-events-text", "POST")
 async def save_text(visit: Visit) -> Response:
-    stored = await rule_lists.read_to_change(visit, _QUERY, _PUT)
-    text = visit.given["text"].strip()
-    if not text and (count := len(_rules(stored))):
+    stored = await rule_lists.read_to_change(visit, EVENTS)
+    record = rule_lists.record_in(visit, EVENTS) or _NO_RULES
+    if record == _NO_RULES and (count := len(_rules(stored))):
         effect = visit.tn(count, "{count} rule will be deleted.", "{count} rules will be deleted.")
         visit.confirm(visit.t("Delete all rules?"), effect, button=visit.t("Delete all rules"))
-    await rule_lists.put_text(visit, stored.bucket, _QUERY, text.encode() or xml.write(_ROOT, {}))
+    await rule_lists.put_typed(visit, stored.bucket, EVENTS, record)
     return visit.go("bucket-events", visit.t("Saved."), name=stored.bucket.name)
 
 
 def _rules(stored: Stored) -> tuple[Rule, ...]:
-    return notification.rules_of(schema.read(notification.NotificationConfiguration, _ROOT, stored.body), "")
+    return notification.rules_of(schema.read(notification.NotificationConfiguration, EVENTS.root, stored.body), "")
 
 
 def _named(visit: Visit, rules: Sequence[Rule]) -> Rule | None:
@@ -148,5 +147,5 @@ def _wanted(visit: Visit, stored: Stored, former: Rule | None) -> Rule:
 async def _store(visit: Visit, stored: Stored, rules: Sequence[Rule]) -> None:
     """The target of another rule may have been removed, which must not keep this one from being changed."""
     headers = {"x-amz-skip-destination-validation": "true"}
-    body = xml.write(_ROOT, notification.tree_of(rules))
-    await visit.visitor.s3("PUT", stored.bucket.name, query={_QUERY: ""}, headers=headers, body=body)
+    body = xml.write(EVENTS.root, notification.tree_of(rules))
+    await visit.visitor.s3("PUT", stored.bucket.name, query=EVENTS.query, headers=headers, body=body)

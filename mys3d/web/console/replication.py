@@ -10,9 +10,8 @@ from mys3d.admin.replication import Progress
 from mys3d.admin.targets import Shown
 from mys3d.admin.usage import used_by
 from mys3d.errors import Reason, Rejected, Unavailable
-from mys3d.model.names import BucketName
 from mys3d.model.targets import Kind
-from mys3d.registry import queries, targets
+from mys3d.registry import targets
 from mys3d.web.console import drawing
 from mys3d.web.console.connections import in_plain_words
 from mys3d.web.console.forms import FieldError
@@ -144,7 +143,7 @@ async def _progress(visit: Visit, after: int = 0) -> Progress:
 def _amount(visit: Visit, name: str) -> list[str]:
     """How much a resync sends, for a visitor who may know."""
     view = visit.visitor.ports.registry.view()
-    bucket = queries.bucket(view, BucketName(name))
+    bucket = visit.visitor.bucket(name)
     if bucket is None or visit.visitor.lacks("s3:ListBucket", name):
         return []
     used = used_by(view, bucket)

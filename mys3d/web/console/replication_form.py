@@ -17,9 +17,8 @@ from mys3d.admin.usage import used_by
 from mys3d.errors import Reason, Rejected
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.capabilities import OPTIONAL
-from mys3d.model.names import BucketName
 from mys3d.model.targets import ALLOW_WITHOUT, Kind
-from mys3d.registry import queries, targets
+from mys3d.registry import targets
 from mys3d.registry.replication import REPLICATION
 from mys3d.web.console import connections, drawing
 from mys3d.web.console.forms import FieldError
@@ -94,7 +93,7 @@ def _source(visit: Visit) -> Bucket:
     name = visit.given.get("name", "").strip()
     if missing := visit.visitor.lacks(AddReplication, name):
         raise FieldError("", visit.t("You need the permission {name}.", name=missing), status=403)
-    bucket = queries.bucket(visit.visitor.ports.registry.view(), BucketName(name))
+    bucket = visit.visitor.bucket(name)
     if bucket is None:
         raise FieldError("name", visit.t("This bucket does not exist."))
     return bucket

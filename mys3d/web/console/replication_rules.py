@@ -6,7 +6,6 @@ A form changes one rule, and of that rule only what it shows. Rules are numbered
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Final
 
 from quart import Response
 
@@ -17,16 +16,13 @@ from mys3d.model.buckets import Versioning
 from mys3d.model.replication import ReplicationRule
 from mys3d.registry.replication import REPLICATION, usable_targets
 from mys3d.s3 import replication as syntax
-from mys3d.s3 import schema, xml
+from mys3d.s3 import schema
 from mys3d.s3.replication import DISABLED, ENABLED, ROOT, ReplicationConfiguration, Switch
-from mys3d.web.console import rule_lists
+from mys3d.web.console import bucket_documents, documents, rule_lists
 from mys3d.web.console.connections import in_plain_words
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.rule_lists import Stored
-
-_QUERY: Final = "replication"
-_PUT: Final = "s3:PutReplicationConfiguration"
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +44,7 @@ class Rules:
 
 @page("/bucket-replication")
 async def show(visit: Visit) -> Response:
-    found, visitor = await _rules(visit, await rule_lists.read(visit, _QUERY)), visit.visitor
+    found, visitor = await _rules(visit, await rule_lists.read(visit, documents.REPLICATION)), visit.visitor
     name = found.stored.bucket.name
     progress: list[Progress] = []
     if found.rules and not visitor.lacks(calls.ReplicationStatus, name):
@@ -71,8 +67,7 @@ async def enable_versioning(visit: Visit) -> Response:
     name = visit.given["name"]
     title, button = visit.t("Turn on versioning for {name}?", name=name), visit.t("Turn on versioning")
     visit.confirm(title, versioning_effect(visit), button=button, is_dangerous=False)
-    body = xml.write("VersioningConfiguration", {"Status": ENABLED})
-    await visit.visitor.s3("PUT", name, query={"versioning": ""}, body=body)
+    await bucket_documents.write(visit.visitor, name, documents.VERSIONING, {"Status": ENABLED})
     return visit.go("bucket-replication", visit.t("Versioning is on."), name=name)
 
 
@@ -86,7 +81,7 @@ def versioning_effect(visit: Visit) -> str:
 @page("/replication-rule")
 async def show_rule(visit: Visit) -> Response:
     """`rule`: the number of the one to edit. `target`: the one that a new rule names."""
-    found = await _rules(visit, await rule_lists.read(visit, _QUERY))
+    found = await _rules(visit, await rule_lists.read(visit, documents.REPLICATION))
     former = _named(visit, found)
     rule = ReplicationRule(visit.given.get("target", "")) if former is None else former.meant
     return visit.show("replication_rule.html", found=found, rule_number=former.number if former else "", rule=rule)
@@ -94,7 +89,7 @@ async def show_rule(visit: Visit) -> Response:
 
 @page("/replication-rule", "POST")
 async def save_rule(visit: Visit) -> Response:
-    found = await _rules(visit, await rule_lists.read_to_change(visit, _QUERY, _PUT))
+    found = await _rules(visit, await rule_lists.read_to_change(visit, documents.REPLICATION))
     former = _named(visit, found)
     if found.stored.bucket.versioning is not Versioning.ENABLED:
         raise FieldError("", visit.t("Replication needs versioning, which is off for this bucket."))
@@ -108,7 +103,7 @@ async def save_rule(visit: Visit) -> Response:
 
 @page("/delete-replication-rule", "POST")
 async def delete_rule(visit: Visit) -> Response:
-    found = await _rules(visit, await rule_lists.read_to_change(visit, _QUERY, _PUT))
+    found = await _rules(visit, await rule_lists.read_to_change(visit, documents.REPLICATION))
     rule = _named(visit, found)
     if rule is None:
         raise ValueError("the form names no rule")
@@ -119,14 +114,16 @@ async def delete_rule(visit: Visit) -> Response:
 
 @page("/bucket-replication-text")
 async def show_text(visit: Visit) -> Response:
-    return visit.show("bucket_rules_text.html", stored=await rule_lists.read(visit, _QUERY), tab="bucket-replication")
+    return visit.show(
+        "bucket_rules_text.html", stored=await rule_lists.read(visit, documents.REPLICATION), tab="bucket-replication"
+    )
 
 
 @page("/bucket-replication-text", "POST")
 async def save_text(visit: Visit) -> Response:
-    found = await _rules(visit, await rule_lists.read_to_change(visit, _QUERY, _PUT))
-    if text := visit.given["text"].strip():
-        await rule_lists.put_text(visit, found.stored.bucket, _QUERY, text.encode())
+    found = await _rules(visit, await rule_lists.read_to_change(visit, documents.REPLICATION))
+    if record := rule_lists.record_in(visit, documents.REPLICATION):
+        await rule_lists.put_typed(visit, found.stored.bucket, documents.REPLICATION, record)
     elif found.rules:
         effect = visit.tn(len(found.rules), "{count} rule will be deleted.", "{count} rules will be deleted.")
         visit.confirm(visit.t("Delete all rules?"), effect, _ending(visit), button=visit.t("Delete all rules"))
@@ -137,7 +134,8 @@ async def save_text(visit: Visit) -> Response:
 async def _rules(visit: Visit, stored: Stored) -> Rules:
     """Raises FieldError if the document has just changed."""
     registry = visit.visitor.ports.registry
-    may_name = not visit.visitor.lacks(_PUT, stored.bucket.name)  # S3 tells these names to such a caller too
+    # S3 tells the names of the targets to a caller with this permission too.
+    may_name = not visit.visitor.lacks(documents.REPLICATION.writing.action, stored.bucket.name)
     usable = await registry.scan(partial(usable_targets, bucket=stored.bucket)) if may_name else {}
     if not stored.body:
         return Rules(stored, "", (), usable)
@@ -145,7 +143,7 @@ async def _rules(visit: Visit, stored: Stored) -> Rules:
     row = REPLICATION.of(registry.view(), stored.bucket.id)
     if row is None or row.xml != stored.body:
         raise FieldError(
-            "", visit.t("Someone else has changed these rules meanwhile. Load the page again."), status=409
+            "", visit.t("Someone changed this setting after you opened the page. Load the page again."), status=409
         )
     written = schema.read(ReplicationConfiguration, ROOT, stored.body)
     pairs = zip(syntax.by_priority(written), row.rules, strict=True)
@@ -209,13 +207,9 @@ def _ending(visit: Visit) -> str:
 
 async def _store(visit: Visit, found: Rules, rules: Sequence[syntax.Rule]) -> None:
     """Raises FieldError, Refusal."""
-    name, query = found.stored.bucket.name, {_QUERY: ""}
-    if not rules:
-        await visit.visitor.s3("DELETE", name, query=query)
-        return
     for each in found.rules:
         if each.meant.target not in found.usable and each.written in rules:
             why = visit.t("This bucket can no longer use the target {name}. Remove it first.", name=each.meant.target)
             raise FieldError("", why)
-    body = xml.write(ROOT, schema.tree_of(ReplicationConfiguration(role=found.role, rules=tuple(rules))))
-    await visit.visitor.s3("PUT", name, query=query, body=body)
+    tree = schema.tree_of(ReplicationConfiguration(role=found.role, rules=tuple(rules))) if rules else {}
+    await bucket_documents.write(visit.visitor, found.stored.bucket.name, documents.REPLICATION, tree)

@@ -1,36 +1,40 @@
-"""Read and write the event rules or the replication rules of a bucket.        Floor: web.
+"""The event rules or the replication rules of a bucket as one document, and as a text to edit.        Floor: web.
 
-Called by: bucket_events, replication_rules. S3 replaces all rules at once, so a form names the document that it has
-seen, and never replaces another one.
+Called by: bucket_events, replication_rules.
 """
 
-import hashlib
 from dataclasses import dataclass
-from http import HTTPStatus
+from typing import Any, Final
 from xml.dom.minidom import parseString
 
 from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.model.buckets import Bucket
-from mys3d.model.names import BucketName
-from mys3d.registry import queries
-from mys3d.s3 import xml
+from mys3d.s3 import schema, xml
+from mys3d.web.console import bucket_documents, pasted
+from mys3d.web.console.documents import EVENTS, Document
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit
 from mys3d.web.console.replies import Refusal
 
+# The fields of event rules that the AWS CLI does not name as their XML elements.
+_ELEMENTS: Final = {
+    "QueueArn": "Queue",
+    "TopicArn": "Topic",
+    "LambdaFunctionArn": "CloudFunction",
+    "LambdaFunctionConfigurations": "CloudFunctionConfigurations",
+    "Key": "S3Key",
+}
+_RENAMED_DEPTH: Final = 4  # the document, a list of rules, a rule, its filter
+
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """One document of a bucket."""
+    """One document with its bucket."""
 
     bucket: Bucket
     body: bytes  # empty: there is none
-
-    @property
-    def seen(self) -> str:
-        """What a form sends to say that it was drawn from this document."""
-        return hashlib.sha256(self.body).hexdigest()[:16]
+    seen: str  # what a form sends to say that it was drawn from this document
 
     @property
     def text(self) -> str:
@@ -38,30 +42,23 @@ class Stored:
         return parseString(self.body).toprettyxml("  ") if self.body else ""
 
 
-async def read(visit: Visit, query: str) -> Stored:
+async def read(visit: Visit, document: Document) -> Stored:
     """The document of the bucket `name`. Raises Refusal, S3Error NoSuchBucket."""
-    name = visit.given["name"]
-    try:
-        body = (await visit.visitor.s3("GET", name, query={query: ""})).body
-    except Refusal as refusal:
-        if refusal.code != "ReplicationConfigurationNotFoundError":
-            raise
-        body = b""
-    bucket = queries.bucket(visit.visitor.ports.registry.view(), BucketName(name))
+    return _with_bucket(visit, await bucket_documents.read(visit.visitor, visit.given["name"], document))
+
+
+async def read_to_change(visit: Visit, document: Document) -> Stored:
+    """As `read`, for a form. Its errors tell which targets exist, so the permission comes first. Raises FieldError."""
+    stored = _with_bucket(visit, await bucket_documents.read_to_edit(visit, document))
+    bucket_documents.require(visit, stored.bucket.name, document.writing.action)
+    return stored
+
+
+def _with_bucket(visit: Visit, stored: bucket_documents.Stored) -> Stored:
+    bucket = visit.visitor.bucket(visit.given["name"])
     if bucket is None:
         raise S3Error("NoSuchBucket")
-    return Stored(bucket, body)
-
-
-async def read_to_change(visit: Visit, query: str, action: str) -> Stored:
-    """As `read`, for a form that needs the permission `action`. Raises FieldError too."""
-    stored = await read(visit, query)
-    if missing := visit.visitor.lacks(action, stored.bucket.name):
-        raise FieldError("", visit.t("You need the permission {name}.", name=missing), status=HTTPStatus.FORBIDDEN)
-    if visit.given["seen"] != stored.seen:
-        why = visit.t("Someone else has changed these rules meanwhile. Load the page again.")
-        raise FieldError("", why, status=HTTPStatus.CONFLICT)
-    return stored
+    return Stored(bucket, stored.text.encode(), stored.mark)
 
 
 def filter_in(visit: Visit, field: str) -> str:
@@ -72,18 +69,31 @@ def filter_in(visit: Visit, field: str) -> str:
     return text
 
 
-async def put_text(visit: Visit, bucket: Bucket, query: str, body: bytes) -> None:
-    """Store a document that someone has typed. Raises FieldError."""
-    with visit.field("text"):
+def record_in(visit: Visit, document: Document) -> Any:
+    """The configuration that was typed as XML or JSON. None: the field is empty. Raises FieldError."""
+    text = pasted.pasted_text(visit)
+    if document is not EVENTS or not text or pasted.is_xml(text):
+        return pasted.record_in(visit, document)
+    return pasted.record_of_json(visit, document, _renamed(pasted.parse_json(visit, text), _RENAMED_DEPTH))
+
+
+def _renamed(value: object, depth: int) -> object:
+    """A field that is there under both names keeps its own, and is then refused as unknown."""
+    if depth and isinstance(value, list):
+        return [_renamed(each, depth - 1) for each in value]
+    if depth and isinstance(value, dict):
+        names = {name: element for name, element in _ELEMENTS.items() if element not in value}
+        return {names.get(name, name): _renamed(each, depth - 1) for name, each in value.items()}
+    return value
+
+
+async def put_typed(visit: Visit, bucket: Bucket, document: Document, record: object) -> None:
+    """Store what `record_in` has read. Raises FieldError."""
+    with visit.field(pasted.FIELD):
         try:
-            await visit.visitor.s3("PUT", bucket.name, query={query: ""}, body=body)
+            await bucket_documents.write(visit.visitor, bucket.name, document, schema.tree_of(record))
         except Refusal as refusal:
-            if refusal.code == "MalformedXML":
-                why = visit.t(
-                    "This is not a complete configuration. Check that each element is closed and none is missing."
-                )
-            elif "An operator adds one" in refusal.message:
-                why = visit.t("A rule names a target that does not exist, or that this bucket may not use.")
-            else:
+            if "An operator adds one" not in refusal.message:
                 raise
-            raise FieldError("text", why) from refusal
+            why = visit.t("A rule names a target that does not exist, or that this bucket may not use.")
+            raise FieldError(pasted.FIELD, why) from refusal

@@ -1,5 +1,6 @@
 """The replication tab of a bucket, and its rules."""
 
+import json
 from typing import Any
 
 import pytest
@@ -51,6 +52,10 @@ async def test_an_owner_manages_rules_without_seeing_the_connection(root: Any, v
     assert (await send(root, target="b", enabled="on")).status == 303
     page = await root.get("bucket-replication?name=pictures")
     assert "mys3d:ReplicationStatus" in page.text and "http://b" not in page.html
+    rule = {"Status": "Enabled", "Filter": {"Prefix": "json/"}, "Destination": {"Bucket": "arn:aws:s3:::b"}}
+    assert (await send(root, "bucket-replication-text", text=json.dumps({"Role": "", "Rules": [rule]}))).status == 303
+    assert "<Prefix>json/<" in await rules(visitor)
+    assert (await send(root, "bucket-replication-text", text='{"Rules": []}')).field == "text"
     await visitor.ask(RemoveTarget("b"))
     assert (await send(root, "bucket-replication-text", text="")).is_question
     await send(root, "bucket-replication-text", text="", confirmed="yes")

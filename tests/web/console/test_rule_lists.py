@@ -1,5 +1,6 @@
 """The rules of a bucket as one document."""
 
+import json
 from typing import Any
 
 import pytest
@@ -14,7 +15,7 @@ async def test_rules_are_edited_as_text_and_never_over_a_change_that_was_not_see
     async def save(text: str, **form: str) -> Any:
         return await change(root, "bucket-events", "bucket-events-text", text=text, **form)
 
-    for text, words in (("<Notifi", "not a complete configuration"), (WRITTEN.decode(), "does not exist")):
+    for text, words in (("<Notifi", "line 1"), (WRITTEN.decode(), "does not exist")):
         answer = await save(text)
         assert (answer.field, words in answer.text) == ("text", True)
     await visitor.ask(AddTarget("hook", Kind.WEBHOOK, "http://hook"))
@@ -25,8 +26,14 @@ async def test_rules_are_edited_as_text_and_never_over_a_change_that_was_not_see
     assert (await save("", seen="0", confirmed="yes")).status == 409
     assert "1 rule will be deleted." in (await save("")).text
     assert await stored(visitor) == before
+    ends = {"Key": {"FilterRules": [{"Name": "suffix", "Value": ".jpg"}]}}
+    rule = {"QueueArn": "arn:aws:sqs:::hook", "Events": ["s3:ObjectCreated:*"], "Filter": ends}
+    assert (await save(json.dumps({"QueueConfigurations": [rule | {"Queue": "other"}]}))).field == "text"
+    assert (await save(json.dumps({"QueueConfigurations": [rule]}))).status == 303
+    assert "<Value>.jpg</Value>" in await stored(visitor)
+    assert (await save("{}")).is_question
     await save("", confirmed="yes")
-    assert "Topic" not in await stored(visitor)
+    assert "Queue" not in await stored(visitor)
 
 
 @pytest.mark.slow
