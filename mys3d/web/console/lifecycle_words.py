@@ -104,7 +104,7 @@ async def _effect_now(visit: Visit, bucket: Bucket, document: Lifecycle) -> str:
     ports = visit.visitor.ports
     if missing := visit.visitor.lacks(right_to_list(bucket), bucket.name):
         return visit.t("This may delete existing objects. Counting them needs the permission {name}.", name=missing)
-    now = max(ports.clock.now(), queries.applied(ports.registry.view())[1])  # rules go by the clock of the registry
+    now = max(ports.clock.now(), queries.now(ports.registry.view()))  # rules go by the clock of the registry
     counted = await ports.registry.scan(partial(preview, bucket=bucket, document=document, now=now))
     sentence, later = _due(visit, counted), counted.later_count
     if later:
