@@ -8,7 +8,7 @@ from http import HTTPStatus
 from quart import Response
 
 from mys3d.admin.calls import Act, Depart, Remove, Status
-from mys3d.admin.members import INSIST, Departure
+from mys3d.admin.members import INSIST
 from mys3d.admin.status import NodeState
 from mys3d.auth.admission import member_called
 from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable
@@ -63,7 +63,10 @@ async def depart(visit: Visit) -> Response:
     act, node = Act(visit.given["act"]), visit.given["node"]
     with refusal_at(visit, ""):
         if act in (Act.LEAVE, Act.REPLACE):
-            _confirm_removal(visit, await visit.visitor.ask(Depart(act=act, node=node)))
+            plan = await visit.visitor.ask(Depart(act=act, node=node))
+            moved = size(plan.moved_bytes, visit.language)
+            effects = [visit.t("About {size} will be copied to other nodes.", size=moved)] if plan.moved_bytes else []
+            _confirm_removal(visit, plan.name, effects)
         name = (await visit.visitor.ask(Depart(act=act, node=node, dry_run=False))).name
     said = {
         Act.DRAIN: visit.t("{node} is being drained.", node=name),
@@ -75,13 +78,14 @@ async def depart(visit: Visit) -> Response:
     return visit.go("nodes", said[act])
 
 
-def _confirm_removal(visit: Visit, plan: Departure) -> None:
+def _confirm_removal(visit: Visit, name: str, effects: list[str]) -> None:
     visit.confirm(
-        visit.t("Remove {node}", node=plan.name),
-        visit.t("{node} leaves the cluster permanently. To return, it needs a new join token.", node=plan.name),
-        visit.t("About {size} will be copied to other nodes.", size=size(plan.moved_bytes, visit.language)),
+        visit.t("Remove {node}", node=name),
+        visit.t("{node} leaves the cluster permanently. To return, it needs a new join token.", node=name),
+        *effects,
+        visit.t("The cluster then changes its keys. All temporary credentials end, and everyone has to sign in again."),
         button=visit.t("Remove permanently"),
-        name=plan.name,
+        name=name,
     )
 
 
@@ -96,12 +100,7 @@ async def remove(visit: Visit) -> Response:
             if not _needs_successor(error):
                 raise
             force = INSIST
-        effects = [
-            visit.t("{node} leaves the cluster permanently. To return, it needs a new join token.", node=node.name)
-        ]
-        if force:
-            effects.append(visit.t("Fewer than three nodes remain, so requests can stop when one of them is offline."))
-        title = visit.t("Remove {node}", node=node.name)
-        visit.confirm(title, *effects, button=visit.t("Remove permanently"), name=node.name)
+        fewer = visit.t("Fewer than three nodes remain, so requests can stop when one of them is offline.")
+        _confirm_removal(visit, node.name, [fewer] if force else [])
         await visit.visitor.ask(Remove(node.id, force))
     return visit.go("nodes", visit.t("{node} was removed.", node=node.name))

@@ -68,7 +68,8 @@ async def _change(
     with refusal_at(visit, field), _fault_at(visit, field):
         if not visit.is_confirmed():
             plan: Plan = await visit.visitor.ask(planned)
-            is_dangerous = bool(plan.lowers) or isinstance(planned, RemoveDisk)
+            loses_objects = any("only copy" in note for note in plan.notes)
+            is_dangerous = loses_objects or bool(plan.lowers) or isinstance(planned, RemoveDisk)
             visit.confirm(title, *effects_of(visit, effect, plan), button=button, is_dangerous=is_dangerous)
         await visit.visitor.ask(replace(planned, dry_run=False))
 

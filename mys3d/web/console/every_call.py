@@ -50,7 +50,7 @@ async def make(visit: Visit) -> Response:
         visit.confirm(
             visit.t("Run {name}?", name=call.name),
             visit.t("This call changes the cluster at once, and may not be reversible."),
-            call.record.__doc__ or "",
+            (call.record.__doc__ or "").replace("`", ""),
             *(f"{name}: {'••••••' if name in call.secrets else value}" for name, value in _fields_in(request)),
             button=visit.t("Run"),
         )

@@ -36,6 +36,7 @@ async def test_a_node_leaves_only_after_its_name_was_typed(root: Any, cluster: A
     assert "This lowers the protection" in (await root.get("plan?node=n2&act=leave")).text
     for typed in ("", "yes", "n1"):
         assert (await root.post("depart", node="n2", act="leave", confirmed=typed)).is_question
+    assert "everyone has to sign in again" in (await root.post("depart", node="n2", act="leave")).text
     assert member(cluster, 2).intent is Intent.STAY
     assert (await root.post("depart", node="n2", act="leave", confirmed="n2")).to == "nodes"
     assert member(cluster, 2).intent is Intent.LEAVE
