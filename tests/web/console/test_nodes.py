@@ -18,6 +18,7 @@ async def test_a_node_is_shown_with_its_state_and_without_the_names_of_its_dutie
         text = (await root.get(page)).text
         assert all(words in text for words in ("n1", "Online", "Zone ", "Version ", "Start maintenance")), text
         assert not any(duty in text for duty in ("giving-up", "reconciling"))
+        assert "Drain" not in text, "the only node has nowhere to move its data"
 
 
 async def test_a_token_comes_as_text_and_as_a_picture_with_what_to_know(
