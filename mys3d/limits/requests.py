@@ -200,6 +200,7 @@ console_dead_after_ms_min: Final = 5_000  # that it accepts: a node must be able
 console_table_rows: Final = 100  # of a table that it shows ...
 console_table_columns: Final = 50  # ... and columns
 console_json_depth_max: Final = 16  # deeper JSON is not indented: 64 KiB would become many megabytes
+console_snapshot_rows: Final = 50  # of one page of snapshots: 30 ms
 console_trash_rows: Final = 100  # of one page of the trash, and so of a selection that one request restores
 console_examples_max: Final = 5  # names that a question lists
 console_backups_kept_max: Final = 100_000  # more is a typing error

@@ -22,10 +22,14 @@ from mys3d.web.console.restores import last_restore
 
 @page("/snapshots")
 async def show(visit: Visit) -> Response:
+    """The newest first. `before`: only those with a lower id."""
     visitor, listed = visit.visitor, await _listed(visit)
     missing = visitor.lacks(READ_SNAPSHOT, listed.bucket) or visitor.lacks("s3:ListBucket", listed.bucket)
     restore = await last_restore(visit, listed.bucket)
-    return await visit.show_list("snapshots.html", listed=listed, missing=missing, restore=restore)
+    before, most = int(visit.given.get("before", "0")), limits.console_snapshot_rows
+    older = [each for each in reversed(listed.snapshots) if not before or each.id < before]
+    paging = {"rows": older[:most], "has_more": len(older) > most, "is_continued": before > 0}
+    return await visit.show_list("snapshots.html", listed=listed, missing=missing, restore=restore, **paging)
 
 
 @page("/create-snapshot", "POST")

@@ -103,3 +103,14 @@ async def test_the_list_of_all_snapshots_obeys_a_deny_for_one_bucket(root, visit
     view = visitor.ports.registry.view()
     ann = author_of(view, acting_as(view, queries.user_named(view, "ann")), Context())
     assert [own.bucket for own in (await root.parts.calls.answer(calls.ListSnapshots(), ann)).buckets] == ["others"]
+
+
+@pytest.mark.slow
+async def test_snapshots_are_listed_page_by_page_from_the_newest(root, visitor, monkeypatch):
+    monkeypatch.setattr(limits, "console_snapshot_rows", 1)
+    for name in ("monday", "tuesday"):
+        newest = await visitor.ask(calls.CreateSnapshot("pictures", name))
+    first = await root.get("snapshots?name=pictures")
+    assert ("tuesday" in first.text, "monday" in first.text, f"before={newest.id}" in first.html) == (True, False, True)
+    second = (await root.get(f"snapshots?name=pictures&before={newest.id}")).text
+    assert ("tuesday" in second, "monday" in second, "Next page" in second) == (False, True, False)
