@@ -21,7 +21,7 @@ from mys3d.errors import Reason, Rejected
 from mys3d.model.imports import WRONG_KEY, WRONG_SECRET, Phase
 from mys3d.remote.address import split_url
 from mys3d.web.console import drawing
-from mys3d.web.console.flags import with_labels
+from mys3d.web.console.flags import replace_flags, with_labels
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 
@@ -43,6 +43,7 @@ async def show(visit: Visit) -> Response:
         listed=listed,
         is_continued=after > 0,
         labelled=partial(with_labels, visit),
+        without_flags=partial(replace_flags, visit),
     )
 
 
