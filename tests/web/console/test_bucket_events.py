@@ -33,7 +33,7 @@ async def test_a_rule_is_added_and_deleted_and_mistakes_are_shown_at_their_field
     assert "arn:minio:sqs::hook:webhook" in await stored(visitor)
     assert "Another rule already" in (await save(root, **rule)).text
     page = await root.get("bucket-events?name=pictures")
-    assert "hook Webhook Object created Suffix .jpg Idle" in page.text
+    assert "hook Webhook Object created Suffix .jpg No backlog" in page.text
 
     rule_id = (await stored(visitor)).partition("<Id>")[2].partition("<")[0]
     assert (await change(root, "bucket-events", "delete-event-rule", rule=rule_id)).is_question
