@@ -1,6 +1,6 @@
 """The file browser: what is in a folder, sorted and filtered.        Floor: web. Called by: frame, searching, folders.
 
-S3 lists by name only. So a page reads a window of a few thousand entries, and sorts and filters within it. Its work
+S3 lists by name only. So a page reads a window of 2,000 entries, and sorts and filters within it. Its work
 does not grow with the folder, and it says when the folder is larger than the window.
 """
 
@@ -37,11 +37,14 @@ _ICONS_BY_EXTENSION: Final = {each: icon for icon, extensions in _EXTENSIONS.ite
 
 @page("/objects")
 async def show(visit: Visit) -> Response:
-    """`after`, `version`: where the window begins. `last`, `skip`: the last row of it that is shown, and its number."""
+    """`after`, `version`: where the window begins. `last`, `skip`: the last row of it that is shown, and its number.
+
+    `starts`: the folder is known to be larger than a window, so the filter need not read it to find that out.
+    """
     given = visit.given
     bucket, prefix, text = given["bucket"], given.get("prefix", ""), given.get("filter", "").strip()
     start = {name: given[name] for name in ("after", "version") if given.get(name)}
-    with_versions, is_by_start = bool(given.get("deleted")), bool(given.get("starts"))
+    with_versions, is_by_start = bool(given.get("deleted")), bool(text and given.get("starts"))
     window = await read_window(visit.visitor, bucket, prefix + text if is_by_start else prefix, start, with_versions)
     if text and window.next and not is_by_start:  # only S3 can filter so many, by the start of their names
         window, is_by_start = await read_window(visit.visitor, bucket, prefix + text, start, with_versions), True

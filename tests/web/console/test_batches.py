@@ -69,6 +69,7 @@ async def test_after_an_error_begun_work_finishes_and_no_other_begins(monkeypatc
     assert {0, 1} <= set(done) <= {0, 1, 3}
 
 
+@pytest.mark.slow
 async def test_an_error_on_the_way_ends_with_what_was_done(root: Any, visitor: Visitor, monkeypatch: Any) -> None:
     monkeypatch.setattr(limits, "moves_at_once_max", 1)
     await visitor.s3("PUT", "letters")

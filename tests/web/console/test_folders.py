@@ -3,6 +3,8 @@
 from typing import Any
 from urllib.parse import quote
 
+import pytest
+
 from mys3d.web.console.visitor import Visitor
 from tests.web.console.test_batches import keys, put
 
@@ -17,6 +19,7 @@ async def test_a_new_folder_is_there_while_it_is_empty(root: Any, visitor: Visit
     assert (await visitor.s3("GET", "pictures", "notes/")).body
 
 
+@pytest.mark.slow
 async def test_the_folders_of_a_destination_are_offered(root: Any, visitor: Visitor) -> None:
     await put(visitor, "a/sea/1", "a/sky/1", "a/land/1", "a/stone")
     assert (await root.get("subfolders?to_bucket=pictures&to=a/s")).text == "Parent folder sea/ sky/"

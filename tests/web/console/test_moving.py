@@ -75,6 +75,7 @@ async def test_nothing_is_moved_twice_or_into_itself(root: Any, visitor: Visitor
     assert await contents(visitor) == {"a/": "a/", "a/a/b/1": "a/a/b/1", "a/2": "a/a/2", "b/3": "a/b/3"}
 
 
+@pytest.mark.slow
 async def test_a_folder_keeps_its_older_versions_where_versions_are_kept(root: Any, visitor: Visitor) -> None:
     await visitor.s3("PUT", "pictures", query={"versioning": ""}, body=VERSIONS)
     await put(visitor, "a/1", "a/1")

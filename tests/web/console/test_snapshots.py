@@ -28,7 +28,7 @@ async def test_a_snapshot_is_taken_browsed_and_deleted(root, visitor, monkeypatc
         await visitor.s3("PUT", "pictures", key)
     listed = (await root.get("snapshots?name=pictures")).html
     assert f"objects?bucket={MONDAY}" in listed
-    assert "z/" in (await root.get(f"objects?bucket={MONDAY}")).text
+    assert "Load more" in (await root.get(f"objects?bucket={MONDAY}")).text
     for page in (f"objects?bucket={MONDAY}&prefix=z/", f"object?bucket={MONDAY}&key=z/old.txt"):
         shown = await root.get(page)
         assert "old.txt" in shown.text

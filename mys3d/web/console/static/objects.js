@@ -85,6 +85,7 @@
     const field = find("view").querySelector("[type=search]"), address = new URL(location.href);
     for (const name of ["after", "version", "skip", "last", "starts", "looked", field.name]) address.searchParams.delete(name);
     if (field.value) address.searchParams.set(field.name, field.value);
+    if (field.value && "large" in find("objects").dataset) address.searchParams.set("starts", "on");
     showAddress(address);
   };
 
