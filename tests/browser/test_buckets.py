@@ -88,7 +88,7 @@ def test_the_key_of_a_locked_bucket_writes_and_cannot_delete_a_version(person: P
     person.choose("Access level", "Read and write")
     person.choose("Expires", "Never")
     person.press("Create access key")
-    s3 = client_of(person, *(person.find(f"#made-{name}").text for name in ("key", "secret")))
+    s3 = client_of(person, *(person.find(f"#card-{name}").text for name in ("key", "secret")))
     version = s3.put_object(Bucket="vault", Key="monday.tar", Body=b"all of it")["VersionId"]
     for client in (s3, person.cluster.client()):
         with pytest.raises(ClientError, match="AccessDenied"):

@@ -131,7 +131,10 @@ async def _policy_for_logs(visit: Visit, source: str, name: str, prefix: str) ->
 async def set_requester_pays(visit: Visit) -> Response:
     bucket, is_on = await named_bucket(visit), "enabled" in visit.given
     require(visit, bucket.name, PAYMENT.writing.action)
-    if bucket.charges_requesters and not is_on:  # it has kept anonymous requests out
+    if is_on:
+        effect = visit.t("Public URLs stop working, and so do clients of other accounts that do not agree to pay.")
+        visit.confirm(visit.t("Turn on requester pays?"), effect, button=visit.t("Turn on"))
+    elif bucket.charges_requesters:  # it has kept anonymous requests out
         exposure = exposure_of(visit.visitor.ports, bucket, visit.visitor.page_budget(bucket))
         unknown = [visit.t("This may make the bucket public. Its policy is too complex to check here.")]
         confirm_public(visit, unknown if exposure is None else await effects_of(visit, bucket, exposure.openings))

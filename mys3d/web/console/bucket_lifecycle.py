@@ -46,7 +46,9 @@ async def show(visit: Visit) -> Response:
     """`start`: the position of the first rule on the page."""
     bucket = await named_bucket(visit)
     stored = await read_to_show(visit.visitor, bucket.name, LIFECYCLE)
-    rules, start = await _rules_of(stored), visit.whole_in("start", 0, limits.lifecycle_rules_max) or 0
+    row = rows.LIFECYCLE.of(visit.visitor.ports.registry.view(), bucket.id)  # parsing 1,000 rules would take too long
+    rules = row.rules if row is not None and stored.text else ()
+    start = visit.whole_in("start", 0, limits.lifecycle_rules_max) or 0
     return visit.show(
         "bucket_lifecycle.html",
         bucket=bucket,

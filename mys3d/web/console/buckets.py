@@ -21,7 +21,7 @@ from mys3d.web.console.exposure import Exposure
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.visitor import Visitor
 
-_SHOWN: Final = 100  # buckets of one page
+_SHOWN: Final = 50  # buckets of one page
 _SEARCHED: Final = 1_000  # names of one request, when some are looked for
 _REQUESTS_MAX: Final = 10
 

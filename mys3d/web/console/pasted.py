@@ -168,7 +168,8 @@ def _json_of(record: object, name: str) -> object:
     if not dataclasses.is_dataclass(record):
         return record
     fields: Tree = {}
-    for field, element in _fields(type(record)):
+    kind: Any = type(record)
+    for field, element in _fields(kind):
         value = getattr(record, field.name)
         if value is None or (value == field.default and element != "Value"):
             continue

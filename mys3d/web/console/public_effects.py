@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from mys3d import limits
 from mys3d.admin.calls import CountContents
+from mys3d.admin.contents import Contents
 from mys3d.model.buckets import Bucket
 from mys3d.policy.language import Policy
 from mys3d.policy.work import Budget
@@ -78,6 +79,7 @@ async def effects_of(visit: Visit, bucket: Bucket, openings: Sequence[Opening]) 
 
 async def _contents(visit: Visit, bucket: Bucket, prefix: str) -> str:
     contents = await visit.parts.calls.answer(CountContents(bucket.name, prefix))
+    assert isinstance(contents, Contents)
     objects = visit.tn(contents.objects_count, "{count} object", "{count} objects")
     return visit.t(
         "{place} holds {objects} now. Later uploads are affected too.",

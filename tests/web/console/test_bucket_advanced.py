@@ -43,7 +43,7 @@ async def test_logging_lets_the_logs_into_its_target(root: Any, visitor: Any) ->
 @pytest.mark.slow
 async def test_ending_requester_pays_asks_if_the_bucket_is_public_then(root: Any, visitor: Any) -> None:
     for address in ("set-requester-pays", "set-abac"):
-        assert (await root.post(address, name="pictures", enabled="on")).to == TAB
+        assert (await root.post(address, name="pictures", enabled="on", confirmed="yes")).to == TAB
     text = (await root.get(TAB)).text
     assert ("Requester pays On" in text, "(ABAC) On" in text) == (True, True)
     await root.post("publish-bucket", name="pictures", confirmed="yes")

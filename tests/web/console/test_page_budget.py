@@ -58,10 +58,10 @@ async def test_many_costly_decisions_end_with_the_budget_and_leave_the_menu(
 async def test_a_page_of_buckets_with_usual_policies_fits_the_budget(
     root: Any, visitor: Visitor, key: tuple[str, str]
 ) -> None:
-    for number in range(98):
+    for number in range(48):
         await make_public(visitor, f"usual-{number}", 2)
     await root.sign_in(*key)
-    assert (await root.get("buckets")).html.count("</span>Public</span>") == 98
+    assert (await root.get("buckets")).html.count("</span>Public</span>") == 48
 
 
 async def test_a_list_of_costly_buckets_leaves_out_what_it_cannot_tell(root: Any, visitor: Visitor) -> None:
