@@ -17,7 +17,12 @@ import urllib.request
 from http.cookiejar import CookieJar
 from pathlib import Path
 
-PAGES = ("", "buckets", "objects?bucket=demo", "access", "nodes", "activity", "state", "map", "history?seconds=900")
+PAGES = (
+    "", "state", "history?seconds=900", "history?seconds=604800", "buckets", "objects?bucket=demo",
+    "search?bucket=demo&text=x", "trash?name=demo", "snapshots?name=demo", "bucket?name=demo", "bucket-access?name=demo",
+    "bucket-protection?name=demo", "bucket-lifecycle?name=demo", "access", "access-keys", "policies", "targets",
+    "replication", "backups", "encryption", "imports", "nodes", "map", "activity", "cluster-settings", "calls",
+)  # fmt: skip
 ROUNDS = 20
 
 
@@ -61,7 +66,7 @@ def main() -> None:
         for _ in range(ROUNDS):
             text = browser.open(f"{address}/{page}").read()
         used = cpu_seconds(pid) - before[0] - idle * (time.monotonic() - before[1])
-        print(f"{page or 'overview':24} {1000 * used / ROUNDS:6.1f} ms CPU  {len(text) / 1000:7.1f} KB")
+        print(f"{page or 'overview':28} {1000 * used / ROUNDS:6.1f} ms CPU  {len(text) / 1000:7.1f} KB")
     used = _open_overview(browser, address, pid, given.seconds) - idle
     print(f"an idle node uses {100 * idle:.2f} % of a core, an open overview {100 * used:.2f} % more")
 

@@ -96,7 +96,7 @@ does not get it. Before Kubernetes 1.26 the scheduler would count machines that 
 {{/* Refuses an upgrade that would do harm, before anything is changed. */}}
 {{- define "mys3d.refusals" -}}
 {{- $tag := include "mys3d.text" .Values.image.tag -}}
-{{- if regexMatch "^v?0\\.[1-8](\\.[0-9]+)?$" $tag | and (ne $tag .Chart.AppVersion) -}}
+{{- if regexMatch "^v?0\\.[1-9](\\.[0-9]+)?$" $tag | and (ne $tag .Chart.AppVersion) -}}
 {{- fail (printf "this chart needs an image of its own release, and image.tag is %s: add --set image.tag=%s" $tag .Chart.AppVersion) -}}
 {{- end -}}
 {{- $nodes := int .Values.nodes -}}
