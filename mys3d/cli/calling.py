@@ -170,7 +170,7 @@ def _run(
         request = msgspec.convert({name: each for name, each in given.items() if each not in (None, ())}, call.record)
     except msgspec.ValidationError as error:
         raise Failure(refusal(call.record, error), f"mys3d admin {call.name} --help", Exit.USAGE) from error
-    if any(field.name == _PLANS for field in fields_of(call.record)):
+    if getattr(request, _PLANS, False):  # where it is off by default, this request would be carried out
         _show(call_node(directory, request), as_json and dry_run, is_aside=not dry_run)
         request = msgspec.structs.replace(request, **{_PLANS: False})
     elif dry_run:

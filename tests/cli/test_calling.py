@@ -80,3 +80,19 @@ def test_an_answer_is_text_with_a_line_for_each_value() -> None:
         "    h: 2",
         "  - y",
     ]
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("target-add", "--name", "hook", "--kind", "webhook", "--address", "http://here"),
+        ("replication-add", "--bucket", "photos", "--url", "http://here/copy", "--access-key", "K", "--secret-file=-"),
+    ],
+)
+def test_a_call_with_an_optional_test_is_made_once_and_only_after_a_yes(
+    mys3d: Any, sent: list[Any], tmp_path: Path, words: tuple[str, ...]
+) -> None:
+    command = ("admin", *words, "--data", tmp_path)
+    assert mys3d(*command, "--dry-run", given="secret").stdout.startswith(f"POST {words[0]} ")
+    assert (mys3d(*command, given="secret").exit_code, sent) == (7, [])
+    assert (mys3d(*command, "--yes", given="secret").exit_code, len(sent)) == (0, 1)
