@@ -84,8 +84,9 @@ def alerts_test(data: str | None, as_json: bool) -> None:
 @json_option
 def alerts_remove(yes: bool, data: str | None, as_json: bool) -> None:
     """Remove the webhook. Messages that wait for it are discarded."""
+    directory = data_directory(data)
     confirm("Stop sending problems to the webhook?", yes)
-    removed = call_node(data_directory(data), calls.RemoveAlerts())
+    removed = call_node(directory, calls.RemoveAlerts())
     echo_result(removed, as_json, f"problems are no longer sent to {removed['server']}")
 
 

@@ -1,6 +1,7 @@
 """Turns command line options into a `NodeConfig`; `config check`.    Floor: top. Called by: the commands."""
 
 import os
+import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -10,7 +11,7 @@ import click
 
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
-from mys3d.cli.output import echo, echo_result, escape, json_option
+from mys3d.cli.output import ask_yes, echo, echo_result, escape, json_option
 from mys3d.cli.suggestions import data_words
 from mys3d.config import (
     ConfigurationInvalid,
@@ -31,10 +32,12 @@ if TYPE_CHECKING:
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 
-# These commands only read. Every other one says which node it has found by itself.
+# These commands only read. `env` is not among them: it aims a client at the node, with root's key.
 _READING: Final = frozenset(
-    {"audit", "console", "count", "doctor", "env", "health", "list", "show", "status", "trace", "usage", "why", "xray"}
+    {"audit", "console", "count", "doctor", "health", "list", "show", "status", "trace", "usage", "why", "xray"}
 )
+# Some commands of these names take something away, and have no question of their own.
+_TAKING: Final = frozenset({"delete", "detach", "disable", "remove", "rotate"})
 _ANNOUNCED: Final = "mys3d.announced_node"  # in the context of a command
 
 _OPTIONS = (
@@ -119,7 +122,7 @@ def data_directory(flag: str | None, *, searches: bool = True) -> Path:
     node = only_node(config, Exit.NOT_FOUND) if searches else None
     if node is None:
         return config.data
-    announce(node)
+    announce(node, Exit.NOT_FOUND)
     return finding.best_place(Path(node.data), config.state)
 
 
@@ -140,12 +143,29 @@ def only_node(config: NodeConfig, code: Exit) -> Note | None:
     return nodes[0] if nodes else None
 
 
-def announce(node: Note) -> None:
-    """Say once which node was found, before the command can change it."""
+def announce(node: Note, code: Exit) -> None:
+    """Say once which node was found, before the command can change it.
+
+    A script that runs in the wrong directory must not reach that node. So without a terminal the command ends with
+    `code`, and it asks where it would destroy something without a question.
+    """
     context = click.get_current_context(silent=True)
-    if context is not None and context.command.name not in _READING and _ANNOUNCED not in context.meta:
-        context.meta[_ANNOUNCED] = True
-        echo(f"mys3d: using the node {node.name} in {node.data}", err=True)
+    if context is None or context.command.name in _READING or _ANNOUNCED in context.meta:
+        return
+    found = f"the node {node.name} in {node.data}"
+    hint = f"if that one is meant, add {data_words(node.data)}, or set MYS3D_DATA"
+    refusal = Failure(f"this machine has {found}, and no directory was named", hint, code)
+    if not _has_terminal():
+        raise refusal
+    if not context.params.get("yes", context.command.name in _TAKING):
+        echo(f"mys3d: using {found}", err=True)
+    elif not ask_yes(f"No directory was named. Use {found}?"):
+        raise refusal
+    context.meta[_ANNOUNCED] = True
+
+
+def _has_terminal() -> bool:
+    return sys.stdin is not None and sys.stdin.isatty()
 
 
 def _place_of(disk: Path, state: Path | None) -> Path:

@@ -219,8 +219,9 @@ def _total_lines(link: dict[str, Any], totals: Counter[str], suggests_repair: bo
 @click.argument("bucket")
 def replicate_resync(name: str, yes: bool, data: str | None, as_json: bool, bucket: str) -> None:
     """Send everything again, after the target has lost its copies."""
+    directory = data_directory(data)
     confirm(f"Send all of {bucket} again? A store that is not a mys3d keeps what it still has twice.", yes)
-    answer = call_node(data_directory(data), calls.ResyncReplication(bucket, name or bucket))
+    answer = call_node(directory, calls.ResyncReplication(bucket, name or bucket))
     echo_result(answer, as_json, f"sending {bucket} to {name or bucket} again")
 
 
@@ -233,7 +234,8 @@ def replicate_resync(name: str, yes: bool, data: str | None, as_json: bool, buck
 def replicate_remove(name: str, yes: bool, data: str | None, as_json: bool, bucket: str) -> None:
     """Stop copying BUCKET to a target. The copies stay there."""
     name = name or bucket
+    directory = data_directory(data)
     confirm(f"Stop copying {bucket} to {name}, and discard the changes that wait?", yes)
-    answer = call_node(data_directory(data), calls.RemoveReplication(bucket, name))
+    answer = call_node(directory, calls.RemoveReplication(bucket, name))
     done = f"{bucket} is no longer replicated to {name}; to forget its secret: mys3d target remove {name}"
     echo_result(answer, as_json, with_data(done))

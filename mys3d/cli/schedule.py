@@ -170,8 +170,9 @@ def schedule_resume(name: str, allow_root_disk: bool, data: str | None, as_json:
 @json_option
 def schedule_remove(name: str, yes: bool, data: str | None, as_json: bool) -> None:
     """Remove a schedule, and end its present run. Its backups stay."""
+    directory = data_directory(data)
     confirm(f"Remove the backup schedule {name}?", yes)
-    removed = call_node(data_directory(data), calls.RemoveBackupSchedule(name))
+    removed = call_node(directory, calls.RemoveBackupSchedule(name))
     echo(json.dumps(removed) if as_json else f"removed the schedule {name}; its backups stay")
 
 

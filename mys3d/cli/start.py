@@ -73,12 +73,17 @@ def start(
         return
     hints = _addresses_of(peers)
     config = _config_of(flags, until_stdin_closes)
-    # Options such as --port may be meant for a second node, and must not change the existing one.
-    if not new_cluster and not config.remembered and (node := only_node(config, Exit.REFUSED)) is not None:
-        announce(node)
+    if not new_cluster and not _describes_a_node(config) and (node := only_node(config, Exit.REFUSED)) is not None:
+        announce(node, Exit.REFUSED)
         config = config_of(flags | {"data": node.data})
     config = replace(config, peer_hints=hints, accepted_loss=accepted_loss)
     run_here(config, is_member=member or bool(hints), is_new=new_cluster, until_stdin_closes=until_stdin_closes)
+
+
+def _describes_a_node(config: NodeConfig) -> bool:
+    """True for settings that may be meant for a second node, and would change the existing one."""
+    contents = (config.bucket, config.buckets, config.apply, config.webhooks, config.cluster)
+    return any((config.remembered, config.access_key, *contents))
 
 
 def run_here(

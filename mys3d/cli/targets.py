@@ -85,8 +85,9 @@ def target_test(data: str | None, as_json: bool, name: str) -> None:
 @click.argument("name")
 def target_skip(count: int, yes: bool, data: str | None, as_json: bool, name: str) -> None:
     """Discard the oldest events that wait for a target, and print them."""
+    directory = data_directory(data)
     confirm(f"Discard the oldest {count} of the events that wait for {name}?", yes)
-    skipped = call_node(data_directory(data), calls.SkipEvents(name, count))
+    skipped = call_node(directory, calls.SkipEvents(name, count))
     echo_result(skipped, as_json, *skipped["messages"])
 
 
@@ -109,8 +110,9 @@ def target_acknowledge(data: str | None, as_json: bool, name: str) -> None:
 @click.argument("name")
 def target_remove(yes: bool, data: str | None, as_json: bool, name: str) -> None:
     """Remove a target. Events that wait for it are discarded."""
+    directory = data_directory(data)
     confirm(f"Remove target {name}, and discard the events that wait for it?", yes)
-    echo_result(call_node(data_directory(data), calls.RemoveTarget(name)), as_json, f"removed {name}")
+    echo_result(call_node(directory, calls.RemoveTarget(name)), as_json, f"removed {name}")
 
 
 def backlog_line(waiting: dict[str, Any]) -> str:

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.cli import start
+from mys3d.cli import configuration, start
 from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.failure import Exit, Failure
 from tests.node.test_machine_notes import note_node
@@ -56,12 +56,37 @@ def test_the_only_node_of_a_machine_is_found_where_nothing_else_is_meant(tmp_pat
     assert data_directory(None) == tmp_path / "mys3d-data"
 
 
-def test_a_command_that_can_change_something_says_which_node_it_has_found(
+@pytest.fixture
+def terminal(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(configuration, "_has_terminal", lambda: True)
+
+
+def test_a_script_only_reads_from_a_node_that_it_has_not_named(mys3d: Any, tmp_path: Path, state: Path) -> None:
+    node = note_node(state, tmp_path / "n1")
+    for words in (("bucket", "delete", "photos", "--yes"), ("user", "create", "ann"), ("env",), ("start",)):
+        result = mys3d(*words)
+        assert result.exit_code == (Exit.REFUSED if words == ("start",) else Exit.NOT_FOUND)
+        assert f"if that one is meant, add --data {node}, or" in result.stderr
+    assert mys3d("status").stderr.startswith(f"mys3d: no node runs in {node}\n")
+
+
+@pytest.mark.usefixtures("terminal")
+def test_a_command_that_can_change_something_first_says_which_node_it_has_found(
     mys3d: Any, tmp_path: Path, state: Path
 ) -> None:
     node = note_node(state, tmp_path / "n1")
-    assert mys3d("bucket", "delete", "photos", "--yes").stderr.startswith(f"mys3d: using the node n1 in {node}\n")
-    assert mys3d("status").stderr.startswith(f"mys3d: no node runs in {node}\n")
+    for words in (("bucket", "delete", "photos"), ("target", "remove", "hook"), ("alerts", "remove"), ("env",)):
+        assert mys3d(*words).stderr.startswith(f"mys3d: using the node n1 in {node}\n")
+
+
+@pytest.mark.usefixtures("terminal")
+@pytest.mark.parametrize("words", [("bucket", "delete", "photos", "--yes"), ("remove", "n2"), ("key", "delete", "K")])
+def test_nothing_is_destroyed_on_a_found_node_without_a_question(
+    mys3d: Any, tmp_path: Path, state: Path, words: tuple[str, ...]
+) -> None:
+    node = note_node(state, tmp_path / "n1")
+    assert mys3d(*words, given="n\n").exit_code == Exit.NOT_FOUND
+    assert f"no node runs in {node}" in mys3d(*words, given="y\n").stderr
 
 
 @pytest.mark.parametrize(("command", "code"), [("status", Exit.NOT_FOUND), ("start", Exit.REFUSED)])
@@ -75,6 +100,7 @@ def test_several_nodes_are_listed_and_none_is_chosen(
     assert f"  n1  --data {first}\n  n2  --data {second}\n" in result.stderr
 
 
+@pytest.mark.usefixtures("terminal")
 def test_start_runs_the_only_node_unless_options_describe_another_one(
     mys3d: Any, tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -82,7 +108,10 @@ def test_start_runs_the_only_node_unless_options_describe_another_one(
     monkeypatch.setattr(start, "run_here", lambda config, **_: started.append(config.data))
     for options in ((), ("--port", "9100"), ("--new-cluster",)):
         mys3d("start", *options)
-    assert started == [node, tmp_path / "mys3d-data", tmp_path / "mys3d-data"]
+    for lines in ("S3_ACCESSKEY=SOMEKEY\nS3_SECRETKEY=of-another-project\n", "S3_BUCKET=uploads\n"):
+        (tmp_path / ".env").write_text(lines)
+        mys3d("start")
+    assert started == [node, *[tmp_path / "mys3d-data"] * 4]
 
 
 def test_what_a_node_would_use_is_shown_and_defaults_are_noted(mys3d: Any) -> None:
