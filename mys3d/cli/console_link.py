@@ -35,7 +35,7 @@ async def offering_link(config: NodeConfig) -> AsyncIterator[Callable[[], None]]
             echo(f"mys3d: open the console (this link works once): {link}")
 
     async with trio.open_nursery() as nursery:
-        if _is_terminal():
+        if _is_terminal() and not _is_in_image():
             nursery.start_soon(offer)
         yield is_ready.set
         nursery.cancel_scope.cancel()
@@ -51,3 +51,8 @@ def sign_in_link(data: Path) -> str:
 
 def _is_terminal() -> bool:
     return os.isatty(1)
+
+
+def _is_in_image() -> bool:
+    """A container's log keeps what is printed, even on its terminal."""
+    return "MYS3D_DEFAULT_DATA" in os.environ
