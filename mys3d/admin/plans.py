@@ -5,7 +5,7 @@ Called by: survive, disk_changes, growth. Law: a plan compares two setups by the
 """
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 import msgspec
@@ -38,6 +38,7 @@ class Setup:
     machines: Mapping[NodeId, Mapping[str, int]]  # of each disk in service, the bytes of blobs that it holds when full
     settings: ClusterSettings
     has_witness: bool = False
+    hosts: Mapping[NodeId, str] = field(default_factory=dict)  # nodes at one host may share disks
 
     @property
     def replicas_count(self) -> int:
@@ -54,7 +55,8 @@ class Setup:
 
     @property
     def tolerance(self) -> Tolerance:
-        counts = [len(disks) for disks in self.machines.values() if disks]
+        names = [self._disk_names(node) for node, disks in self.machines.items() if disks]
+        counts = [len(each) for each in names]
         if not counts:
             return Tolerance()
         return planned_tolerance(
@@ -63,7 +65,12 @@ class Setup:
             has_witness=self.has_witness and len(counts) == 2,  # beside one or three it does not vote
             writes_alone=self.settings.single_machine_writes is SingleMachineWrites.ON,
             needs_all=self.settings.write_quorum is WriteQuorum.ALL,
+            names=names,
         )
+
+    def _disk_names(self, node: NodeId) -> frozenset[str]:
+        """The unknown disk of a machine that does not answer counts as its own."""
+        return frozenset(f"{self.hosts.get(node, node)}/{disk or node}" for disk in self.machines[node])
 
     def copies_on(self, node: NodeId) -> int:
         return min(self.copies_count, len(self.machines.get(node, ())))
@@ -122,7 +129,8 @@ def setup_of(reports: Reports) -> Setup:
         for member in reports.members
         if member.id in homes
     }
-    return Setup(machines, reports.settings, any(each.is_witness and each.is_staying() for each in reports.members))
+    has_witness = any(each.is_witness and each.is_staying() for each in reports.members)
+    return Setup(machines, reports.settings, has_witness, reports.hosts)
 
 
 def stored_of(partition: tuple[float, float], partitions_count: int = limits.partitions_count) -> Stored:
@@ -160,7 +168,9 @@ def in_words(tolerance: Tolerance) -> str:
     disks, nodes = tolerance.disks_without_loss, tolerance.nodes_without_loss
     if not disks and not nodes:
         return "no failure: the loss of one disk may lose data"
-    lost = [f"any {counted(disks, 'disk')}"] * bool(disks) + [f"any {counted(nodes, 'machine')}"] * bool(nodes)
+    if not disks:
+        return f"the loss of any {counted(nodes, 'node')}, but they share a disk; the loss of one disk may lose data"
+    lost = [f"any {counted(disks, 'disk')}"] + [f"any {counted(nodes, 'machine')}"] * bool(nodes)
     if nodes and tolerance.failures_without_loss > nodes:
         lost[-1] = f"a machine and {counted(tolerance.failures_without_loss - 1, 'disk')}"
     first = f"the loss of {', or of '.join(lost)}"

@@ -183,12 +183,15 @@ class Reports:
         return mirrors_per_node(self.machines_count, self.settings.survive)
 
     @cached_property
+    def hosts(self) -> dict[NodeId, str]:
+        return {member.id: member.machine or member.addresses.peers.rpartition(":")[0] for member in self.members}
+
+    @cached_property
     def redundancy(self) -> dict[NodeId, Redundancy]:
-        hosts = {member.id: member.machine or member.addresses.peers.rpartition(":")[0] for member in self.members}
         return {
             node: redundancy_of(
                 answer,
-                hosts.get(node, node),
+                self.hosts.get(node, node),
                 self._copies_alone_count if self.partners == {node} else self.disk_copies_count,
                 self.settings.survive,
             )

@@ -131,16 +131,18 @@ def planned_tolerance(
     has_witness: bool = False,
     writes_alone: bool = False,
     needs_all: bool = False,
+    names: Sequence[frozenset[str]] = (),
 ) -> Tolerance:
     """What machines with so many disks each would survive once all is well, each machine being a zone.
 
-    `writes_alone`: the setting `single_machine_writes`. `needs_all`: `write_quorum=all`.
+    `writes_alone`: the setting `single_machine_writes`. `needs_all`: `write_quorum=all`. `names`: the disks of each
+    machine, as in `Redundancy`; empty: none is shared.
     """
     replicas = replicas_count(len(disks_counts))
     copies, mirrors = copies_per_node(replicas, survive), mirrors_per_node(replicas, survive)
     inside = {
         NodeId(str(number)): Redundancy(
-            frozenset(f"{number}:{disk}" for disk in range(count)), min(copies, count), min(mirrors, count), count
+            names[number] if names else frozenset({str(number)}), min(copies, count), min(mirrors, count), count
         )
         for number, count in enumerate(disks_counts)
     }

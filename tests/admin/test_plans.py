@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import msgspec
 import pytest
 
 from mys3d.admin.plans import Progress, Stored, in_words, lowered, progress_of, seconds_for, setup_of
@@ -48,6 +49,13 @@ def test_a_setup_has_the_disks_in_service_with_what_they_hold():
     held = disk(directory(disk="a", held_bytes=7, reclaimable_bytes=3), directory(path="/e", disk="a", held_bytes=10))
     setup = setup_of(reports(3, down=[3], n1=machine(3, out=[2]), n2={"disk": held}))
     assert setup.machines == {"n1": {"d1": ROOM, "d3": ROOM}, "n2": {"a": ROOM + 20}, "n3": {"": 1}}
+
+
+def test_nodes_that_share_a_disk_are_not_promised_to_survive_its_loss():
+    apart = reports(3, **{f"n{number}": machine(1) for number in (1, 2, 3)})
+    together = replace(apart, members=tuple(msgspec.structs.replace(each, machine="one") for each in apart.members))
+    assert [setup_of(each).tolerance.disks_without_loss for each in (apart, together)] == [2, 0]
+    assert in_words(setup_of(together).tolerance).endswith("; the loss of one disk may lose data")
 
 
 def test_small_objects_take_longer_than_large_ones():
