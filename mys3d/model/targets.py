@@ -85,8 +85,11 @@ class Target(msgspec.Struct, frozen=True, array_like=True):
         return feature in self.option(ALLOW_WITHOUT).split(",")
 
     def is_at(self, address: str, authority: str, options: Mapping[str, str]) -> bool:
-        """True when a target with these values would send its secret to the same servers, in the same way."""
-        is_same = all(self.option(name) == options.get(name, "") for name in ("other-brokers", "mechanism"))
+        """True when a target with these values would send its secret to the same servers, in the same way.
+
+        The key of a store may open other buckets too, so its bucket counts as well.
+        """
+        is_same = all(self.option(name) == options.get(name, "") for name in ("other-brokers", "mechanism", "bucket"))
         return is_same and (self.address, self.authority) == (address, authority)
 
     def admits(self, bucket: str) -> bool:

@@ -84,7 +84,15 @@ async def try_stored(visit: Visit) -> Response:
 @page("/replication-connection", "POST")
 async def save_stored(visit: Visit) -> Response:
     """The target is replaced, so the rules stay as they are."""
-    await visit.visitor.ask(await _checked_change(visit))
+    wanted = await _checked_change(visit)
+    if wanted.address.rstrip("/") != (await stored_target(visit, wanted.name, is_s3=True)).address.rstrip("/"):
+        visit.confirm(
+            visit.t("Change the endpoint?"),
+            visit.t("If this is another store, it lacks the copies that were made so far. Use Resync to send them."),
+            visit.t("The remote bucket exists. Copies can replace its objects that have the same keys."),
+            button=visit.t("Save"),
+        )
+    await visit.visitor.ask(wanted)
     return visit.go("bucket-replication", visit.t("Saved."), name=visit.given["name"])
 
 

@@ -12,6 +12,7 @@ from quart import Response
 from mys3d.admin import calls
 from mys3d.admin.replication import Progress
 from mys3d.admin.targets import Shown
+from mys3d.errors import S3Error
 from mys3d.model.buckets import Versioning
 from mys3d.model.replication import ReplicationRule
 from mys3d.registry.replication import REPLICATION, usable_targets
@@ -123,12 +124,25 @@ async def show_text(visit: Visit) -> Response:
 async def save_text(visit: Visit) -> Response:
     found = await _rules(visit, await rule_lists.read_to_change(visit, documents.REPLICATION))
     if record := rule_lists.record_in(visit, documents.REPLICATION):
+        if ended := _targets_left_out(found, record):
+            title = visit.t(
+                "Stop replicating {bucket} to {name}?", bucket=found.stored.bucket.name, name=", ".join(ended)
+            )
+            visit.confirm(title, _ending(visit), button=visit.t("Save"))
         await rule_lists.put_typed(visit, found.stored.bucket, documents.REPLICATION, record)
     elif found.rules:
         effect = visit.tn(len(found.rules), "{count} rule will be deleted.", "{count} rules will be deleted.")
         visit.confirm(visit.t("Delete all rules?"), effect, _ending(visit), button=visit.t("Delete all rules"))
         await _store(visit, found, [])
     return visit.go("bucket-replication", visit.t("Saved."), name=found.stored.bucket.name)
+
+
+def _targets_left_out(found: Rules, typed: ReplicationConfiguration) -> list[str]:
+    try:
+        named = {syntax.target_of(each.destination.bucket, found.usable) for each in typed.rules}
+    except S3Error:  # storing it is refused, with the reason next to the field
+        return []
+    return sorted({each.meant.target for each in found.rules} - named) if named else []
 
 
 async def _rules(visit: Visit, stored: Stored) -> Rules:

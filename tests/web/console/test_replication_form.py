@@ -53,5 +53,9 @@ async def test_a_connection_is_edited_without_its_secret_and_keeps_its_rules(
     assert (await root.post("replication-connection", **edited)).status == 303
     assert (await visitor.ask(ListTargets()))[0]["options"]["allow-without"] == "tags"
     assert await rules(visitor) == before
+    moved = edited | {"address": "http://c", "secret": REMOTE["secret"]}
+    assert (await root.post("replication-connection", **moved)).is_question
+    assert (await visitor.ask(ListTargets()))[0]["address"] == "http://b"
+    assert (await root.post("replication-connection", **moved, confirmed="yes")).status == 303
     await sign_in_with(root, "s3:*")
     assert "mys3d:AddReplication" in (await root.post("try-replication", **REMOTE)).text

@@ -5,7 +5,9 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin.calls import RemoveTarget
+from mys3d.admin.calls import AddTarget, RemoveTarget
+from mys3d.model.targets import Kind
+from mys3d.s3.replication import arn_of
 from tests.operations.test_replication import add_target
 from tests.web.console.outside import change, sign_in_with
 from tests.web.console.test_replication_form import rules
@@ -60,3 +62,21 @@ async def test_an_owner_manages_rules_without_seeing_the_connection(root: Any, v
     assert (await send(root, "bucket-replication-text", text="")).is_question
     await send(root, "bucket-replication-text", text="", confirmed="yes")
     assert "This bucket is not replicated" in (await root.get("bucket-replication?name=pictures")).text
+
+
+@pytest.mark.slow
+async def test_a_text_that_leaves_out_a_target_asks_first(root: Any, visitor: Any) -> None:
+    def naming(*names: str) -> str:
+        typed = [
+            {"Status": "Enabled", "Priority": number, "Filter": {}, "Destination": {"Bucket": arn_of(name, "far")}}
+            for number, name in enumerate(names, 1)
+        ]
+        return json.dumps({"Role": "", "Rules": typed})
+
+    for name in "bc":
+        await visitor.ask(AddTarget(name, Kind.S3, f"http://{name}", ("bucket=far", "access-key=K"), "s", "", ("*",)))
+    await root.post("replication-versioning", name="pictures", confirmed="yes")
+    assert (await send(root, "bucket-replication-text", text=naming("b", "c"))).status == 303
+    assert "Stop replicating pictures to c?" in (await send(root, "bucket-replication-text", text=naming("b"))).text
+    assert (await send(root, "bucket-replication-text", text=naming("none"))).field == "text"
+    assert (await send(root, "bucket-replication-text", text=naming("b"), confirmed="yes")).status == 303
