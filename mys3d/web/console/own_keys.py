@@ -3,6 +3,7 @@
 As with MinIO's service accounts, no policy has to allow it, but nothing may deny it: neither under IAM's name for the
 action nor under MinIO's. A key never does more than its user, and the pipeline refuses a new or enabled key to a
 session that began with a key that is limited or expires. Root and roles are not users, and have no keys of this kind.
+Members of other accounts than root's cannot use MinIO's API, so they need the Allow that IAM demands of them.
 """
 
 from collections.abc import Mapping
@@ -18,7 +19,7 @@ from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import without_policies
 from mys3d.errors import Reason, Rejected
 from mys3d.minio.calls import PLACE
-from mys3d.model.access import ROOTS, User, bare
+from mys3d.model.access import ROOT_ACCOUNT, ROOTS, User, bare
 from mys3d.model.names import AccessKey, UserId
 from mys3d.policy.decide import Resource, Verdict
 from mys3d.policy.facts import Principal, arn_of
@@ -62,7 +63,8 @@ class OwnKeyExchange(AdminExchange):
         owner = self._owner()
         if (verdict := await self._denial(owner)) is not None:
             self.event.refusal = verdict
-            raise self._refusal(f"A policy denies you the permission {verdict.action}.")
+            said = "A policy denies you the permission" if verdict.is_denied else "You need the permission"
+            raise self._refusal(f"{said} {verdict.action}.")
         self._check_is_own(owner)
         return await super().run()
 
@@ -90,7 +92,7 @@ class OwnKeyExchange(AdminExchange):
         # In its own IAM requests the head of an account is that account's root; for an operator it is a user.
         iam = await self._decide(iam_action, as_user if caller.member else f"arn:aws:iam::{caller.account}:root")
         minio = await self._decide(minio_action, PLACE.arn)
-        if iam.is_denied:
+        if iam.is_denied or (caller.member and caller.account != ROOT_ACCOUNT and not iam.is_allowed):
             return iam
         if minio.is_denied and not iam.is_allowed:
             return minio

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin.access import add_user
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, ListUsers, PutPolicy
-from mys3d.model.access import ROOTS
+from mys3d.model.access import ROOTS, scoped
 from mys3d.web.console.own_keys import owner_of
 from mys3d.web.console.replies import Refusal
 from mys3d.web.console.visitor import Visitor
@@ -142,3 +142,25 @@ async def test_root_its_service_accounts_and_roles_have_no_keys_of_their_own(roo
     view = visitor.ports.registry.view()
     assert owner_of(view, bob) is not None
     assert owner_of(view, replace(bob, member="rstaff", session="bob")) is None
+
+
+@pytest.mark.slow
+async def test_a_member_of_another_account_needs_the_allow_that_iam_demands(root: Any, visitor: Visitor) -> None:
+    head = await add_user(visitor.ports, "firm")
+    clerk = await add_user(visitor.ports, scoped(head.id, "clerk"), account=head.id)
+    key, _ = await root.new_key(clerk.name)
+    await root.post("change-password", user=clerk.name, password="correct horse")
+    await root.sign_in(clerk.name, "correct horse")
+    for page, form, action in (
+        ("create-key", NEW, "iam:CreateAccessKey"),
+        ("change-key", {"state": "disabled"}, "iam:UpdateAccessKey"),
+        ("delete-key", {"confirmed": "yes"}, "iam:DeleteAccessKey"),
+    ):
+        answer = await root.post(page, **{"own": "yes", "access_key": key, **form})
+        assert (answer.status, f"You need the permission {action}." in answer.text) == (403, True)
+    assert key not in (await root.get("access-keys")).html
+    assert await keys_of(visitor, clerk.name) == [key]
+    own = policy(("Allow", "iam:*AccessKey*"), Resource="arn:aws:iam::*:user/${aws:username}")
+    await visitor.ask(ChangeRights(clerk.name, attach=("own",), text=own))
+    await root.new_key("", **NEW)
+    assert key in (await root.get("access-keys")).html
