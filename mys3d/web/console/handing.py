@@ -78,6 +78,12 @@ def _bucket(visit: Visit, name: str) -> Bucket | None:
 
 async def _with_new_bucket(visit: Visit, wanted: HandOver) -> Any:
     """Raises Question, FieldError."""
+    known = queries.find_user(visit.visitor.ports.registry.view(), wanted.user)
+    is_new = known is None
+    owning = visit.t(
+        "{user} will own the bucket and have full control of it. The access level limits only the key.",
+        user=wanted.user,
+    )
     visit.confirm(
         visit.t("Create the bucket {bucket}?", bucket=wanted.bucket),
         visit.t(
@@ -85,10 +91,10 @@ async def _with_new_bucket(visit: Visit, wanted: HandOver) -> Any:
             bucket=wanted.bucket,
             user=wanted.user,
         ),
+        *([owning] if known is None or not known.account else []),
         button=visit.t("Create bucket and key"),
         is_dangerous=False,
     )
-    is_new = queries.find_user(visit.visitor.ports.registry.view(), wanted.user) is None
     # `mys3d:HandOver` is enough for this page. Without the other two the user is as `mys3d handover` makes it.
     is_denied = is_new and not (visit.visitor.lacks(CreateUser) or visit.visitor.lacks(ChangeRights))
     with visit.field("bucket"):

@@ -15,7 +15,7 @@ from mys3d import limits
 from mys3d.admin.calls import CALLS, ChangeRights, Request, Right, right_to
 from mys3d.auth.identities import named_policy
 from mys3d.minio.calls import PLACE
-from mys3d.model.access import ReadyMade
+from mys3d.model.access import DISABLED, ReadyMade
 from mys3d.model.names import BucketName, parse_bucket_name
 from mys3d.policy.coverage import Access, may_allow
 from mys3d.policy.decide import CLUSTER
@@ -203,13 +203,20 @@ async def _apply(visit: Visit, change: ChangeRights, field: str) -> Response:
 
 def _confirm_loss(visit: Visit, change: ChangeRights) -> None:
     """Raise Question before a document is removed that is stored nowhere else."""
+    if lost := lost_policies(visit, change):
+        title = visit.t("Delete the policy {name}?", name=some_of(visit, lost))
+        visit.confirm(title, loss_of_text(visit, change), button=visit.t("Delete policy"))
+
+
+def lost_policies(visit: Visit, change: ChangeRights) -> list[str]:
+    """The names of the documents that a change removes, and that no button writes again."""
     inline = _inline_policies(visit, change)
-    if lost := [name for name in change.detach if name in inline and not is_ready_made(inline[name])]:
-        visit.confirm(
-            visit.t("Delete the policy {name}?", name=some_of(visit, lost)),
-            visit.t("Only {name} has this policy, so removing it deletes its text.", name=change.user or change.group),
-            button=visit.t("Delete policy"),
-        )
+    written = (name for name in change.detach if name in inline and name not in (NO_OWN_BUCKETS, DISABLED))
+    return [name for name in written if not is_ready_made(inline[name])]
+
+
+def loss_of_text(visit: Visit, change: ChangeRights) -> str:
+    return visit.t("Only {name} has this policy, so removing it deletes its text.", name=change.user or change.group)
 
 
 def _inline_policies(visit: Visit, change: ChangeRights) -> dict[str, str]:

@@ -4,8 +4,9 @@ Switching between the two editors loses nothing. A change of a policy that is in
 """
 
 import json
+import re
 from http import HTTPStatus
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from quart import Response
 
@@ -23,6 +24,8 @@ from mys3d.web.console.clicks import RIGHTS, Clicks, rows_of, text_of
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.permissions import buckets_in, is_administrative, missing_buckets, require, some_of
+
+_BUCKET: Final = re.compile(r"[a-z0-9.-]+")
 
 
 class Holder(NamedTuple):
@@ -130,11 +133,12 @@ def _parsed(visit: Visit, text: str) -> Policy:
 
 
 def _rows_of(text: str) -> list[Clicks] | None:
-    """None: the visual editor cannot show all of it, or would refuse it."""
+    """None: the visual editor cannot show all of it, or would refuse or change it."""
     rows = rows_of(text)
     if rows is None or len(rows) > limits.console_policy_rules_max:
         return None
-    return None if any("*" in name or "$" in name or "?" in name for row in rows for name in row.buckets) else rows
+    is_typable = all(row.prefix.isprintable() and row.prefix == row.prefix.strip() for row in rows)
+    return rows if is_typable and all(_BUCKET.fullmatch(name) for row in rows for name in row.buckets) else None
 
 
 def _clicked(visit: Visit) -> list[Clicks]:

@@ -5,13 +5,14 @@ permission it needs, which does not depend on whether an object exists.
 """
 
 from collections.abc import Sequence
+from http import HTTPStatus
 from typing import Any, Final
 
 import msgspec
 from msgspec.structs import replace
 from quart import Response
 
-from mys3d.admin.calls import Request, SearchAudit, Simulate, Why, call_of
+from mys3d.admin.calls import ChangeRights, Request, SearchAudit, Simulate, Why, call_of
 from mys3d.errors import Rejected, S3Error
 from mys3d.model.audit import Question
 from mys3d.model.names import UserId
@@ -22,7 +23,9 @@ from mys3d.s3.errors import CATALOGUE
 from mys3d.s3.table import TABLE
 from mys3d.web.console.access import asked, bucket_names, user_names
 from mys3d.web.console.audit_sentences import sentence_of
+from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
+from mys3d.web.console.permissions import loss_of_text, lost_policies
 from mys3d.web.console.remedies import S3Change, deed_of
 
 _REFUSALS_SHOWN: Final = 8
@@ -74,14 +77,15 @@ async def _of_request(visit: Visit, number: str) -> Response:
     found = await visit.visitor.ask(Why(number))
     line = msgspec.convert(found.lines[0], Line) if found.lines else None
     why = None if line is None else line.why
-    asks = {} if line is None or why is None else _question_of(line.user, why)
+    asks = {} if line is None or why is None else _question_of(line, why)
     return await _drawn(visit, line=line, request=number, why=why, away=found.away, asks=asks)
 
 
-def _question_of(user: str, why: Reasons) -> dict[str, str]:
+def _question_of(line: Line, why: Reasons) -> dict[str, str]:
     """The same request, to be decided with the current permissions."""
     bucket, _, key = why.resource.removeprefix("arn:aws:s3:::").partition("/")
-    return {"user": user or "anonymous", "action": why.permission, "bucket": bucket, "key": key}
+    user = line.user or "anonymous"
+    return {"user": user, "action": why.permission, "bucket": bucket, "key": key, "from": line.remote}
 
 
 async def _own(visit: Visit, number: str) -> Line | None:
@@ -101,14 +105,17 @@ async def _own(visit: Visit, number: str) -> Line | None:
 
 async def _of_question(visit: Visit) -> Response:
     asks = {name: visit.given.get(name, "").strip() for name in ("user", "action", "bucket", "key")}
-    place = f"s3://{asks['bucket']}/{asks['key']}" if asks["key"] else f"s3://{asks['bucket']}"
     try:
-        why = await visit.visitor.ask(
-            Simulate(asks["user"] or "anonymous", asks["action"], place, visit.visitor.remote)
-        )
+        why = await _simulated(visit, asks, visit.visitor.remote)
     except (Rejected, S3Error) as error:
         return await _drawn(visit, asks=asks, fault=visit.explain(error)[1])
     return await _drawn(visit, why=why, asks=asks)
+
+
+async def _simulated(visit: Visit, asks: dict[str, str], remote: str) -> Any:
+    """Raises as `Visitor.ask`."""
+    place = f"s3://{asks['bucket']}/{asks['key']}" if asks["key"] else f"s3://{asks['bucket']}"
+    return await visit.visitor.ask(Simulate(asks["user"] or "anonymous", asks["action"], place, remote))
 
 
 async def _drawn(visit: Visit, **values: Any) -> Response:
@@ -157,13 +164,17 @@ def _missing(visit: Visit, deeds: Sequence[Request | S3Change | None]) -> str | 
 async def allow(visit: Visit) -> Response:
     """Make the changes that `why` proposed, and ask again."""
     asks = {name: visit.given.get(name, "") for name in ("user", "action", "bucket", "key")}
-    deeds = []
+    deeds, effects = [], []
     for command in visit.listed("command")[:_STEPS_MAX]:
         deed = deed_of(command)
         if deed is None:
             raise S3Error("InvalidArgument", visit.t("The console cannot do this: {command}", command=command))
+        if isinstance(deed, S3Change):
+            await _check_is_current(visit, asks, command)
         deeds.append(deed)
-    effects = [_effect_of(visit, deed) for deed in deeds]
+        effects.append(_effect_of(visit, deed))
+        if isinstance(deed, ChangeRights) and not visit.visitor.lacks(ChangeRights) and lost_policies(visit, deed):
+            effects.append(loss_of_text(visit, deed))
     if asks["user"] == "anonymous":
         effects.insert(0, visit.t("Anyone who can reach this cluster can then do this without an access key."))
     visit.confirm(visit.t("Grant this access?"), *effects, button=visit.t("Grant access"))
@@ -173,6 +184,17 @@ async def allow(visit: Visit) -> Response:
         else:
             await visit.visitor.ask(deed)
     return visit.go("why", visit.t("The permissions were changed, and checked again."), **asks)
+
+
+async def _check_is_current(visit: Visit, asks: dict[str, str], command: str) -> None:
+    """Raise FieldError unless the command would still be proposed.
+
+    It replaces a whole document of the bucket, and was made from the one that the bucket had at the refusal.
+    """
+    why = await _simulated(visit, asks, visit.given.get("from") or visit.visitor.remote)
+    if command not in why.commands:
+        text = visit.t("This change may not fit the current settings of the bucket. Check the permission again.")
+        raise FieldError("", text, status=HTTPStatus.CONFLICT)
 
 
 def _effect_of(visit: Visit, deed: Request | S3Change) -> str:

@@ -68,3 +68,10 @@ async def test_who_may_not_create_keys_reads_which_permission_is_missing(root: A
 async def test_a_card_says_when_no_other_machine_can_use_it(root: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(drawing, "is_loopback", lambda host: host == "console.test")
     assert "works only on this machine" in (await root.post("hand-over", confirmed="yes", **LETTERS)).text
+
+
+@pytest.mark.slow
+async def test_the_question_says_that_the_user_gets_more_than_the_key(root: Any) -> None:
+    await root.post("create-user", name="ann")
+    question = await root.post("hand-over", user="ann", **{**LETTERS, "level": "read-only"})
+    assert "ann will own the bucket and have full control of it" in question.text

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin.calls import ChangeRights
+from mys3d.admin.calls import ChangeRights, PutPolicy
 from mys3d.admin.rights import list_policies
 from mys3d.policy.ready_made import ACTIONS
 from mys3d.web.console.clicks import Clicks, text_of
@@ -79,3 +79,14 @@ async def test_built_in_policies_are_grouped_and_cannot_be_edited(root: Any) -> 
     assert all(f'href="policy?name={name}"' in page.html for name in ACTIONS)
     assert re.search("Built-in .* read-only .* from AWS .* ReadOnlyAccess .* from MinIO .* readonly", page.text)
     assert "cannot be changed" in (await root.get("policy?name=readonly")).text
+
+
+@pytest.mark.slow
+async def test_the_visual_editor_leaves_alone_what_its_fields_would_change(root: Any, visitor: Visitor) -> None:
+    for row in (
+        Clicks(("read",), ("pictures",), "ann "),
+        Clicks(("read",), ("pictures",), "a\nb/"),
+        Clicks(("read",), ("pictures,letters",)),
+    ):
+        await visitor.ask(PutPolicy("odd", text_of([row])))
+        assert "Policy document (JSON)" in (await root.get("policy?name=odd")).text, row

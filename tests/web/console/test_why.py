@@ -1,12 +1,15 @@
 """Why something was refused, and what allows it."""
 
+import json
 import re
 from html import unescape
 from typing import Any
 
 import pytest
 
-from mys3d.web.console.replies import Refusal
+from mys3d.admin.calls import ChangeRights
+from mys3d.s3.message import Request
+from mys3d.web.console.replies import Given, Refusal
 
 
 @pytest.fixture
@@ -82,3 +85,37 @@ async def test_nobody_reads_of_the_requests_of_others(root: Any, ann: Any) -> No
     page = await root.get(f"why?request={number}")
     assert "has no denied request" in page.text
     assert "secret.txt" not in page.html
+
+
+def form_in(page: Any) -> dict[str, Any]:
+    return {**page.hidden("allow"), "command": commands_in(page.html)}
+
+
+@pytest.mark.slow
+async def test_an_old_proposal_does_not_replace_a_newer_bucket_policy(root: Any, visitor: Any) -> None:
+    async def put(effect: str, principal: str, action: str) -> bytes:
+        statement = {"Effect": effect, "Principal": principal, "Action": action, "Resource": "arn:aws:s3:::pictures/*"}
+        text = json.dumps({"Version": "2012-10-17", "Statement": [statement]}).encode()
+        await visitor.s3("PUT", "pictures", query={"policy": ""}, body=text)
+        return text
+
+    await put("Allow", "*", "s3:GetObject")
+    request = Request("PUT", b"/pictures/a", b"", ((b"content-length", b"0"),), "http", "192.0.2.7", "A" * 16)
+    assert (await root.parts.serve(request, Given(b""))).status == 403
+    old = form_in(await root.get(f"why?request={request.id}"))
+    assert (await root.post("allow", **old)).is_question
+    newer = await put("Deny", "*", "s3:DeleteObject")
+    answer = await root.post("allow", confirmed="yes", **old)
+    assert (await visitor.s3("GET", "pictures", query={"policy": ""})).body == newer
+    assert (answer.status, "Check the permission again" in answer.text) == (409, True)
+    current = form_in(await root.get("why?user=anonymous&action=s3:PutObject&bucket=pictures&key=a"))
+    assert "anonymous may do this" in (await root.get((await root.post("allow", confirmed="yes", **current)).to)).text
+
+
+@pytest.mark.slow
+async def test_the_question_says_that_an_inline_policy_is_deleted(root: Any, visitor: Any, ann: Any) -> None:
+    assert ann is not None
+    denial = '{"Statement": {"Effect": "Deny", "Action": "s3:GetObject", "Resource": "*"}}'
+    await visitor.ask(ChangeRights("ann", attach=("by-hand",), text=denial))
+    form = form_in(await root.get("why?user=ann&action=s3:GetObject&bucket=letters&key=a"))
+    assert "removing it deletes its text" in (await root.post("allow", **form)).text
