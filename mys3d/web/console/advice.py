@@ -80,7 +80,7 @@ REWORDED: Final = {
     "{path} stays": "The removal of {path} is cancelled.",
     "until it is empty, {rest}": "You can cancel the removal until the disk is empty.",
     "objects that have their only copy on {path} stay unreadable{rest}": (
-        "Objects that have their only copy on {path} stay unreadable. The command mys3d lost lists them."
+        "Objects that have their only copy on {path} stay unreadable. To list them, run mys3d lost."
     ),
     "if the command that starts the node names only {path}, name a remaining disk there": (
         "If the command that starts the node names only {path}, change it to name a remaining disk."
