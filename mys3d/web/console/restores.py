@@ -6,6 +6,7 @@ the cluster, so its page can be closed.
 
 from functools import partial
 from typing import Final
+from urllib.parse import quote, unquote
 
 from msgspec.structs import replace
 from quart import Response
@@ -19,6 +20,7 @@ from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 
 _OPTIONS: Final = ("name", "snapshot", "prefix", "key", "delete_new", "acls", "skip_blocked")
+_AS_TYPED: Final = str.maketrans("\0", "\ufffd", "\r\n")  # what a browser does to the value of a text field
 
 
 @page("/restore-snapshot")
@@ -129,7 +131,13 @@ async def last_restore(visit: Visit, bucket: str) -> RestoreStatus | None:
 
 
 def _options(visit: Visit) -> dict[str, str]:
-    return {name: visit.given.get(name, "") for name in _OPTIONS}
+    """`exact`: the key or prefix, encoded, if a browser would change it. Such a change is no edit."""
+    options, exact = {name: visit.given.get(name, "") for name in _OPTIONS}, unquote(visit.given.get("exact", ""))
+    scope = "key" if options["key"] else "prefix"
+    if exact and options[scope] and options[scope].translate(_AS_TYPED) == exact.translate(_AS_TYPED):
+        options[scope] = exact
+    is_plain = options[scope].translate(_AS_TYPED) == options[scope]
+    return options | {"exact": "" if is_plain else quote(options[scope])}
 
 
 def _request(visit: Visit) -> calls.RestoreSnapshot:

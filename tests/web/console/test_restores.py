@@ -7,6 +7,7 @@ import pytest
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.duties.restores import advance
+from tests.web.console.test_batches import keys
 from tests.web.console.test_trash import sign_in_with
 
 MONDAY = {"name": "pictures", "snapshot": "monday"}
@@ -110,3 +111,14 @@ async def test_a_restore_continues_without_what_its_visitor_may_not_change(root:
     await root.post("resume-restore", **status.hidden("resume-restore"))
     await work(changed)
     assert "Finished, with exceptions" in (await root.get("restore-status?name=pictures")).text
+
+
+@pytest.mark.slow
+async def test_a_key_with_a_line_break_is_not_taken_for_another(root: Any, changed: Any) -> None:
+    await changed.s3("PUT", "pictures", "c/add\red")
+    form = (await root.get("restore-snapshot?name=pictures&key=c/add%0Ded")).hidden("plan-restore")
+    typed = {"snapshot": "monday", "scope": "key", "key": "c/added", "delete_new": "on"}  # as a browser sends it
+    planned = (await root.post("plan-restore", **form | typed)).hidden("begin-restore")
+    await root.post("begin-restore", **planned | {"key": "c/add\ned"}, confirmed="yes")
+    await work(changed)
+    assert await keys(changed) == ["b/overwritten", "c/added", "same"]
