@@ -6,6 +6,7 @@ Called by: frame. The forms of the bucket policy and of CORS are in `bucket_poli
 import json
 from functools import partial
 from typing import Final
+from urllib.parse import unquote
 
 from msgspec.structs import replace
 from quart import Response
@@ -123,7 +124,7 @@ async def close(visit: Visit) -> Response:
 
 @page("/close-folder", "POST")
 async def close_folder(visit: Visit) -> Response:
-    bucket, folder = await named_bucket(visit), visit.given["folder"]
+    bucket, folder = await named_bucket(visit), unquote(visit.given["folder"])  # a browser changes line ends
     await publishing.close_folder(visit.visitor, bucket, folder)
     exposure = exposure_of(visit.visitor.ports, await named_bucket(visit), visit.visitor.page_budget(bucket))
     places = (

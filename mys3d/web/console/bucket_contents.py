@@ -58,6 +58,8 @@ async def empty(visit: Visit) -> Response:
     if with_bucket and prefix:
         raise S3Error("InvalidRequest", visit.t("A bucket is deleted as a whole, and not with a folder."))
     bucket = queries.bucket(visit.visitor.ports.registry.view(), BucketName(name))
+    if with_bucket and bucket is not None:
+        require(visit, name, "s3:DeleteBucket")
     has_snapshots = with_bucket and bucket is not None and bucket.newest_snapshot > 0
     if has_snapshots and (missing := visit.visitor.lacks(DeleteSnapshot, name)):  # before anything is deleted
         raise S3Error("AccessDenied", visit.t("You need the permission {name}.", name=missing))

@@ -67,9 +67,10 @@ async def _free_name(visit: Visit) -> str:
     try:
         await visit.visitor.s3("HEAD", name)
     except Refusal as refusal:
-        if refusal.status in (HTTPStatus.FORBIDDEN, HTTPStatus.NOT_FOUND):
+        if refusal.status not in (HTTPStatus.FORBIDDEN, HTTPStatus.NOT_FOUND):
+            raise
+        if visit.visitor.bucket(name) is None or visit.visitor.lacks("s3:CreateBucket", name):
             return name
-        raise
     why = visit.t("A bucket with this name already exists. Choose another name.")
     raise FieldError("name", why, status=HTTPStatus.CONFLICT)
 

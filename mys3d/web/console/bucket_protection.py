@@ -46,6 +46,7 @@ async def set_versioning(visit: Visit) -> Response:
             used = used_by(visit.visitor.ports.registry.view(), bucket)
             count = used.versions_count
             effects.append(visit.tn(count, "{count} existing version is kept.", "{count} existing versions are kept."))
+        effects.append(visit.t("A version that was written while versioning was off can be replaced in the same way."))
         visit.confirm(visit.t("Suspend versioning?"), *effects, button=visit.t("Suspend versioning"))
     await write(visit.visitor, bucket.name, VERSIONING, {"Status": status.value})
     return saved(visit, _TAB)

@@ -20,12 +20,15 @@ from mys3d.s3.uri import encode
 from mys3d.web.console import drawing
 from mys3d.web.console.batches import Batch, for_each
 from mys3d.web.console.described import describe, exists
+from mys3d.web.console.exposure import Level, exposure_of
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.listing import Row
 from mys3d.web.console.named import Named
+from mys3d.web.console.public_effects import confirm_public
 from mys3d.web.console.replies import Refusal
 from mys3d.web.console.selection import Counted, Selection, Walk, count, selected
+from mys3d.web.console.visitor import Visitor
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,9 +63,11 @@ async def show_form(visit: Visit) -> Response:
 @page("/copy-selected", "POST")
 async def start(visit: Visit) -> Response:
     """Check the destination, and copy or move the first part."""
-    selection, typed = selected(visit), visit.given["to"].strip().strip("/")
+    selection, typed = selected(visit), visit.given["to"]
+    if not typed.endswith("/"):  # a folder that was chosen from the list may have spaces at its ends, or no name
+        typed = typed.strip().rstrip("/") + "/"
     flags = ("moves" in visit.given, "replaces" in visit.given)
-    to = Destination(visit.given["to_bucket"], f"{typed}/" if typed else "", *flags)
+    to = Destination(visit.given["to_bucket"], typed.lstrip("/"), *flags)
     if visit.visitor.bucket(to.bucket) is None:
         raise FieldError("to_bucket", visit.t("This bucket does not exist."), status=HTTPStatus.NOT_FOUND)
     if (to.bucket, to.prefix) == (selection.bucket, selection.prefix):
@@ -107,16 +112,32 @@ async def _begin(visit: Visit, selection: Selection, to: Destination, field: str
     if to.bucket == selection.bucket and to.prefix.startswith(selection.folders):
         raise FieldError(field, visit.t("A folder cannot be put into itself."))
     counted = await count(visit.visitor, selection)
-    if to.replaces:
-        _confirm_replacing(visit, to, counted)
+    _confirm(visit, to, counted, publishes=_publishes(visit.visitor, selection, to))
     return await _step(Batch(visit, Walk(selection), counted.count if counted.is_all else 0), to)
 
 
-def _confirm_replacing(visit: Visit, to: Destination, counted: Counted) -> None:
+def _publishes(visitor: Visitor, selection: Selection, to: Destination) -> bool:
+    """True when something of the selection goes into a public bucket or folder, and is in none now."""
+    before, after = _public_prefixes(visitor, selection.bucket), _public_prefixes(visitor, to.bucket)
+    if any(to.of(selection, key).key.startswith(after) and not key.startswith(before) for key in selection.keys):
+        return True
+    folders = tuple(to.of(selection, key).key for key in selection.folders if not key.startswith(before))
+    return any(prefix.startswith(folders) for prefix in after)
+
+
+def _public_prefixes(visitor: Visitor, name: str) -> tuple[str, ...]:
+    """Those below which anyone is known to read every object."""
+    bucket = visitor.bucket(name)
+    exposure = None if bucket is None else exposure_of(visitor.ports, bucket, visitor.page_budget(bucket))
+    if exposure is None:
+        return ()
+    return ("",) if exposure.level in (Level.READ, Level.WRITE) else tuple(exposure.folders(name))
+
+
+def _confirm(visit: Visit, to: Destination, counted: Counted, *, publishes: bool) -> None:
     """Raises Question."""
     bucket = visit.visitor.bucket(to.bucket)
-    if bucket is not None and bucket.versioning is Versioning.ENABLED:
-        return
+    replaces = to.replaces and (bucket is None or bucket.versioning is not Versioning.ENABLED)
     values = {"size": drawing.size(counted.size, visit.language), "place": f"{to.bucket}/{to.prefix}"}
     exactly, at_least = (
         visit.tn(
@@ -132,13 +153,17 @@ def _confirm_replacing(visit: Visit, to: Destination, counted: Counted) -> None:
             **values,
         ),
     )
-    if visit.visitor.has_trash(to.bucket):
-        effect = visit.t("Objects with the same names there go to the trash.")
-    else:
-        effect = visit.t("Objects with the same names there are replaced permanently.")
-    visit.confirm(
-        visit.t("Replace existing objects?"), effect, exactly if counted.is_all else at_least, button=visit.t("Replace")
-    )
+    effects = [exactly if counted.is_all else at_least]
+    if publishes:
+        effects.insert(0, visit.t("The destination is public, at least in part: anyone can download what is there."))
+    if replaces:
+        if visit.visitor.has_trash(to.bucket):
+            effect = visit.t("Objects with the same names there go to the trash.")
+        else:
+            effect = visit.t("Objects with the same names there are replaced permanently.")
+        visit.confirm(visit.t("Replace existing objects?"), effect, *effects, button=visit.t("Replace"))
+    if publishes:
+        confirm_public(visit, effects)
 
 
 async def _step(batch: Batch, to: Destination) -> Response:

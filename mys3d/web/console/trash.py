@@ -4,6 +4,7 @@ Everything is a call of the admin API, with the visitor's permissions. Long work
 the page shows how far it is, and closing it stops the work.
 """
 
+from collections.abc import Sequence
 from typing import Final
 from urllib.parse import unquote
 
@@ -12,7 +13,8 @@ from quart import Response
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.trash import TrashPage
-from mys3d.model.names import parse_bucket_name
+from mys3d.model.names import ObjectKey, parse_bucket_name
+from mys3d.registry import queries
 from mys3d.web.console.forms import CONFIRMED, FieldError
 from mys3d.web.console.frame import Visit, page
 
@@ -50,7 +52,7 @@ async def set_days(visit: Visit) -> Response:
 @page("/undo-object", "POST")
 async def undo_object(visit: Visit) -> Response:
     key = unquote(visit.given["key"])  # a browser changes line ends in a field
-    await visit.visitor.ask(calls.UndoObject(visit.given["name"], key, int(visit.given["id"])))
+    await _undo(visit, [(int(visit.given["id"]), key)])
     return _back(visit, visit.t("{name} was restored.", name=key))
 
 
@@ -60,9 +62,29 @@ async def undo_selected(visit: Visit) -> Response:
     chosen = [item.partition(":") for item in visit.listed("item")[: limits.console_trash_rows]]
     if not chosen:
         raise FieldError("", visit.t("Select the objects that you want to restore."))
-    for version, key in sorted((int(version), unquote(key)) for version, _, key in chosen):
-        await visit.visitor.ask(calls.UndoObject(visit.given["name"], key, version))
+    await _undo(visit, sorted((int(version), unquote(key)) for version, _, key in chosen))
     return _back(visit, _restored(visit, len(chosen)))
+
+
+async def _undo(visit: Visit, items: Sequence[tuple[int, str]]) -> None:
+    """Restore versions, each given by its id and key. Raises Question if a key holds an object now."""
+    visitor, name = visit.visitor, visit.given["name"]
+    bucket, sizes = visitor.bucket(name), dict[str, int]()
+    if bucket is not None and not visit.is_confirmed():
+        await visitor.ports.registry.barrier()
+        for version, key in items:
+            if (present := queries.live(visitor.ports.registry.view(), bucket.id, ObjectKey(key))) is not None:
+                await visitor.ask(calls.UndoObject(name, key, version, only_list=True))  # the visitor may know of it
+                sizes[key] = present.length
+    if sizes:
+        visit.confirm(
+            visit.t("Replace existing objects?"),
+            visit.t("This replaces {amount}.", amount=visit.amount(len(sizes), sum(sizes.values()))),
+            visit.t("What these keys hold now goes into the trash, or stays as an older version."),
+            button=visit.t("Replace"),
+        )
+    for version, key in items:
+        await visitor.ask(calls.UndoObject(name, key, version))
 
 
 @page("/undo-bucket", "POST")

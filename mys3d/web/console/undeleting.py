@@ -45,7 +45,8 @@ def way_back(visitor: Visitor, bucket: Bucket, selection: Selection) -> Way | No
     if bucket.versioning is Versioning.SUSPENDED or not bucket.trash_days:
         return None
     lacks = visitor.lacks(calls.ListTrash, name) or visitor.lacks(calls.UndoObject, name)
-    return None if lacks or visitor.lacks("s3:PutObject", name, key) else Way.TRASH
+    lacks = lacks or visitor.lacks("s3:GetObject", name, key) or visitor.lacks("s3:PutObject", name, key)
+    return None if lacks else Way.TRASH
 
 
 async def start_mark(visitor: Visitor, way: Way) -> int:

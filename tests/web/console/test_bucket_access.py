@@ -59,3 +59,11 @@ async def test_a_public_grant_asks_first_and_can_be_removed(root: Any, visitor: 
     assert (await save(root, visitor, "change-bucket-acl", ACL, **grant, confirmed="yes")).field == "who"
     assert (await root.post("set-ownership", name="pictures", ownership="BucketOwnerEnforced")).to == TAB
     assert (await root.post("set-ownership", name="pictures", ownership="ObjectWriter")).is_question
+
+
+@pytest.mark.slow
+async def test_a_folder_with_a_line_break_becomes_private(root: Any, visitor: Any) -> None:
+    await root.post("publish-bucket", name="pictures", folder="a\rb%41", confirmed="yes")
+    form = (await root.get(TAB)).hidden("close-folder")
+    await root.post("close-folder", **form | {"folder": form["folder"].replace("\r", "\n")})  # as a browser reads it
+    assert await text_of(visitor, POLICY) == ""

@@ -11,6 +11,7 @@ from mys3d import limits
 from mys3d.admin.access import create_key, create_user
 from mys3d.admin.calls import CreateKey, CreateUser
 from mys3d.web.console import entry
+from tests.web.console.test_trash import sign_in_with
 
 
 def fields_of(page: Any) -> dict[str, str]:
@@ -104,3 +105,11 @@ async def test_a_user_empties_its_own_bucket_and_does_not_learn_what_others_hold
     page = await root.get("bucket-contents?name=anns-own&with_bucket=on")
     assert (await root.post("empty-bucket", **fields_of(page), typed="anns-own")).to == "buckets"
     assert (await root.get("bucket-contents?name=photos")).status == 403
+
+
+@pytest.mark.slow
+async def test_a_bucket_that_may_not_be_deleted_is_not_emptied_for_it(root: Any, photos: Any) -> None:
+    await sign_in_with(root, photos, "s3:Get*", "s3:List*", "s3:DeleteObject")
+    fields = fields_of(await root.get("bucket-contents?name=photos&with_bucket=on"))
+    assert "s3:DeleteBucket" in (await root.post("empty-bucket", **fields, typed="photos")).text
+    assert (await photos.s3("GET", "photos", "a")).body == b"12345"

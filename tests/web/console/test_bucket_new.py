@@ -8,6 +8,7 @@ import pytest
 from mys3d.admin.access import create_key, create_user
 from mys3d.admin.calls import CreateKey, CreateUser
 from mys3d.model.locks import LockRules, Mode
+from tests.web.console.test_trash import sign_in_with
 
 
 async def test_a_bucket_gets_its_options_and_compliance_needs_its_name(root: Any, visitor: Any) -> None:
@@ -51,3 +52,13 @@ async def test_a_creation_that_half_fails_says_what_was_done(root: Any) -> None:
     answer = await root.post("create-bucket", name="own", keeps_versions="on", trash="on", trash_days="7")
     assert "own was created, but not all" in answer.text
     assert "Versioning On Trash Failed You need the permission mys3d:SetTrash." in answer.text
+
+
+@pytest.mark.slow
+async def test_an_own_bucket_that_cannot_be_listed_is_not_created_again(root: Any, visitor: Any) -> None:
+    await sign_in_with(root, visitor, "s3:*")
+    await root.post("create-bucket", name="own")
+    denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::own"}
+    await visitor.s3("PUT", "own", query={"policy": ""}, body=json.dumps({"Statement": [denial]}).encode())
+    assert (await root.post("create-bucket", name="own", keeps_versions="on")).field == "name"
+    assert visitor.bucket("own").versioning != "Enabled"

@@ -45,3 +45,11 @@ async def test_encryption_offers_the_keys_and_keeps_the_bucket_key(root: Any, vi
     assert "<BucketKeyEnabled>true" in await text_of(visitor, ENCRYPTION)
     await save(root, visitor, "set-bucket-encryption", ENCRYPTION, method="")
     assert await text_of(visitor, ENCRYPTION) == ""
+
+
+@pytest.mark.slow
+async def test_suspending_says_that_versions_from_before_versioning_can_be_lost(root: Any, visitor: Any) -> None:
+    await visitor.s3("PUT", "pictures", "a")
+    await root.post("set-versioning", name="pictures", status="Enabled")
+    asked = await root.post("set-versioning", name="pictures", status="Suspended")
+    assert "written while versioning was off" in asked.text

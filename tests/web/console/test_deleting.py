@@ -69,3 +69,11 @@ async def test_someone_who_could_not_undo_is_asked(stranger: Any, visitor: Visit
     asked = await stranger.post("delete-selected", bucket="pictures", row="/1/a")
     assert "Restoring it needs permissions that you do not have." in asked.text
     assert "Undo" not in (await stranger.post("delete-selected", **fields(asked.html))).text
+
+
+@pytest.mark.slow
+async def test_a_deletion_hits_no_key_that_differs_by_white_space(root: Any, visitor: Visitor) -> None:
+    doomed = ("a\r", " a ", "a\r\n", "b/../a", "/a", "%61")
+    await put(visitor, "a", "a\n", *doomed)
+    await root.post("delete-selected", bucket="pictures", row=[f"/1/{quote(key)}" for key in doomed], confirmed="yes")
+    assert await keys(visitor) == ["a", "a\n"]

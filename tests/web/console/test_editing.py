@@ -3,6 +3,8 @@
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
 from mys3d.web.console.described import describe, tags_of
 from mys3d.web.console.listing import Row, versions
 from mys3d.web.console.named import Named
@@ -10,6 +12,7 @@ from mys3d.web.console.selection import value_of
 from mys3d.web.console.visitor import Visitor
 from tests.operations.test_encryption import AES, customer
 from tests.web.console.test_object_page import VERSIONS
+from tests.web.console.test_trash import sign_in_with
 
 KEY = "a/ü\n b.txt"
 OBJECT = Named("pictures", KEY)
@@ -81,3 +84,21 @@ async def test_an_object_with_a_customers_key_is_explained_and_can_be_moved(root
     assert "(SSE-C)" in (await root.post("copy-selected", to_bucket="pictures", to="", **selection)).text
     await root.post("rename-selected", name="moved", **selection)
     assert (await visitor.s3("GET", "pictures", "a/moved", headers=customer("k"))).body == b"data"
+
+
+@pytest.mark.slow
+async def test_tags_that_cannot_be_read_are_not_offered_for_editing(root: Any, visitor: Visitor) -> None:
+    await visitor.s3("PUT", "pictures", "a", headers={"x-amz-tagging": "keep=1"})
+    await sign_in_with(root, visitor, "s3:GetObject", "s3:PutObjectTagging")
+    page = await root.get("object?bucket=pictures&key=a")
+    assert ("No tags" in page.text, 'data-opens="tags"' in page.html) == (False, False)
+    assert "You need the permission s3:GetObjectTagging." in page.text
+
+
+@pytest.mark.slow
+async def test_the_form_for_metadata_says_that_the_acl_is_reset(root: Any, visitor: Visitor) -> None:
+    etag = (await visitor.s3("PUT", "pictures", "a", headers={"x-amz-acl": "public-read"})).headers["etag"]
+    before = (await root.get("object?bucket=pictures&key=a")).text
+    await root.post("save-metadata", path="/pictures/a", etag=etag, name="b", value="c")
+    assert "Public URL" not in (await root.get("object?bucket=pictures&key=a")).text
+    assert ("Public URL" in before, "does not keep the ACL" in before) == (True, True)

@@ -107,3 +107,35 @@ async def test_a_source_that_may_not_be_deleted_stays_and_is_named(stranger: Any
     done = await stranger.post("copy-selected", row="/1/a", to="", **MOVE | {"to_bucket": "letters"})
     assert "a: It was copied, but not deleted here. You do not have permission" in done.text
     assert await keys(visitor) == await keys(visitor, "letters") == ["a"]
+
+
+@pytest.mark.slow
+async def test_a_chosen_destination_keeps_its_spaces_and_slashes(root: Any, visitor: Visitor) -> None:
+    await put(visitor, "x", "a/x")
+    for to in (" a/", "a//"):
+        form = {"bucket": "pictures", "to_bucket": "pictures", "row": "/1/x", "replaces": "on", "confirmed": "yes"}
+        await root.post("copy-selected", to=to, **form)
+    assert await contents(visitor) == {" a/x": "x", "a//x": "x", "a/x": "a/x", "x": "x"}
+
+
+@pytest.mark.slow
+async def test_a_public_destination_is_named_before_private_objects_go_there(root: Any, visitor: Visitor) -> None:
+    await visitor.s3("PUT", "site")
+    await put(visitor, "x", "draft/www/y", "pub/www/z")
+    await root.post("publish-bucket", name="site", confirmed="yes")
+    await root.post("publish-bucket", name="pictures", folder="pub/www", confirmed="yes")
+    for address, form in (
+        ("copy-selected", MOVE | {"row": "/1/x", "to_bucket": "site", "to": ""}),
+        ("copy-selected", MOVE | {"row": "/1/x", "to": "pub/www", "replaces": "on"}),
+        ("rename-selected", {"bucket": "pictures", "folder": "draft/", "name": "pub"}),
+    ):
+        asked = await root.post(address, **form)
+        assert (asked.is_question, "The destination is public" in asked.text) == (True, True)
+        assert ("replaced permanently" in asked.text) == ("replaces" in form)
+    assert await keys(visitor) == ["draft/www/y", "pub/www/z", "x"]
+    for form in (
+        {"row": "/1/x", "to": "pub"},
+        {"row": "/1/pub/www/z", "to_bucket": "site", "to": ""},
+        {"row": "/1/pub/x", "to_bucket": "site", "to": "", "confirmed": "yes"},
+    ):
+        assert "Moved 1 object." in (await root.post("copy-selected", **MOVE | form)).text

@@ -182,3 +182,16 @@ async def test_the_events_of_a_deletion_and_its_undo_name_the_visitor(root: Any,
     callers = [each.requester for each in events(root.parts)]
     assert [(each.name, each.address) for each in callers] == [(ACCESS_KEY, "192.0.2.7")] * 3
     assert len({each.request for each in callers}) == 3
+
+
+@pytest.mark.slow
+async def test_restoring_over_a_newer_object_asks(root: Any, visitor: Any) -> None:
+    await fill_trash(visitor, "a", "b")
+    await visitor.s3("PUT", "pictures", "a", body=b"newer")
+    items = re.findall(r'name="item" value="(.*?)"', (await root.get("trash?name=pictures")).html)
+    for address, form in (("undo-object", {"key": "a", "id": "0"}), ("undo-selected", {"item": items})):
+        asked = await root.post(address, name="pictures", **form)
+        assert (asked.is_question, "This replaces 1 object (5 bytes)." in asked.text) == (True, True)
+    assert await trashed(visitor) == ["a", "b"]
+    await root.post("undo-selected", name="pictures", item=items, confirmed="yes")
+    assert (await visitor.s3("GET", "pictures", "a")).body == b"1"

@@ -9,6 +9,7 @@ from mys3d.admin.calls import SetTrash
 from mys3d.web.console.visitor import Visitor
 from tests.web.console.test_batches import fields, finish, keys, put
 from tests.web.console.test_object_page import VERSIONS
+from tests.web.console.test_trash import sign_in_with
 
 
 @pytest.mark.parametrize("way", ["versions", "trash"])
@@ -39,3 +40,12 @@ async def test_undo_restores_this_deletion_and_replaces_nothing(
     assert undone.text == "Restored 3 objects. The others have changed since they were deleted."
     assert await keys(visitor) == ["a/1", "a/2", "a/rewritten", "b", "bb"]
     assert (await visitor.s3("GET", "pictures", "a/rewritten")).body == b"new"
+
+
+@pytest.mark.slow
+async def test_who_cannot_read_an_object_cannot_undo_and_is_asked(root: Any, visitor: Visitor) -> None:
+    await visitor.ask(SetTrash("pictures", 3))
+    await visitor.s3("PUT", "pictures", "a")
+    await sign_in_with(root, visitor, "mys3d:*", "s3:ListBucket", "s3:PutObject", "s3:DeleteObject")
+    asked = await root.post("delete-selected", bucket="pictures", row="/0/a")
+    assert "Restoring it needs permissions that you do not have." in asked.text
