@@ -19,9 +19,10 @@ from pathlib import Path
 
 PAGES = (
     "", "state", "history?seconds=900", "history?seconds=604800", "buckets", "objects?bucket=demo",
-    "search?bucket=demo&text=x", "trash?name=demo", "snapshots?name=demo", "bucket?name=demo", "bucket-access?name=demo",
-    "bucket-protection?name=demo", "bucket-lifecycle?name=demo", "access", "access-keys", "policies", "targets",
-    "replication", "backups", "encryption", "imports", "nodes", "map", "activity", "cluster-settings", "calls",
+    "search?bucket=demo&text=x", "trash?name=demo", "snapshots?name=demo", "bucket?name=demo",
+    "bucket-access?name=demo", "bucket-protection?name=demo", "bucket-lifecycle?name=demo", "access", "access-keys",
+    "policies", "targets", "replication",
+    "backups", "encryption", "imports", "nodes", "map", "activity", "cluster-settings", "calls",
 )  # fmt: skip
 ROUNDS = 20
 

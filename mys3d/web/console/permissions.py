@@ -38,6 +38,7 @@ _DENIAL: Final = json.dumps(
     {"Version": VERSIONS[0], "Statement": [{"Effect": "Deny", "Action": _CREATING, "Resource": "*"}]}
 )
 # Whoever may give access to others can take any access.
+_PUBLISHING: Final = Access("s3:putbucketpolicy", f"arn:aws:s3:::{MANY}")
 _GRANTING: Final = (
     *(Access(right_to(c.record).lower(), CLUSTER) for c in CALLS.values() if c.right in (Right.ACCESS, Right.SECRETS)),
     *(Access(action, f"arn:aws:iam::{MANY}") for action in ("iam:attachuserpolicy", "iam:putuserpolicy")),
@@ -132,7 +133,8 @@ def some_of(visit: Visit, names: Sequence[str]) -> str:
 def confirm_grant(visit: Visit, change: ChangeRights) -> None:
     """Raise Question if the change makes an administrator, gives full control, or names a missing bucket."""
     name, effects = change.user or change.group, []
-    is_administrator = any(map(is_administrative, _policies_gained(visit, change)))
+    gained = _policies_gained(visit, change)
+    is_administrator = any(map(is_administrative, gained))
     if is_administrator:
         effects.append(
             visit.t(
@@ -151,6 +153,8 @@ def confirm_grant(visit: Visit, change: ChangeRights) -> None:
                 buckets=some_of(visit, change.buckets),
             )
         )
+    elif any(may_allow(policy, _PUBLISHING) for policy in gained):
+        effects.append(visit.t("{name} can then change bucket policies, and so make objects public.", name=name))
     effects += missing_buckets(visit, change.buckets) if change.attach else []
     if effects:
         title = visit.t("Grant administrator access?") if is_administrator else visit.t("Grant this access?")

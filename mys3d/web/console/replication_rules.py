@@ -97,6 +97,9 @@ async def save_rule(visit: Visit) -> Response:
     rule = _wanted(visit, found, former)
     if former is not None and former.meant.target != visit.given["target"]:
         _confirm_end(visit, found, former, visit.t("Change the target of this rule?"), visit.t("Save"))
+    if rule.deletes == Switch(ENABLED) and (former is None or former.written.deletes != rule.deletes):
+        effect = visit.t("A version that is deleted permanently here is then deleted at the target too.")
+        visit.confirm(visit.t("Replicate permanent deletions?"), effect, button=visit.t("Save"))
     rules = [rule if each is former else each.written for each in found.rules]
     await _store(visit, found, [*rules, rule] if former is None else rules)
     return visit.go("bucket-replication", visit.t("The rule was saved."), name=found.stored.bucket.name)

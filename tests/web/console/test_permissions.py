@@ -49,6 +49,8 @@ async def test_every_way_to_administrator_access_asks_first(root: Any, visitor: 
         assert "Grant administrator access?" in (await root.post(page, user="ann", **form)).text
     one = await root.post("grant-access", user="ann", level="administrator", scope="some", buckets="pictures")
     assert "make objects public" in one.text
+    for policy in ("AmazonS3FullAccess", "readwrite"):
+        assert "make objects public" in (await root.post("change-rights", user="ann", attach=policy)).text
     assert (await visitor.ask(ChangeRights("ann")))["policies"] == ["no-own-buckets"]
     await root.post("change-rights", user="ann", attach="administrator", confirmed="yes")
     assert (await visitor.ask(ChangeRights("ann")))["policies"] == ["administrator"]

@@ -31,7 +31,8 @@ async def test_a_rule_keeps_what_its_form_does_not_show(root: Any, visitor: Any)
     await root.post("replication-versioning", name="pictures", confirmed="yes")
     assert (await send(root, "bucket-replication-text", text=WRITTEN)).status == 303
     assert "They are kept" in (await root.get("replication-rule?name=pictures&rule=1")).text
-    assert (await send(root, rule="1", target="b", prefix="p/", deletes="on")).status == 303
+    assert (await send(root, rule="1", target="b", prefix="p/", deletes="on")).is_question
+    assert (await send(root, rule="1", target="b", prefix="p/", deletes="on", confirmed="yes")).status == 303
     assert (await send(root, target="none")).field == "target"
     assert (await send(root, target="b", enabled="on", markers="on")).status == 303
     text = await rules(visitor)
