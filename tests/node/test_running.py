@@ -24,8 +24,9 @@ from mys3d.cli.nodes import read_node
 from mys3d.config import BlobsFolder, NodeConfig
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.store_faults import StoreStuck
+from mys3d.duties.history import History
 from mys3d.errors import Unavailable
-from mys3d.node.files import NODE_FILE
+from mys3d.node.files import CHARTS_FILE, NODE_FILE
 from mys3d.node.joining import join_cluster
 from mys3d.node.life import RunningNode
 from mys3d.node.running import files_can_be_opened, is_lack_of_files, log_remarks, run_node
@@ -112,6 +113,15 @@ async def test_a_node_is_found_while_it_serves_and_gone_after_it(config_of: Buil
         assert (check, status) == (check, 200)
     await life.stop()
     assert not (config.data / NODE_FILE).exists()
+
+
+async def test_a_running_node_saves_its_charts(config_of: Build, nursery: trio.Nursery, monkeypatch: Any) -> None:
+    monkeypatch.setattr(limits, "history_save_seconds", 0.01)
+    monkeypatch.setattr(History, "requests_count", property(lambda _: trio.current_time()))  # always busy
+    config = config_of()
+    life = await started(nursery, config)
+    await status_when(config, lambda _: (config.data / CHARTS_FILE).exists())
+    await life.stop()
 
 
 async def test_the_command_line_trusts_the_certificate_in_the_directory(

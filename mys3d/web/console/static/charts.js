@@ -27,6 +27,12 @@ const EXACTLY = { dateStyle: "medium", timeStyle: "medium" };
 const times = (_, found, __, ___, step) => found.map((time) => written(time, step >= DAY
   ? { day: "numeric", month: "short" } : { hour: "2-digit", minute: "2-digit", ...(step < 60 && { second: "2-digit" }), hourCycle: "h23" }));
 
+// A line needs two points, so a step between two without a value is drawn as a dot.
+const alone = (plot, series) => {
+  const values = plot.data[series];
+  return [...values.keys()].filter((at) => values[at] !== null && (values[at - 1] ?? null) === null && (values[at + 1] ?? null) === null);
+};
+
 const draw = () => {
   for (const chart of charts) {
     const columns = chart.series.map((name) => kept[name].map((value) => value === null ? null : value / chart.scale));
@@ -37,14 +43,14 @@ const draw = () => {
     }
     const axis = { stroke: () => colour("--soft"), font: "11px Inter, sans-serif", grid: { stroke: () => colour("--line"), width: 1 }, ticks: { show: false } };
     const series = chart.names.map((label, at) => ({
-      label, stroke: () => colour(chart.colours[at]), width: 1.5, points: { show: false },
+      label, stroke: () => colour(chart.colours[at]), width: 1.5, points: { show: false, filter: alone, size: 4 },
       fill: at ? null : () => colour(chart.colours[at]).replace("rgb(", "rgba(").replace(")", ", .12)"),
       value: (_, value) => value === null ? "–" : value.toPrecision(3),
     }));
     const when = { label: card.dataset.when, value: (_, time) => time ? written(time, EXACTLY) : "–" };
     const size = { width: chart.place.clientWidth, height: HEIGHT, padding: [null, 16, null, null] };
     const scales = { x: { range: (_, first, last) => [Math.min(first, last - Number(span.value) / 10), last] }, y: { range: (_, __, most) => [0, Math.max(1, 1.1 * most)] } }; // next to nothing is flat
-    chart.plot = new uPlot({ ...size, scales, series: [when, ...series], axes: [{ ...axis, values: times, space: 70, size: 30, grid: { show: false } }, { ...axis, size: 40 }] }, data, chart.place);
+    chart.plot = new uPlot({ ...size, scales, series: [when, ...series], axes: [{ ...axis, values: times, space: 70, size: 30, grid: { show: false } }, { ...axis, size: 44, values: (_, ticks) => ticks.map((tick) => tick.toLocaleString(document.documentElement.lang)) }] }, data, chart.place);
   }
 };
 
