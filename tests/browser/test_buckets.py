@@ -69,6 +69,7 @@ def test_the_key_of_a_locked_bucket_writes_and_cannot_delete_a_version(person: P
     person.press("Create a bucket")
     person.fill("Bucket name", "vault")
     person.tick("Object lock")
+    person.sees("become old versions instead of going to the trash")  # Versioning is ticked too
     person.tick("Compliance")
     person.fill("Retention period", "30")
     person.check_accessibility()

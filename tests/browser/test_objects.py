@@ -186,3 +186,21 @@ def test_a_retention_and_a_legal_hold_are_set_and_explain_a_refused_deletion(per
     found = client.head_object(Bucket="contracts", Key="lease.txt")
     assert (found["ObjectLockMode"], found["ObjectLockRetainUntilDate"].date()) == ("COMPLIANCE", day)
     assert (found["ObjectLockLegalHoldStatus"], person.complaints()) == ("OFF", [])
+
+
+@pytest.mark.slow
+def test_a_folder_is_made_public_and_private_from_the_list(person: Person) -> None:
+    client = person.cluster.client()
+    client.create_bucket(Bucket="site")
+    client.put_object(Bucket="site", Key="web/a.txt", Body=b"a")
+    person.open("objects?bucket=site")
+    person.press("Actions for web/")
+    person.press("Make public")
+    person.press("Allow public access")
+    person.sees("web/ is public now.")
+    person.check_accessibility()
+    person.open("objects?bucket=site&prefix=web/")
+    person.sees("This folder is public.")
+    person.press("Folder actions")
+    person.press("Make private")
+    person.sees("web/ is private now.")

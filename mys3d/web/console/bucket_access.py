@@ -97,11 +97,23 @@ async def publish(visit: Visit) -> Response:
         )
     confirm_public(visit, effects)
     await publishing.publish(visit.visitor, bucket, folder, lists=lists)
-    return visit.go(_TAB, visit.t("{name} is public now.", name=folder or bucket.name), name=bucket.name)
+    return _back(visit, bucket, visit.t("{name} is public now.", name=folder or bucket.name))
+
+
+def _back(visit: Visit, bucket: Bucket, said: str) -> Response:
+    """With the field `back`, the form is one of the file browser, which shows `prefix`."""
+    if "back" in visit.given:
+        return visit.go("objects", said, bucket=bucket.name, prefix=unquote(visit.given["prefix"]))
+    return visit.go(_TAB, said, name=bucket.name)
 
 
 def _folder_in(visit: Visit) -> str:
     """A folder with its slash, so that `public` does not open `public-not`. Raises FieldError."""
+    if "back" in visit.given:  # it was chosen from the list, so it is encoded and exact
+        folder = unquote(visit.given["folder"])
+        if not folder.endswith("/") or not is_literal(folder):
+            raise FieldError("", visit.t("A policy would read a wildcard in this name. Rename the folder first."))
+        return folder
     folder = visit.given["folder"].strip().removesuffix("/*").strip("/")
     if not folder or not is_literal(folder) or len(folder.encode()) >= limits.key_bytes_max:
         raise FieldError("folder", visit.t("Enter the name of a folder, such as public/, without wildcards."))
@@ -135,7 +147,7 @@ async def close_folder(visit: Visit) -> Response:
         said = visit.t("{name} was removed, but other public statements may still cover objects in it.", name=folder)
     else:
         said = visit.t("{name} is private now.", name=folder)
-    return visit.go(_TAB, said, name=bucket.name)
+    return _back(visit, bucket, said)
 
 
 @page("/set-public-block", "POST")

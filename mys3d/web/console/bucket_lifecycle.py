@@ -131,7 +131,9 @@ def _rule_in(visit: Visit, stored: Rule, others: Sequence[Rule]) -> Rule:
         raise FieldError("id", visit.t("Another rule has this name."))
     prefix = _line_in(visit, "prefix", stored.prefix or "")
     if prefix != stored.prefix and (prefix.startswith("/") or prefix.endswith("*")):
-        raise FieldError("prefix", visit.t("Write the prefix without a leading slash or a *, such as logs/."))
+        prefix = prefix.lstrip("/").rstrip("*")
+        if not prefix:
+            raise FieldError("prefix", visit.t("Enter a prefix such as logs/, or leave it empty for the whole bucket."))
     above, below = visit.size_in("above") or (0 if stored.above_bytes == 0 else None), visit.size_in("below")
     if below is not None and below <= (above or 0):
         raise FieldError("below", visit.t("The upper size limit must be above the lower one."))

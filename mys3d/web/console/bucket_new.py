@@ -16,7 +16,7 @@ from mys3d.errors import OutcomeUnknown, Rejected, S3Error, Unavailable
 from mys3d.model.locks import Mode
 from mys3d.model.names import parse_bucket_name
 from mys3d.web.console.bucket_documents import write
-from mys3d.web.console.bucket_protection import compliance_effect, lock_document, lock_in
+from mys3d.web.console.bucket_protection import compliance_effect, lock_document, lock_in, trash_effect
 from mys3d.web.console.documents import LOCK, VERSIONING
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
@@ -43,6 +43,7 @@ async def create(visit: Visit) -> Response:
             visit.t("Create {name} with object lock?", name=name),
             *([compliance_effect(visit, rules)] if is_final else []),
             visit.t("Object lock and versioning can never be turned off in this bucket."),
+            *([trash_effect(visit)] if "trash" in visit.given else []),
             button=visit.t("Create bucket"),
             name=name if is_final else "",
         )

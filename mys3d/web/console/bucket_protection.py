@@ -48,8 +48,20 @@ async def set_versioning(visit: Visit) -> Response:
             effects.append(visit.tn(count, "{count} existing version is kept.", "{count} existing versions are kept."))
         effects.append(visit.t("A version that was written while versioning was off can be replaced in the same way."))
         visit.confirm(visit.t("Suspend versioning?"), *effects, button=visit.t("Suspend versioning"))
+    elif bucket.trash_days and bucket.versioning is not Versioning.ENABLED:
+        title, button = visit.t("Enable versioning?"), visit.t("Enable versioning")
+        visit.confirm(title, trash_effect(visit), button=button, is_dangerous=False)
     await write(visit.visitor, bucket.name, VERSIONING, {"Status": status.value})
     return saved(visit, _TAB)
+
+
+def trash_effect(visit: Visit) -> str:
+    """For each question that turns versioning on in a bucket with a trash."""
+    return (
+        visit.t("With versioning, deleted and overwritten objects become old versions instead of going to the trash.")
+        + " "
+        + visit.t("They stay until you or a lifecycle rule delete them.")
+    )
 
 
 @page("/set-object-lock", "POST")
@@ -63,6 +75,7 @@ async def set_lock(visit: Visit) -> Response:
         effects.append(visit.t("Object lock and versioning can never be turned off in this bucket."))
     if needs_versioning:
         effects.append(visit.t("Versioning is turned on too, so overwritten and deleted objects keep taking space."))
+        effects += [trash_effect(visit)] if bucket.trash_days else []
     if effects:
         visit.confirm(
             visit.t("Enable object lock?") if bucket.lock is None else visit.t("Use compliance retention?"),

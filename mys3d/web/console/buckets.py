@@ -11,7 +11,7 @@ from quart import Response
 from mys3d.admin.calls import ListDeletedBuckets
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.usage import Held
-from mys3d.registry import counters, queries
+from mys3d.registry import counters, queries, quotas
 from mys3d.registry.encryption import ENCRYPTION
 from mys3d.registry.lifecycle import LIFECYCLE
 from mys3d.registry.replication import REPLICATION
@@ -35,6 +35,7 @@ class Row:
     features: list[str]
     exposure: Exposure | None
     held: Held | None
+    is_full: bool = False  # its quota, or that of its owner, is used up
 
 
 @page("/buckets")
@@ -91,13 +92,10 @@ def _row(visitor: Visitor, name: str, created: str) -> Row:
     bucket = visitor.bucket(name)
     if bucket is None:  # it was deleted a moment ago
         return Row(name, created, [], None, None)
-    return Row(
-        name,
-        created,
-        features_of(visitor, bucket),
-        visitor.exposure(bucket),
-        None if visitor.lacks("s3:ListBucket", name) else counters.held(visitor.ports.registry.view(), bucket.id),
-    )
+    features, exposure, view = features_of(visitor, bucket), visitor.exposure(bucket), visitor.ports.registry.view()
+    held = None if visitor.lacks("s3:ListBucket", name) else counters.held(view, bucket.id)
+    is_full = held is not None and any(quotas.excesses(view, bucket.id, 1, 1))
+    return Row(name, created, features, exposure, held, is_full)
 
 
 def features_of(visitor: Visitor, bucket: Bucket) -> list[str]:

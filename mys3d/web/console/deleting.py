@@ -93,4 +93,8 @@ def _outcome(batch: Batch, bucket: Bucket, undo: dict[str, str]) -> Response:
     link = None
     if is_in_trash and not visit.visitor.lacks(calls.ListTrash, bucket.name):
         link = (f"trash?{urlencode({'name': bucket.name})}", visit.t("Open the trash"))
+    keeps_versions = bucket.versioning is Versioning.ENABLED and not has_versions
+    if keeps_versions and not visit.visitor.lacks("s3:ListBucketVersions", bucket.name):
+        query = {"bucket": bucket.name, "prefix": batch.walk.selection.prefix, "deleted": "on"}
+        link = (f"objects?{urlencode(query)}", visit.t("Show deleted objects"))
     return batch.show_outcome(sentence, undo=undo, link=link)

@@ -51,6 +51,7 @@ def parse_size(text: str) -> int:
     if match is None or _AMBIGUOUS.fullmatch(match[1]):
         raise ValueError("not a size with a unit")
     unit = "b" if match[2] in _BYTES else match[2].replace("o", "b")
+    unit += "b" if unit in ("k", "m", "g", "t") else ""  # decimal, as the console shows sizes
     return read_size(match[1].replace(",", ".") + unit, strict=False)
 
 

@@ -75,11 +75,13 @@ async def confirm(visit: Visit, bucket: Bucket, before: Sequence[Rule], after: L
         one, many = len(removed), {"names": listed}
         removal = [visit.tn(one, "The rule {names} is deleted.", "{count} rules are deleted: {names}.", **many)]
     if added:
+        partial_names = sorted({each.prefix for each in added if each.prefix and not each.prefix.endswith("/")})
         visit.confirm(
             visit.t("Start deleting automatically?"),
             await _effect_now(visit, bucket, replace(after, rules=tuple(added))),
             *(f"{', '.join(scope(visit, each))} – {' '.join(actions(visit, each))}" for each in added[:_NAMED_MAX]),
-            visit.t("Deletion starts within a minute and continues for as long as the rule is enabled."),
+            *(_also_matched(visit, each) for each in partial_names[:_NAMED_MAX]),
+            visit.t("For as long as the rule is enabled, it deletes whatever has become old enough."),
             *_way_back(visit, bucket, added),
             *removal,
             button=visit.t("Save and start deleting"),
@@ -88,6 +90,12 @@ async def confirm(visit: Visit, bucket: Bucket, before: Sequence[Rule], after: L
         unchanged = visit.t("No objects are deleted or restored.")
         title = visit.t("Delete this rule?") if len(removed) == 1 else visit.t("Delete these rules?")
         visit.confirm(title, *removal, unchanged, button=visit.t("Delete"), is_dangerous=False)
+
+
+def _also_matched(visit: Visit, prefix: str) -> str:
+    return visit.t(
+        "The prefix {prefix} also matches {prefix}-old/. For the folder alone, use {prefix}/.", prefix=prefix
+    )
 
 
 def _essence(rule: Rule) -> Rule:

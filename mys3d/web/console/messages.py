@@ -3,6 +3,7 @@
 No sentence contains an S3 error code, a complaint about XML or the text of an unexpected exception.
 """
 
+import re
 from http import HTTPStatus
 from typing import Final
 
@@ -11,7 +12,7 @@ import structlog
 from mys3d import limits
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
 from mys3d.s3 import errors
-from mys3d.web.console import words
+from mys3d.web.console import drawing, words
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.replies import Refusal
 
@@ -84,7 +85,18 @@ _BY_REASON: Final = {
     Reason.NO_SUCH_SCHEDULE: _GONE,
     Reason.NO_SUCH_SNAPSHOT: _GONE,
 }
-TEXTS: Final = frozenset((*_BY_CODE.values(), *_BY_REASON.values(), _REFUSED, _UNKNOWN, _UNREADABLE))
+_QUOTA: Final = re.compile(
+    r"The quota of (this bucket|the bucket's owner) is (\d+) (bytes|objects),"
+)  # registry.quotas
+_BY_HOLDER: Final = {
+    "this bucket": "This does not fit into the quota of the bucket, {limit}. Old versions and the trash count too.",
+    "the bucket's owner": (
+        "This does not fit into the quota of the bucket’s owner, {limit}. Old versions and the trash count too."
+    ),
+}
+TEXTS: Final = frozenset(
+    (*_BY_CODE.values(), *_BY_REASON.values(), *_BY_HOLDER.values(), _REFUSED, _UNKNOWN, _UNREADABLE)
+)
 
 
 def explain(error: Exception, language: str, page: str) -> tuple[int, str]:
@@ -92,6 +104,12 @@ def explain(error: Exception, language: str, page: str) -> tuple[int, str]:
     if isinstance(error, FieldError):
         return error.status, error.message
     status, text = _in_english(error, page)
+    if quota := _QUOTA.match(text):
+        most = int(quota[2])
+        unit = "{count} object" if most == 1 else "{count} objects"
+        objects = words.translate(language, unit, {"count": drawing.count(most, language)})
+        limit = drawing.size(most, language) if quota[3] == "bytes" else objects
+        return status, words.translate(language, _BY_HOLDER[quota[1]], {"limit": limit})
     values: dict[str, object] = {"name": error.detail} if isinstance(error, Rejected) and text in TEXTS else {}
     return status, words.retold(language, words.translate(language, text, values))
 

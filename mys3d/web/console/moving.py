@@ -37,11 +37,13 @@ class Destination:
     prefix: str  # takes the place of the prefix of the selection
     is_move: bool
     replaces: bool = False
+    is_rename: bool = False  # a move that only gives a folder another name
 
     @property
     def fields(self) -> dict[str, str]:
         """As the form of the next part has it."""
-        flags = {name: "on" for name, is_set in (("moves", self.is_move), ("replaces", self.replaces)) if is_set}
+        named = (("moves", self.is_move), ("replaces", self.replaces), ("renames", self.is_rename))
+        flags = {name: "on" for name, is_set in named if is_set}
         return {"to_bucket": self.bucket, "to_prefix": quote(self.prefix), **flags}
 
     def of(self, selection: Selection, key: str) -> Named:
@@ -57,7 +59,10 @@ async def show_form(visit: Visit) -> Response:
     buckets = await visitor.ports.registry.scan(lambda reader: queries.buckets(reader, "", limits.buckets_listed_max))
     names = {own, *(each.name for each in await visitor.listable(buckets, limits.buckets_listed_max))}
     is_move = "moves" in visit.given
-    return visit.show("objects_copy.html", selection=selection, is_move=is_move, buckets=sorted(names), own=own)
+    public = _left_behind(visitor, selection) if is_move else []
+    return visit.show(
+        "objects_copy.html", selection=selection, is_move=is_move, buckets=sorted(names), own=own, public=public
+    )
 
 
 @page("/copy-selected", "POST")
@@ -78,14 +83,16 @@ async def start(visit: Visit) -> Response:
 @page("/copy-next", "POST")
 async def resume(visit: Visit) -> Response:
     given = visit.given
-    to = Destination(given["to_bucket"], unquote(given["to_prefix"]), "moves" in given, "replaces" in given)
+    flags = ("moves" in given, "replaces" in given, "renames" in given)
+    to = Destination(given["to_bucket"], unquote(given["to_prefix"]), *flags)
     return await _step(Batch.resume(visit, selected(visit)), to)
 
 
 @page("/rename-form", "POST")
 async def show_rename_form(visit: Visit) -> Response:
     selection = selected(visit)
-    return visit.show("objects_rename.html", selection=selection, named=Named(selection.bucket, selection.keys[0]))
+    named, public = Named(selection.bucket, selection.keys[0]), _left_behind(visit.visitor, selection)
+    return visit.show("objects_rename.html", selection=selection, named=named, public=public)
 
 
 @page("/rename-selected", "POST")
@@ -97,10 +104,12 @@ async def rename(visit: Visit) -> Response:
     new = Named(old.bucket, old.folder + name + ("/" if selection.folders else ""))
     if not name or new == old:
         raise FieldError("name", visit.t("Enter a new name."))
+    whole, to = replace(selection, prefix=key), Destination(new.bucket, new.key, True, is_rename=True)
     if selection.folders:
-        return await _begin(visit, replace(selection, prefix=key), Destination(new.bucket, new.key, True), "name")
+        return await _begin(visit, whole, to, "name")
+    _confirm(visit, to, await count(visit.visitor, whole), publishes=_publishes(visit.visitor, whole, to))
     with visit.field("name"):
-        if reason := await _transfer(visit, old, new, "", Destination(new.bucket, new.key, True)):
+        if reason := await _transfer(visit, old, new, "", to):
             raise FieldError("name", reason, status=HTTPStatus.CONFLICT)
     said = visit.t("Renamed to {name}.", name=name)
     if "opens" in visit.given:
@@ -132,6 +141,11 @@ def _public_prefixes(visitor: Visitor, name: str) -> tuple[str, ...]:
     if exposure is None:
         return ()
     return ("",) if exposure.level in (Level.READ, Level.WRITE) else tuple(exposure.folders(name))
+
+
+def _left_behind(visitor: Visitor, selection: Selection) -> list[str]:
+    """The public folders in a selection. The bucket policy names them, and a move does not change it."""
+    return [each for each in _public_prefixes(visitor, selection.bucket) if each.startswith(selection.folders)]
 
 
 def _confirm(visit: Visit, to: Destination, counted: Counted, *, publishes: bool) -> None:
@@ -193,7 +207,11 @@ async def _step(batch: Batch, to: Destination) -> Response:
         await for_each(await batch.walk.take(visit.visitor, limits.moves_at_once_max, bytes_max), transfer)
     if not batch.is_over:
         return batch.show_progress("copy-next", visit.t("Moving") if to.is_move else visit.t("Copying"), to.fields)
-    if to.is_move:
+    if to.is_rename and not (batch.failed_count or batch.error):
+        sentence = visit.t("Renamed to {name}.", name=Named(to.bucket, to.prefix).name.removesuffix("/"))
+    elif to.is_rename:
+        sentence = visit.tn(batch.done_count, "Renamed {count} object.", "Renamed {count} objects.")
+    elif to.is_move:
         sentence = visit.tn(batch.done_count, "Moved {count} object.", "Moved {count} objects.")
     else:
         sentence = visit.tn(batch.done_count, "Copied {count} object.", "Copied {count} objects.")

@@ -4,7 +4,10 @@ S3 lists by name only. So a page reads a window of 2,000 entries, and sorts and 
 does not grow with the folder, and it says when the folder is larger than the window.
 """
 
+from bisect import bisect_left
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from http import HTTPStatus
 from operator import attrgetter
 from typing import Final
 
@@ -15,8 +18,10 @@ from mys3d.model.buckets import Versioning
 from mys3d.model.snapshots import address_of
 from mys3d.s3 import mime
 from mys3d.web.console import listing
+from mys3d.web.console.exposure import Level
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.listing import Listed, Row
+from mys3d.web.console.replies import Refusal
 from mys3d.web.console.selection import row_of, value_of
 from mys3d.web.console.visitor import Visitor
 
@@ -60,15 +65,33 @@ async def show(visit: Visit) -> Response:
     following = query | dict(window.next) if window.next else None
     if skip + len(shown) < len(rows):
         following = query | start | {"skip": str(skip + len(shown)), "last": value_of(shown[-1])}
-    return await show_rows(
-        visit, shown, following, text=text, here=here, window=window, every=rows, is_by_start=is_by_start
-    )
+    has_deleted = not (rows or text or with_versions) and await _has_deleted(visit.visitor, bucket, prefix)
+    values = {"text": text, "here": here, "window": window, "every": rows, "is_by_start": is_by_start}
+    return await show_rows(visit, shown, following, has_deleted=has_deleted, **values)
+
+
+async def _has_deleted(visitor: Visitor, name: str, prefix: str) -> bool:
+    """True when a folder without objects has old versions or delete markers that the visitor may see."""
+    bucket = visitor.bucket(name)
+    if bucket is None or bucket.versioning is Versioning.NEVER or visitor.lacks("s3:ListBucketVersions", name):
+        return False
+    try:
+        listed = await listing.versions(visitor, name, prefix, deep=True, count_max=2)  # one may be the placeholder
+    except Refusal as refusal:
+        if refusal.status != HTTPStatus.FORBIDDEN:  # a policy may deny it for this prefix
+            raise
+        return False
+    return any(row.is_marker or not row.is_latest for row in listed.rows)
 
 
 async def show_rows(visit: Visit, rows: list[Row], following: Mapping[str, str] | None, **values: object) -> Response:
     """Draw the browser, or further rows of it. `following`: the query of the next rows; None: there are none."""
     name, prefix = visit.given["bucket"], visit.given.get("prefix", "")
     bucket = visit.visitor.bucket(name)
+    exposure = None if bucket is None else visit.visitor.exposure(bucket)
+    public = None  # its public folders. None: they are not known, or all of it is public
+    if exposure and exposure.level in (Level.PRIVATE, Level.PARTLY):
+        public = None if visit.visitor.lacks("s3:GetBucketPolicy", name) else tuple(exposure.folders(name))
     return await visit.show_list(
         "object_rows.html" if visit.is_part else "objects.html",
         bucket=name,
@@ -81,10 +104,22 @@ async def show_rows(visit: Visit, rows: list[Row], following: Mapping[str, str] 
         is_snapshot=address_of(name) is not None,
         with_deleted=visit.page != "search" and bool(visit.given.get("deleted")),
         has_versions=bucket is not None and bucket.versioning is not Versioning.NEVER,
+        exposure=exposure,
+        access_of=partial(_access_of, public),
         icon_of=icon_of,
         value_of=value_of,
         **values,
     )
+
+
+def _access_of(public: tuple[str, ...] | None, key: str) -> str:
+    """One of: public (a rule names it), inherited, partly (it holds a public folder), private. Empty: not known."""
+    if public is None:
+        return ""
+    if key.startswith(public):
+        return "public" if key in public else "inherited"
+    at = bisect_left(public, key)  # they are sorted
+    return "partly" if key.endswith("/") and at < len(public) and public[at].startswith(key) else "private"
 
 
 async def read_window(

@@ -11,6 +11,7 @@ from mys3d.admin.contents import Contents
 from mys3d.model.buckets import Bucket
 from mys3d.policy.language import Policy
 from mys3d.policy.work import Budget
+from mys3d.web.console import listing
 from mys3d.web.console.emptying import right_to_list
 from mys3d.web.console.exposure import Opening, exposure_of, exposure_with, prefix_of
 from mys3d.web.console.frame import Visit
@@ -80,7 +81,11 @@ async def effects_of(visit: Visit, bucket: Bucket, openings: Sequence[Opening]) 
 async def _contents(visit: Visit, bucket: Bucket, prefix: str) -> str:
     contents = await visit.parts.calls.answer(CountContents(bucket.name, prefix))
     assert isinstance(contents, Contents)
-    objects = visit.tn(contents.objects_count, "{count} object", "{count} objects")
+    count = contents.objects_count
+    if 0 < count <= limits.list_keys_max and not visit.visitor.lacks("s3:ListBucket", bucket.name):
+        rows = (await listing.objects(visit.visitor, bucket.name, prefix, deep=True)).rows
+        count = sum(bool(row.size) or not row.key.endswith("/") for row in rows)  # the others only keep folders
+    objects = visit.tn(count, "{count} object", "{count} objects")
     return visit.t(
         "{place} holds {objects} now. Later uploads are affected too.",
         place=f"{bucket.name}/{prefix}" if prefix else bucket.name,

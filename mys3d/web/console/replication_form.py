@@ -193,7 +193,8 @@ def _effects(visit: Visit, bucket: Bucket, wanted: AddReplication, tried: Added)
     if wanted.deletes:
         effects.append(visit.t("A version that is deleted permanently here will be deleted there too."))
     if bucket.versioning is not Versioning.ENABLED:
-        effects.append(f"{visit.t('Versioning will be turned on for this bucket.')} {versioning_effect(visit)}")
+        effect = versioning_effect(visit, bucket.name)
+        effects.append(f"{visit.t('Versioning will be turned on for this bucket.')} {effect}")
     return effects
 
 

@@ -20,6 +20,7 @@ from mys3d.s3 import replication as syntax
 from mys3d.s3 import schema
 from mys3d.s3.replication import DISABLED, ENABLED, ROOT, ReplicationConfiguration, Switch
 from mys3d.web.console import bucket_documents, documents, rule_lists
+from mys3d.web.console.bucket_protection import trash_effect
 from mys3d.web.console.connections import in_plain_words
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
@@ -67,12 +68,14 @@ async def show(visit: Visit) -> Response:
 async def enable_versioning(visit: Visit) -> Response:
     name = visit.given["name"]
     title, button = visit.t("Turn on versioning for {name}?", name=name), visit.t("Turn on versioning")
-    visit.confirm(title, versioning_effect(visit), button=button, is_dangerous=False)
+    visit.confirm(title, versioning_effect(visit, name), button=button, is_dangerous=False)
     await bucket_documents.write(visit.visitor, name, documents.VERSIONING, {"Status": ENABLED})
     return visit.go("bucket-replication", visit.t("Versioning is on."), name=name)
 
 
-def versioning_effect(visit: Visit) -> str:
+def versioning_effect(visit: Visit, bucket: str) -> str:
+    if visit.visitor.has_trash(bucket):
+        return f"{trash_effect(visit)} {visit.t('Versioning cannot be suspended while the bucket is replicated.')}"
     return visit.t(
         "With versioning, overwritten and deleted objects are kept as old versions, which take space. "
         "It cannot be suspended while the bucket is replicated."

@@ -27,7 +27,7 @@ async def test_a_rule_is_added_turned_off_and_deleted(root: Any, visitor: Any) -
     for fields, field in (
         ({}, "days"),
         ({"days": "0"}, "days"),
-        ({"days": "1", "prefix": "logs/*"}, "prefix"),
+        ({"days": "1", "prefix": "/*"}, "prefix"),
         ({"days": "1", "markers": "on"}, "markers"),
         ({"upload_days": "1", "above": "1 MB"}, "upload_days"),
         ({"days": "1", "above": "2 MB", "below": "1 MB"}, "below"),
@@ -67,3 +67,11 @@ async def test_rules_that_an_import_has_paused_say_so(root: Any, visitor: Any) -
     assert "paused" not in (await root.get(TAB)).text
     await visitor.ports.registry.propose(imports.PAUSE.put(visitor.bucket("pictures").id, imports.Pause()))
     assert "paused" in (await root.get(TAB)).text
+
+
+@pytest.mark.slow
+async def test_the_question_says_what_a_prefix_matches(root: Any, visitor: Any) -> None:
+    for typed, words in (("/public/*", "Prefix public/ – Delete"), ("public", "also matches public-old/")):
+        asked = await save(root, visitor, "lifecycle-rule", LIFECYCLE, days="1", prefix=typed, enabled="on")
+        assert words in asked.text
+        assert ("also matches" in asked.text) == (typed == "public")

@@ -16,6 +16,8 @@ from mys3d.web.console.frame import Visit
         ("1,5\N{NO-BREAK SPACE}Go", 1_500_000_000),
         ("2 TiB", 2 * 2**40),
         ("1 500 mo", 1_500_000_000),
+        ("10g", 10**10),
+        ("1 K", 1000),
         ("12 bytes", 12),
         ("12 octets", 12),
     ],

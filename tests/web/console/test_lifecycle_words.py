@@ -23,7 +23,7 @@ async def test_the_question_counts_what_is_due_now(root: Any, visitor: Any, monk
     past = {"Date": "2001-01-01"}
     text = await asked(Expiration=past)
     assert "This deletes 2 objects, 10 bytes now." in text
-    assert ("continues for as long as" in text, "permanent" in text) == (True, True)
+    assert ("For as long as the rule" in text, "permanent" in text) == (True, True)
     assert "deleted now. To be deleted later, when old enough: 2 objects." in await asked(Expiration={"Days": 1})
     await write(visitor, "pictures", VERSIONING, {"Status": "Enabled"})
     for _ in range(2):

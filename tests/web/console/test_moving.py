@@ -40,7 +40,7 @@ async def test_a_folder_is_renamed_in_parts_and_says_what_is_in_the_way(
     monkeypatch.setattr(limits, "moves_at_once_max", 2)
     await put(visitor, "a/", "a/1", "a/2", "a/3 +\x01", "a/sub/4", "b/2", "ab")
     done = await finish(root, await root.post("rename-selected", bucket="pictures", folder="a/", name="b"))
-    assert "Moved 4 objects. 1 was skipped:" in done.text
+    assert "Renamed 4 objects. 1 was skipped:" in done.text
     assert "2: An object with this name already exists." in done.text
     moved = {"b/": "a/", "b/1": "a/1", "b/3 +\x01": "a/3 +\x01", "b/sub/4": "a/sub/4"}
     assert await contents(visitor) == {"a/2": "a/2", "b/2": "b/2", "ab": "ab"} | moved
@@ -139,3 +139,20 @@ async def test_a_public_destination_is_named_before_private_objects_go_there(roo
         {"row": "/1/pub/x", "to_bucket": "site", "to": "", "confirmed": "yes"},
     ):
         assert "Moved 1 object." in (await root.post("copy-selected", **MOVE | form)).text
+
+
+@pytest.mark.slow
+async def test_a_rename_says_what_becomes_public_and_what_stays_so(root: Any, visitor: Visitor) -> None:
+    await put(visitor, "secret", "site/a")
+    await root.post("publish-bucket", name="pictures", folder="site", confirmed="yes")
+    form = {"bucket": "pictures", "row": "/6/secret", "name": "site/secret"}
+    assert (await root.post("rename-selected", **form)).is_question
+    assert await keys(visitor) == ["secret", "site/a"]
+    assert (await root.post("rename-selected", confirmed="yes", **form)).text == "Renamed to site/secret."
+    for address in ("rename-form", "copy-form"):
+        dialog = await root.post(address, bucket="pictures", folder="site/", moves="on")
+        assert "it stays with the name site/." in dialog.text
+        assert 'href="bucket-access?name=pictures"' in dialog.html
+    assert "stays with" not in (await root.post("copy-form", bucket="pictures", folder="site/")).text
+    done = await finish(root, await root.post("rename-selected", bucket="pictures", folder="site/", name="web"))
+    assert "Renamed to web." in done.text

@@ -6,6 +6,8 @@ from html import unescape
 from typing import Any
 from urllib.parse import parse_qsl
 
+import pytest
+
 from mys3d import limits
 from mys3d.admin.access import create_key, create_user
 from mys3d.admin.calls import CreateKey, CreateUser
@@ -78,7 +80,7 @@ async def test_deleted_objects_are_shown_when_asked_for(root: Any, visitor: Visi
     await visitor.s3("PUT", "pictures", "gone", body=b"1")
     await visitor.s3("DELETE", "pictures", "gone")
     page = await root.get("objects?bucket=pictures")
-    assert "This bucket is empty Drop files" in page.text
+    assert "No current objects Drop files" in page.text
     page = await root.get("objects?bucket=pictures&deleted=on")
     assert "gone Delete marker" in page.text
     assert "gone Earlier version" in page.text
@@ -105,3 +107,39 @@ async def test_who_may_only_write_objects_may_upload_at_the_top_of_a_bucket(stra
     await stranger.sign_in(made["access_key"], made["secret_key"])
     page = await stranger.get("objects?bucket=pictures")
     assert set(re.findall(r'data-missing="You need the permission ([^"]*)\."', page.html)) == {"s3:DeleteObject"}
+
+
+@pytest.mark.slow
+async def test_public_folders_are_marked_and_changed_from_the_list(root: Any, visitor: Any) -> None:
+    for key in ("a/ b /", "a/ b /c/", "a/ b /c/d", "e/f"):
+        await visitor.s3("PUT", "pictures", key)
+    form = {"name": "pictures", "folder": "a/%20b%20/", "prefix": "a/", "back": "objects"}
+    assert "holds 1 object now" in (await root.post("publish-bucket", **form)).text
+    assert (await root.post("publish-bucket", confirmed="yes", **form)).to == "objects?bucket=pictures&prefix=a%2F"
+    start = "objects?bucket=pictures&prefix="
+    for prefix, words in (
+        ("", "a/ Partly public e/"),
+        ("a/", "b / Public"),
+        ("a/%20b%20/", "This folder is public."),
+        ("a/%20b%20/c/", "inside a public folder"),
+    ):
+        assert words in (await root.get(start + prefix)).text
+    assert "wildcard" in (await root.post("publish-bucket", **form | {"folder": "%2A/"})).text
+    await root.post("close-folder", **form)
+    assert "Partly public" not in (await root.get(start)).text
+
+
+@pytest.mark.slow
+async def test_a_versioned_bucket_says_where_deleted_objects_are(root: Any, visitor: Any) -> None:
+    await root.post("set-trash", name="pictures", days="7")
+    for address in ("set-versioning", "set-object-lock", "replication-versioning"):
+        assert "instead of going to the trash" in (await root.post(address, name="pictures", status="Enabled")).text
+    await root.post("set-versioning", name="pictures", status="Enabled", confirmed="yes")
+    assert "This bucket is empty" in (await root.get("objects?bucket=pictures")).text
+    await visitor.s3("PUT", "pictures", "a/b")
+    assert "Delete a/?" in (await root.post("delete-selected", bucket="pictures", folder="a/")).text
+    assert "Show deleted objects" in (await root.post("delete-selected", bucket="pictures", row="/0/a/b")).text
+    for address in ("objects?bucket=pictures", "trash?name=pictures"):
+        text = (await root.get(address)).text
+        assert "Show deleted objects" in text
+        assert "This bucket is empty" not in text

@@ -63,8 +63,10 @@ document.addEventListener("change", (event) => {
   showConditional();
 });
 
+// While a box with data-ticks="name" is ticked, so is that box of its form.
 // A fieldset with data-when="name=a b" counts only while that field of its form has one of the values.
 const showConditional = () => {
+  for (const box of document.querySelectorAll("[data-ticks]:checked")) box.form.elements[box.dataset.ticks].checked = true;
   for (const part of document.querySelectorAll("form fieldset[data-when]")) {
     const [name, values] = part.dataset.when.split("=");
     const chosen = new FormData(part.closest("form")).getAll(name);

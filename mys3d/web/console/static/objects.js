@@ -17,6 +17,7 @@
   const showActions = (place, chosen) => {
     const kind = kindOf(chosen);
     for (const action of place.querySelectorAll("[data-for]")) action.hidden = !action.dataset.for.split(" ").includes(kind);
+    for (const action of place.querySelectorAll("[data-if-access]")) action.hidden ||= !action.dataset.ifAccess.split(" ").includes(chosen[0].dataset.access);
     place.querySelector("[data-downloads]").search = chosen[0].closest("tr").querySelector("a").search;
   };
 
