@@ -128,7 +128,7 @@ async def test_a_key_with_a_line_break_is_not_taken_for_another(root: Any, chang
 async def test_the_plan_counts_what_it_does_not_list_and_mentions_new_dates(root: Any, visitor: Any) -> None:
     await visitor.s3("PUT", "pictures", "old")
     await root.post("create-snapshot", name="pictures", snapshot="before")
-    assert "Bucket name for S3 clients: pictures--before" in (await root.get("snapshots?name=pictures")).text
+    assert "Bucket name for S3 clients: sthree-pictures--before" in (await root.get("snapshots?name=pictures")).text
     await visitor.s3("DELETE", "pictures", "old")
     for key in "abcd":
         await visitor.s3("PUT", "pictures", key)
