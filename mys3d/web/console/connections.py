@@ -19,8 +19,8 @@ from mys3d.web.console.frame import Visit
 _UNRESOLVED: Final = re.compile(r"Name or service not known|name resolution|nodename nor servname|No address assoc")
 _WEBHOOK_STATUS: Final = re.compile(r"expected status 2xx, found (\d+)")
 _REGION: Final = re.compile(r"its region is ([^,]+), not ")
-_STORE_STATUS: Final = re.compile(r"the target answered (\d+).* for the bucket ")
-_STORE_REFUSAL: Final = re.compile(r"the target answered (\d+)[^:]*:? ?(.*)")
+_STORE_STATUS: Final = re.compile(r"the target answered (\d{3}).* for the bucket ")
+_STORE_REFUSAL: Final = re.compile(r"the target answered (\d{3})[^:]*+:? ?(.*)")
 
 
 def name_in(visit: Visit) -> str:

@@ -19,8 +19,8 @@ _UNITS: Final = {  # the first spelling is the one that is written
     1: ("ms", "millisecond", "milliseconds", "milliseconde", "millisecondes"),
 }
 _FACTORS: Final = {word: factor for factor, spellings in _UNITS.items() for word in spellings}
-_PART: Final = r"(\d{1,12}(?:[.,]\d{1,2})?)([a-z]{1,16})"  # three decimals could be a separator of thousands
-_DURATION: Final = re.compile(rf"(?:{_PART}){{1,5}}", re.ASCII)
+_PART: Final = re.compile(r"(\d{1,12}(?:[.,]\d{1,2})?)([a-z]{1,16})")  # three decimals could separate thousands
+_DURATION: Final = re.compile(rf"(?:{_PART.pattern}){{1,5}}", re.ASCII)
 
 
 def parse_duration(text: str) -> int:
@@ -28,7 +28,7 @@ def parse_duration(text: str) -> int:
     bare = "".join(text.split()).lower()
     if bare == "0":
         return 0
-    parts = re.findall(_PART, bare) if _DURATION.fullmatch(bare) else []
+    parts = _PART.findall(bare) if _DURATION.fullmatch(bare) else []
     if not parts or any(unit not in _FACTORS for _, unit in parts):
         raise ValueError("not a duration with a unit")
     return math.ceil(sum(Decimal(number.replace(",", ".")) * _FACTORS[unit] for number, unit in parts))

@@ -87,8 +87,7 @@ def _query(prefix: str, is_deep: bool, count_max: int) -> dict[str, str]:
 
 
 def _text(document: str, name: str) -> str:
-    found = re.search(f"<{name}>([^<]*)<", document)
-    return found[1] if found else ""
+    return document.partition(f"<{name}>")[2].partition("<")[0]
 
 
 async def _rows(document: str) -> list[Row]:
