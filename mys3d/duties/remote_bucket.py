@@ -13,11 +13,12 @@ from mys3d.model.targets import Target
 from mys3d.ports import HttpAnswer, Ports, Streamed
 from mys3d.remote.address import Address, Credentials
 from mys3d.remote.client import S3Client
-from mys3d.remote.errors import Refused
+from mys3d.remote.errors import Refused, is_like_web_server
 from mys3d.s3 import replicas
 from mys3d.s3.signer import path_of
 
 ENCRYPTION: Final = "x-amz-server-side-encryption"
+NOT_S3: Final = "this address is not an S3 endpoint; the console has another port"
 _NOTHING: Final[Mapping[str, str]] = {}
 _ID_CHARS_MAX: Final = 1024  # S3 User Guide, "Version IDs"
 _QUOTA_CODES: Final = ("QuotaExceeded", "XMinioAdminBucketQuotaExceeded")
@@ -43,13 +44,28 @@ class RemoteBucket:
         try:
             answer = await self.send("HEAD", headers={replicas.REPLICA_HEADER: self._own_site})
         except Refused as error:
+            if is_like_web_server(error.status) and not error.region:
+                await self._require_s3()
             region = error.region or (await self._expected_region() if error.status == 400 else "")
             is_elsewhere = region not in ("", self.client.region)
             advice = f"its region is {region}, not {self.client.region}" if is_elsewhere else _ADVICE.get(error.status)
             raise Unavailable(f"{error} for the bucket {self._bucket}{f': {advice}' if advice else ''}") from error
         self.site = answer.headers.get(replicas.REPLICA_HEADER, "")
+        if not self.site and answer.headers.get("content-type", "").startswith("text/html"):
+            await self._require_s3()
         if self.site == self._own_site:
             raise Unavailable("the target is this same bucket, or was restored from its backup")
+
+    async def _require_s3(self) -> None:
+        """The answer to a HEAD has no body, so only a GET tells a store from a web server. Raises Unavailable."""
+        try:
+            is_s3 = b"LocationConstraint" in (await self.send("GET", query={"location": ""})).body
+        except Refused as error:
+            if error.is_transient:
+                raise
+            is_s3 = bool(error.code)
+        if not is_s3:
+            raise Unavailable(NOT_S3)
 
     async def _expected_region(self) -> str:
         """Garage names its region only in the body of an error, and the answer to a HEAD has no body."""

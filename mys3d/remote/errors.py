@@ -37,6 +37,11 @@ class ChecksumMismatch(Unavailable):
         super().__init__(f"expected the target to confirm the MD5 {sent}, found the ETag {found}")
 
 
+def is_like_web_server(status: int) -> bool:
+    """True for what a web server answers to a request of S3: a redirect, or no such page or method."""
+    return 300 <= status < 400 or status in (404, 405)
+
+
 def printable(text: str) -> str:
     """Shorten text from another store, so that it can be stored and shown on a terminal."""
     short = text.encode(errors="replace")[: limits.replication_reason_bytes_max].decode(errors="ignore")

@@ -16,6 +16,8 @@ from mys3d.admin.targets import mistake_in_authority
 from mys3d.duties.warnings import own_name
 from mys3d.errors import Reason, Rejected
 from mys3d.model.schedules import DEFAULT, is_bucket, mistake
+from mys3d.remote.errors import is_like_web_server
+from mys3d.web.console.connections import not_s3
 from mys3d.web.console.flags import with_labels
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
@@ -188,6 +190,8 @@ def _cause(visit: Visit, detail: str) -> tuple[str, str]:
     if answer is None:
         return "authority" if "CERTIFICATE_VERIFY_FAILED" in detail else "", _without_answer(visit, detail)
     match answer[2]:
+        case None if is_like_web_server(int(answer[1])):
+            return "url", not_s3(visit)
         case "InvalidAccessKeyId":
             return "access_key", visit.t("The store does not know this access key.")
         case "SignatureDoesNotMatch":

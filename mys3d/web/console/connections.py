@@ -11,6 +11,7 @@ from typing import Final
 from quart import Response
 
 from mys3d.admin.targets import mistake_in_authority
+from mys3d.duties.remote_bucket import NOT_S3
 from mys3d.errors import Reason, Rejected
 from mys3d.model.targets import FORMS, NAME, Kind, Target, mistake_in_address
 from mys3d.web.console.forms import FieldError
@@ -99,8 +100,14 @@ def in_plain_words(visit: Visit, trouble: str) -> str:
     return _diagnosis(visit, trouble)[1]
 
 
+def not_s3(visit: Visit) -> str:
+    return visit.t("This address is not an S3 endpoint; the console has another port.")
+
+
 def _diagnosis(visit: Visit, trouble: str) -> tuple[str, str]:
     """The field to correct, and a sentence."""
+    if NOT_S3 in trouble:
+        return "address", not_s3(visit)
     if status := _WEBHOOK_STATUS.match(trouble):
         return _of_webhook(visit, int(status[1]))
     if region := _REGION.search(trouble):

@@ -85,3 +85,10 @@ async def test_a_visitor_who_may_only_list_sees_how_to_restore(root: Any, visito
     assert "mys3d restore '/mnt/my usb' --data /srv/new" in page.text
     assert "You need the permission mys3d:SetBackupSchedule" in page.html
     assert (await root.post("set-backup-schedule", **DIRECTORY)).status == 403
+
+
+@pytest.mark.slow
+async def test_a_web_server_is_not_taken_for_a_store(root: Any, destination: Any) -> None:
+    destination.report = Report(Result.FAILED, "could not list http://far/copy/: the target answered 404")
+    answer = await root.post("set-backup-schedule", **BUCKET)
+    assert (answer.field, "not an S3 endpoint" in answer.text) == ("url", True)

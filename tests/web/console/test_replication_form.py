@@ -6,6 +6,7 @@ import pytest
 
 import tests.web.console.outside
 from mys3d.admin.calls import ListTargets
+from mys3d.ports import HttpAnswer
 from tests.web.console.outside import REMOTE, Outside, sign_in_with
 
 outside = tests.web.console.outside.outside
@@ -59,3 +60,12 @@ async def test_a_connection_is_edited_without_its_secret_and_keeps_its_rules(
     assert (await root.post("replication-connection", **moved, confirmed="yes")).status == 303
     await sign_in_with(root, "s3:*")
     assert "mys3d:AddReplication" in (await root.post("try-replication", **REMOTE)).text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("status", [200, 303, 404, 405])
+async def test_a_web_server_does_not_pass_for_a_store(root: Any, outside: Outside, status: int) -> None:
+    page = HttpAnswer(status, {"content-type": "text/html; charset=utf-8"}, b"<!doctype html><title>Sign in</title>")
+    (await outside.sites.open("b")).instead = lambda _: page
+    answer = await root.post("try-replication", **REMOTE)
+    assert (answer.field, "not an S3 endpoint" in answer.text) == ("address", True)
