@@ -272,9 +272,7 @@ def _doubts(new: NewDisk, insists: bool) -> list[str]:
 
 
 def _usage_of(new: NewDisk) -> DirectoryUsage:
-    """The number of its file system is not known yet, so one is made of the name of its disk."""
-    device = -int.from_bytes(new.disk.encode(), "big") - 1
-    return DirectoryUsage(new.path, device, new.size_bytes, 0, 0, True, room_bytes=new.room_bytes, disk=new.disk)
+    return DirectoryUsage(new.path, new.device, new.size_bytes, 0, 0, True, room_bytes=new.room_bytes, disk=new.disk)
 
 
 def _only_copies(reports: Reports, old: DirectoryUsage) -> Iterator[str]:

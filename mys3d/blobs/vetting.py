@@ -30,7 +30,9 @@ def vet(depots: Depots, given: Path, replaced: Path | None) -> NewDisk:
     found = _directory_in(depots, folder, replaced)
     if found is not None and (depots.roster.path_of(found) is not None or depots.roster.was_removed(found)):
         is_back = replaced is not None and depots.roster.id_at(replaced) == found
-        return NewDisk(str(folder), disk, space.size_bytes, max(0, space.disk_room_bytes), is_back=is_back)
+        return NewDisk(
+            str(folder), disk, space.device, space.size_bytes, max(0, space.disk_room_bytes), is_back=is_back
+        )
     if found is None:
         _refuse_content(folder)
         if folder != replaced and depots.roster.removed_at(folder) is None:
@@ -40,7 +42,7 @@ def vet(depots: Depots, given: Path, replaced: Path | None) -> NewDisk:
     doubts = _doubts_of_disk(depots, folder, disk, replaced)
     if found is not None and list_volumes(folder):
         doubts.append(f"{folder} holds blobs of this cluster that may belong to another node")
-    return NewDisk(str(folder), disk, space.size_bytes, space.disk_room_bytes, tuple(doubts))
+    return NewDisk(str(folder), disk, space.device, space.size_bytes, space.disk_room_bytes, tuple(doubts))
 
 
 def _folder_at(depots: Depots, given: Path, replaced: Path | None) -> Path:

@@ -23,6 +23,7 @@ class NewDisk:
 
     path: str  # of the directory: the given path, or `blobs` in it if the others have that name
     disk: str
+    device: int  # the same for places on one file system
     size_bytes: int
     room_bytes: int
     doubts: tuple[str, ...] = ()  # why it is refused unless the operator insists

@@ -109,6 +109,8 @@ def operating(make_grid, tmp_path):
 @pytest.mark.slow
 async def test_one_disk_grows_to_three_is_protected_and_shrinks_again(operating):
     async with operating("a", 0) as (operator, disks):
+        for name in "bc":  # else both would be made on the file system above them
+            await trio.Path(disks.path(name)).mkdir()
         adding = calls.AddDisks((disks.path("b"), disks.path("c")))
         plan = await operator(adding)
         assert "`mys3d survive 1`" in plan.notes[-1] and plan.usable_after_bytes > 2 * plan.usable_before_bytes
