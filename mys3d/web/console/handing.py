@@ -5,13 +5,13 @@ The secret is in one answer. A bucket that does not exist is created, after a co
 """
 
 from contextlib import nullcontext
-from http import HTTPStatus
-from typing import Any
+from itertools import count
+from typing import Any, Final
 
 from quart import Response
 
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, HandOver
-from mys3d.admin.snippets import Access, snippets_of
+from mys3d.admin.snippets import Access
 from mys3d.model.access import ReadyMade
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketName
@@ -20,9 +20,9 @@ from mys3d.web.console import permissions
 from mys3d.web.console.access import bucket_names, new_user, user_in, user_names
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
-from mys3d.web.console.keys import expiry_in
+from mys3d.web.console.keys import expiry_in, programs_for
 
-TITLES = {"aws": "aws cli", "boto3": "Python (boto3)", "terraform": "Terraform"}
+_STEM_CHARS_MAX: Final = 56  # of the name of a user, before a hyphen and its number
 
 
 @page("/hand-over")
@@ -48,28 +48,41 @@ async def hand_over(visit: Visit) -> Response:
         raise FieldError("bucket", visit.t("Enter the name of one bucket."))
     level, seconds, bucket = permissions.level_in(visit, "level"), expiry_in(visit), _bucket(visit, name)
     permissions.require(visit, *((HandOver,) if bucket is None else (CreateKey, ChangeRights)))
-    typed = visit.given.get("user", "").strip()
-    known = queries.find_user(visit.visitor.ports.registry.view(), typed or name)
-    if known is not None and not typed:
-        text = visit.t("The user {user} already exists. Enter that name to use it, or another name.", user=name)
-        raise FieldError("user", text, status=HTTPStatus.CONFLICT)
-    user = user_in(visit, "user", name).name if known is None else known.name
+    retains = level is ReadyMade.READ_WRITE and "retains" in visit.given
+    if retains and (bucket is None or bucket.lock is None):
+        raise FieldError("retains", visit.t("This needs an existing bucket with object lock."))
+    user = visit.given.get("user", "").strip() or _free_name(visit, name)
+    known = queries.find_user(visit.visitor.ports.registry.view(), user)
+    user = user_in(visit, "user", user).name if known is None else known.name
+    granted = f"{permissions.RETAINING if retains else level}@{name}"
     if bucket is None:
         made = await _with_new_bucket(visit, HandOver(name, user, level, seconds))
     else:
+        grant = ChangeRights(user, attach=(level,), buckets=(name,))
         wanted = CreateKey(user, (name,), level, expires_seconds=seconds)
+        permissions.confirm_grant(visit, grant)
+        if retains:
+            grant = ChangeRights(user, attach=(granted,), text=permissions.retaining_policy(name))
+            wanted = CreateKey(user, policy=grant.text, expires_seconds=seconds)
         made = await _for_bucket(
-            visit, wanted, level, is_new=known is None, owns=known is not None and known.id == bucket.owner
+            visit, wanted, grant, is_new=known is None, owns=known is not None and known.id == bucket.owner
         )
     access = Access(visit.s3_origin, visit.parts.services.region, name, made["access_key"], made["secret_key"])
     return visit.show(
         "access_card.html",
         access=access,
         user=user,
-        allows=permissions.describe(visit, f"{level}@{name}"),
+        allows=permissions.describe(visit, granted),
         expires_at=made["expires_at"],
-        programs=[(TITLES.get(each.program, each.program), each.text) for each in snippets_of(access)],
+        programs=programs_for(access),
     )
+
+
+def _free_name(visit: Visit, bucket: str) -> str:
+    """For a new user: the name of the bucket, with a number if that is taken."""
+    view = visit.visitor.ports.registry.view()
+    names = (bucket if number == 1 else f"{bucket[:_STEM_CHARS_MAX]}-{number}" for number in count(1))
+    return next(name for name in names if queries.find_user(view, name) is None)
 
 
 def _bucket(visit: Visit, name: str) -> Bucket | None:
@@ -81,7 +94,7 @@ async def _with_new_bucket(visit: Visit, wanted: HandOver) -> Any:
     known = queries.find_user(visit.visitor.ports.registry.view(), wanted.user)
     is_new = known is None
     owning = visit.t(
-        "{user} will own the bucket and have full control of it. The access level limits only the key.",
+        "The user {user} will own the bucket and have full control of it. The access level limits only the key.",
         user=wanted.user,
     )
     visit.confirm(
@@ -105,10 +118,8 @@ async def _with_new_bucket(visit: Visit, wanted: HandOver) -> Any:
     return {"access_key": made.access_key, "secret_key": made.secret_key, "expires_at": made.expires_at}
 
 
-async def _for_bucket(visit: Visit, wanted: CreateKey, level: ReadyMade, *, is_new: bool, owns: bool) -> Any:
-    """Give the user the permission unless it owns the bucket, and the key. Raises Question, FieldError."""
-    grant = ChangeRights(wanted.user, attach=(level,), buckets=wanted.buckets)
-    permissions.confirm_grant(visit, grant)
+async def _for_bucket(visit: Visit, wanted: CreateKey, grant: ChangeRights, *, is_new: bool, owns: bool) -> Any:
+    """Give the user the permission unless it owns the bucket, and the key. Raises FieldError."""
     with visit.field("user"):
         async with new_user(visit, CreateUser(wanted.user), "user") if is_new else nullcontext():
             if is_new:

@@ -6,12 +6,13 @@ the field `own` is about the visitor's keys, and follows the rules of `own_keys`
 
 from functools import partial
 from http import HTTPStatus
-from typing import Any
+from typing import Any, Final
 
 from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import ChangeKey, CreateKey, DeleteKey, KeyState, ListUsers, Request
+from mys3d.admin.snippets import Access, snippets_of
 from mys3d.api.restrictions import restrictions_of
 from mys3d.errors import S3Error
 from mys3d.policy.work import Budget
@@ -20,6 +21,9 @@ from mys3d.web.console.access import asked, bucket_names, drawn_user, keys_of
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.own_keys import OwnKeyExchange, owner_of
+
+TITLES: Final = {"aws": "aws cli", "boto3": "Python (boto3)", "terraform": "Terraform"}
+_EXAMPLE_BUCKET: Final = "my-bucket"
 
 
 @page("/access-keys")
@@ -80,7 +84,15 @@ async def create_key(visit: Visit) -> Response:
     if remarks := permissions.missing_buckets(visit, buckets):
         visit.confirm(visit.t("Create this access key?"), *remarks, button=visit.t("Create access key"))
     made = await _ask(visit, wanted)
+    bucket = buckets[0] if buckets else _EXAMPLE_BUCKET
+    access = Access(visit.s3_origin, visit.parts.services.region, bucket, made["access_key"], made["secret_key"])
+    made = {**made, "region": access.region, "programs": programs_for(access), "example": "" if buckets else bucket}
     return await (_drawn_own(visit, made) if is_own else drawn_user(visit, user, made))
+
+
+def programs_for(access: Access) -> list[tuple[str, str]]:
+    """The title of each client, and what to paste into it."""
+    return [(TITLES.get(each.program, each.program), each.text) for each in snippets_of(access)]
 
 
 def expiry_in(visit: Visit) -> int:

@@ -8,7 +8,7 @@ from quart import Response
 from mys3d.admin.calls import Forecast, History, Status
 from mys3d.admin.snippets import Access, snippets_of
 from mys3d.web.console.frame import Visit, page
-from mys3d.web.console.handing import TITLES
+from mys3d.web.console.keys import TITLES
 from mys3d.web.console.problems import notices_of
 
 

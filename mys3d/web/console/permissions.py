@@ -20,7 +20,7 @@ from mys3d.model.names import BucketName, parse_bucket_name
 from mys3d.policy.coverage import Access, may_allow
 from mys3d.policy.decide import CLUSTER
 from mys3d.policy.language import VERSIONS, Policy
-from mys3d.policy.ready_made import is_ready_made
+from mys3d.policy.ready_made import ACTIONS, is_ready_made
 from mys3d.policy.stored import stored
 from mys3d.policy.wildcards import MANY
 from mys3d.registry import queries
@@ -37,6 +37,7 @@ _CREATING: Final = (
 _DENIAL: Final = json.dumps(
     {"Version": VERSIONS[0], "Statement": [{"Effect": "Deny", "Action": _CREATING, "Resource": "*"}]}
 )
+RETAINING: Final = "read-write-retention"  # the level of `retaining_policy`
 # Whoever may give access to others can take any access.
 _PUBLISHING: Final = Access("s3:putbucketpolicy", f"arn:aws:s3:::{MANY}")
 _GRANTING: Final = (
@@ -49,6 +50,20 @@ _GRANTING: Final = (
 def deny_own_buckets(user: str) -> ChangeRights:
     """The change after which a user may do only what its policies allow."""
     return ChangeRights(user, attach=(NO_OWN_BUCKETS,), text=_DENIAL)
+
+
+def retaining_policy(bucket: str) -> str:
+    """Read and write, and lock versions. Shortening a retention needs s3:BypassGovernanceRetention, which it lacks."""
+    allowed = {"Effect": "Allow", "Resource": [f"arn:aws:s3:::{bucket}{rest}" for rest in ("", "/*")]}
+    statements = [
+        {**allowed, "Action": [*ACTIONS[ReadyMade.READ_WRITE], "s3:PutObjectRetention"]},
+        {
+            **allowed,
+            "Action": ["s3:PutObjectLegalHold"],
+            "Condition": {"StringEquals": {"s3:object-lock-legal-hold": "ON"}},
+        },
+    ]
+    return json.dumps({"Version": VERSIONS[0], "Id": f"{RETAINING} in {bucket}", "Statement": statements})
 
 
 def require(visit: Visit, *records: type[Request]) -> None:
@@ -114,6 +129,7 @@ def describe(visit: Visit, name: str) -> str:
     levels: dict[str, str] = {
         ReadyMade.READ_ONLY: visit.t("Read only"),
         ReadyMade.READ_WRITE: visit.t("Read and write"),
+        RETAINING: visit.t("Read, write and lock"),
         ReadyMade.WRITE_ONLY: visit.t("Write only"),
         ReadyMade.ADMINISTRATOR: visit.t("Full control"),
     }
@@ -133,6 +149,7 @@ def some_of(visit: Visit, names: Sequence[str]) -> str:
 def confirm_grant(visit: Visit, change: ChangeRights) -> None:
     """Raise Question if the change makes an administrator, gives full control, or names a missing bucket."""
     name, effects = change.user or change.group, []
+    holder = visit.t("The user {name}", name=name) if change.user else visit.t("The group {name}", name=name)
     gained = _policies_gained(visit, change)
     is_administrator = any(map(is_administrative, gained))
     if is_administrator:
@@ -148,13 +165,13 @@ def confirm_grant(visit: Visit, change: ChangeRights) -> None:
     elif change.buckets and ReadyMade.ADMINISTRATOR in change.attach:
         effects.append(
             visit.t(
-                "{name} can then change the settings of {buckets}, make objects public, and delete everything there.",
-                name=name,
+                "{holder} can then change the settings of {buckets}, make objects public, and delete everything there.",
+                holder=holder,
                 buckets=some_of(visit, change.buckets),
             )
         )
     elif any(may_allow(policy, _PUBLISHING) for policy in gained):
-        effects.append(visit.t("{name} can then change bucket policies, and so make objects public.", name=name))
+        effects.append(visit.t("{holder} can then change bucket policies, and so make objects public.", holder=holder))
     effects += missing_buckets(visit, change.buckets) if change.attach else []
     if effects:
         title = visit.t("Grant administrator access?") if is_administrator else visit.t("Grant this access?")

@@ -47,9 +47,9 @@ async def test_an_existing_locked_bucket_gets_a_key_that_cannot_delete_versions(
     for method, bucket, key, query in (("DELETE", "letters", "a.txt", version), ("GET", "pictures", "", {})):
         with pytest.raises(Refusal):
             await program.s3(method, bucket, key, query)
-    assert (await root.post("hand-over", **LETTERS)).field == "user", "a second key names its user"
     assert card_of(await root.post("hand-over", user="letters", **LETTERS))["key"] != card["key"]
     assert len(await visitor.ask(ListUsers())) == 1
+    assert "User letters-2" in (await root.post("hand-over", **LETTERS)).text
 
 
 def md5_of(data: bytes) -> str:
@@ -75,3 +75,54 @@ async def test_the_question_says_that_the_user_gets_more_than_the_key(root: Any)
     await root.post("create-user", name="ann")
     question = await root.post("hand-over", user="ann", **{**LETTERS, "level": "read-only"})
     assert "ann will own the bucket and have full control of it" in question.text
+
+
+@pytest.mark.slow
+async def test_a_key_that_locks_objects_cannot_lift_a_lock(root: Any, visitor: Visitor) -> None:
+    for bucket in ("letters", "pictures"):
+        assert (await root.post("hand-over", **LETTERS | {"bucket": bucket}, retains="on")).field == "retains"
+    await visitor.s3("PUT", "letters", headers={"x-amz-bucket-object-lock-enabled": "true"})
+    answer = await root.post("hand-over", retains="on", **LETTERS)
+    assert "Read, write and lock in letters" in answer.text
+    assert (await root.get("user?name=letters")).text.count("Read, write and lock in letters") >= 2
+    program = await root.visitor_with(card_of(answer)["key"], card_of(answer)["secret"])
+    bypass = {"x-amz-bypass-governance-retention": "true"}
+
+    async def put(key: str, part: str, text: str, **headers: str) -> None:
+        body = text.encode()
+        await program.s3("PUT", "letters", key, {part: ""}, {"content-md5": md5_of(body), **headers}, body)
+
+    until = "<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>{}-01-01T00:00:00Z</RetainUntilDate></Retention>"
+    hold = "<LegalHold><Status>{}</Status></LegalHold>"
+    lock = {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-retain-until-date": "2040-01-01T00:00:00Z"}
+    made = await program.s3("PUT", "letters", "a", headers={"content-md5": md5_of(b"x"), **lock}, body=b"x")
+    await put("a", "retention", until.format(2041))
+    with pytest.raises(Refusal):
+        await program.s3("DELETE", "letters", "a", {"versionId": made.headers["x-amz-version-id"]}, bypass)
+    await put("a", "legal-hold", hold.format("ON"))
+    with pytest.raises(Refusal):
+        await put("a", "retention", until.format(2039), **bypass)
+    for forbidden in (
+        ("a", "retention", until.format(2039)),
+        ("a", "legal-hold", hold.format("OFF")),
+        ("a", "acl", ""),
+        ("", "policy", "{}"),
+        ("", "object-lock", "<ObjectLockConfiguration/>"),
+    ):
+        with pytest.raises(Refusal) as refused:
+            await put(*forbidden)
+        assert refused.value.code == "AccessDenied", forbidden
+
+
+@pytest.mark.slow
+async def test_the_question_tells_the_user_from_the_bucket_of_its_name(root: Any, visitor: Visitor) -> None:
+    question = await root.post("hand-over", **LETTERS | {"bucket": "pictures", "level": "administrator"})
+    assert "The user pictures can then change the settings of pictures" in question.text
+
+
+@pytest.mark.slow
+async def test_a_key_of_ones_own_comes_with_the_region_and_snippets(root: Any) -> None:
+    await root.post("create-user", name="ann")
+    await root.sign_in(*await root.new_key("ann"))
+    text = (await root.post("create-key", own="yes", limit="none", expires="0")).text
+    assert all(each in text for each in ("Region us-east-1", "rclone config create", "Replace my-bucket"))
