@@ -28,7 +28,7 @@ DISK_FULL: Final = Template(
     "disk-full",
     Kind.DISK_FULL,
     _DEGRADED,
-    "{subject} is full: the remaining {free} are kept in reserve.",
+    "{subject} is full: the remaining space ({free}) is kept in reserve.",
     _FULL_RISK,
     f"Delete objects and their snapshots and run `mys3d reclaim`, or {_ADD_NODE}",
 )
@@ -131,6 +131,7 @@ class DiskState(msgspec.Struct, frozen=True):
     errors_count: int = 0  # failed calls and damaged blobs since the node started, and unreadable volumes
     reason: str = ""  # why it is offline, or its metadata has failed
     next_step: str = ""  # the remedy of the problem whose subject is NODE:PATH; empty: there is none
+    held_bytes: int = 0  # that its blobs take
 
 
 def disk_states(reports: Reports, node: NodeId) -> tuple[DiskState, ...]:
@@ -174,6 +175,7 @@ def _of_directory(directory: DirectoryUsage, mirrors: list[Mirror]) -> DiskState
         size_bytes=directory.size_bytes,
         free_bytes=directory.free_bytes,
         blobs_count=directory.blobs_count,
+        held_bytes=directory.held_bytes,
         errors_count=directory.errors_count + directory.damages_count + directory.unreadable_volumes_count,
         reason=directory.offline or (mirror.trouble if mirror is not None else ""),
     )

@@ -111,6 +111,10 @@ class Plan(msgspec.Struct, frozen=True):
     notes: tuple[str, ...] = ()
     is_begun: bool = False
 
+    @property
+    def survives_fewer_disks(self) -> bool:
+        return any(each.startswith(_FIGURES["disks_without_loss"]) for each in self.lowers)
+
 
 class Progress(msgspec.Struct, frozen=True):
     """What remains until the disks hold what they should. All is done when it names nothing."""

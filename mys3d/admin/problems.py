@@ -38,7 +38,7 @@ NO_MAJORITY: Final = Template(
     "no-majority",
     Kind.NO_MAJORITY,
     _CRITICAL,
-    "Only {up} of {count} voters can vote, and {needed} are needed.",
+    "Voters that can vote: {up} of {count}. A majority needs {needed}.",
     _NO_REQUESTS,
     "Start the other nodes, or repair the network. If they are lost for good, stop the nodes that still run, and run "
     "`mys3d recover` on {best}." + _RECOVERED,
@@ -62,9 +62,9 @@ LEADER_STALLED: Final = Template(
     "leader-stalled",
     Kind.LEADER_STALLED,
     _CRITICAL,
-    "The leader, {subject}, cannot write its registry.",
+    "The leader, {subject}, cannot write its metadata.",
     "Writes fail.",
-    "Free space on the disk of its registry.",
+    "Free space on the disk with its metadata.",
 )
 NO_WRITE_QUORUM: Final = Template(
     "no-write-quorum",
@@ -124,23 +124,23 @@ LEADER_LAGGING: Final = replace(
     LAGGING,
     name="leader-lagging",
     text="The leader, {subject}, does not serve requests in time.",
-    remedy="If this lasts, check its load and the disk of its registry.",
+    remedy="If this lasts, check its load and the disk with its metadata.",
 )
 STALLED: Final = Template(
     "stalled",
     Kind.NODE_BEHIND,
     _DEGRADED,
-    "{subject} cannot write its registry.",
+    "{subject} cannot write its metadata.",
     _BEHIND_RISK,
-    "Free space on the disk of its registry.",
+    "Free space on the disk with its metadata.",
 )
 DIFFERS: Final = Template(
     "registry-differs",
     Kind.REGISTRY_DIFFERS,
     _DEGRADED,
-    "The registry of {subject} is not that of the others.",
+    "The metadata of {subject} differs from that of the others.",
     "Its answers may be wrong.",
-    "It rebuilds its registry by itself if most nodes agree. If this lasts, run `mys3d doctor` on each node.",
+    "It rebuilds its metadata by itself if most nodes agree. If this lasts, run `mys3d doctor` on each node.",
 )
 UNFOUND: Final = Template(
     "blobs-unfound",
@@ -161,7 +161,7 @@ ALL_HOMES_DOWN: Final = Template(
 
 
 def _under_replicated(name: str, remedy: str) -> Template:
-    text = "Blobs with fewer than {copies} copies: {count}."
+    text = "Blobs with too few copies: {count}. Each should have {copies}."
     return Template(name, Kind.UNDER_REPLICATED, _DEGRADED, text, "They survive fewer failures.", remedy)
 
 
@@ -206,7 +206,7 @@ ZONE_QUORUM: Final = Template(
     Kind.ZONE_RISK,
     _WARNING,
     _ZONE_TEXT,
-    "Each write needs {needed} nodes, and fewer would remain.",
+    "Too few nodes would remain: a write needs {needed}.",
     "Add a node in another zone: run `mys3d token`, and `mys3d join - --zone ZONE` on the new machine.",
 )
 SHARED_MACHINE: Final = Template(

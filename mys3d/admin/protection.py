@@ -58,9 +58,9 @@ COPYING: Final = Template(
     "disk-copies-coming",
     Kind.DISK_COPIES_MISSING,
     _DEGRADED,
-    "Blobs on fewer than {copies} disks of {subject}: {count}.",
+    "Blobs on too few disks of {subject}: {count}. Each should be on {copies}.",
     _FEWER,
-    "Wait while the remaining {size} are copied.",
+    "Wait while the rest ({size}) is copied.",
 )
 _MAKE_ROOM: Final = "Copying has stopped: {why}. It continues when there is room: delete objects, or add a disk."
 COPYING_BLOCKED: Final = replace(COPYING, name="disk-copies-blocked", remedy=_MAKE_ROOM)
@@ -68,7 +68,7 @@ MOVING_BLOCKED: Final = Template(
     "disk-moves-blocked",
     Kind.DISK_FULL,
     _WARNING,
-    "{size} are still to be moved between the disks of {subject}.",
+    "Still to be moved between the disks of {subject}: {size}.",
     "",
     _MAKE_ROOM,
 )

@@ -131,7 +131,7 @@ class Depots:
         self.folders.update({folder.path: folder for folder in self.roster.folders(configured)})
         for folder in configured:
             if self.roster.removed_at(folder.path) is not None:
-                log.info("blobs.ignored", folder=str(folder.path), why="it was removed with `mys3d disk remove`")
+                log.info("blobs.ignored", folder=str(folder.path), why="this disk was removed or replaced")
 
     def _warn_of_system_disk(self) -> None:
         """A new directory there, beside others on disks of their own, is probably a typing mistake."""

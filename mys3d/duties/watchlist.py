@@ -35,25 +35,25 @@ EVENTS_FAIL: Final = Template(
     "events-fail",
     Kind.EVENTS_FAIL,
     Severity.WARNING,
-    "Events cannot be delivered to the target {subject}, and {count} are waiting: {reason}",
-    "They take space in the registry until they are delivered.",
-    "Repair the target or restore the permission, and delivery resumes. `mys3d target test {subject}` tries the "
+    "Events cannot be delivered to the target {subject} ({count} waiting): {reason}",
+    "Waiting events take space in the metadata until they are delivered.",
+    "Correct the cause, and delivery resumes. `mys3d target test {subject}` tries the "
     "target. `mys3d target remove {subject}` removes it and discards the events.",
 )
 EVENTS_BACKLOG: Final = Template(
     "events-backlog",
     Kind.EVENTS_BACKLOG,
     Severity.WARNING,
-    "{count} events are waiting for the target {subject}, and the limit is {limit}.",
+    "Events waiting for the target {subject}: {count}. The limit is {limit}.",
     "At the limit, the oldest event is dropped for each new one.",
-    "Repair the target, or make it faster. If the registry's disk has room, raise the limit with "
+    "Repair the target, or make it faster. If the metadata disk has room, raise the limit with "
     "`mys3d settings event_backlog_max={higher}`.",
 )
 EVENTS_BACKLOG_BEFORE_UPGRADE: Final = Template(
     "events-backlog-before-upgrade",
     Kind.EVENTS_BACKLOG,
     Severity.WARNING,
-    "{count} events are waiting for the target {subject}, and a limit of {limit} applies once all nodes are upgraded.",
+    "Events waiting for the target {subject}: {count}. A limit of {limit} applies once all nodes are upgraded.",
     "At the limit, the oldest event is dropped for each new one.",
     "Repair the target, and let it catch up before you upgrade the last node. The limit can be raised only afterwards.",
 )
@@ -68,7 +68,7 @@ EVENTS_DROPPED: Final = Template(
     "`mys3d target acknowledge {subject}`.",
 )
 _RESUME: Final = (
-    "Repair the target or restore the permission, and replication resumes. `mys3d replicate status {bucket}` shows the "
+    "Correct the cause, and replication resumes. `mys3d replicate status {bucket}` shows the "
     "details. `mys3d replicate remove {bucket} --name {target}` ends this replication."
 )
 REPLICATION_STOPPED: Final = Template(

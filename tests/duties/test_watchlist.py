@@ -88,7 +88,7 @@ async def test_a_failing_event_target(world: Any, nursery: Any, autojump_clock: 
     nursery.start_soon(world.lead, 100)
     await trio.sleep(5)
     (warning,) = cluster_warnings(world.ports)
-    assert warning.text.endswith("target hook, and 2 are waiting: expected status 2xx, found 500.")
+    assert warning.text.endswith("target hook (2 waiting): expected status 2xx, found 500.")
     test, remove = warning.commands
     if is_repaired:
         world._takes = lambda *_: _yes()

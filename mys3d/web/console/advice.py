@@ -10,7 +10,6 @@ from http import HTTPStatus
 from typing import Final
 
 from mys3d.admin.plans import Plan
-from mys3d.admin.tolerance import Tolerance
 from mys3d.errors import Rejected
 from mys3d.web.console.drawing import size
 from mys3d.web.console.durations import estimate
@@ -147,10 +146,13 @@ def effects_of(visit: Visit, action: str, plan: Plan) -> list[str]:
     if plan.lowers:
         figures = "; ".join(retold(visit.language, figure) for figure in plan.lowers)
         effects.append(f"{visit.t('This lowers the protection:')} {figures}.")
-    return [f"{action} {_survived(visit, plan.tolerance)}", *effects, *(reworded(visit, note) for note in plan.notes)]
+    return [f"{action} {_survived(visit, plan)}", *effects, *(reworded(visit, note) for note in plan.notes)]
 
 
-def _survived(visit: Visit, tolerance: Tolerance) -> str:
+def _survived(visit: Visit, plan: Plan) -> str:
+    tolerance = plan.tolerance
+    if not tolerance.disks_without_loss and not plan.survives_fewer_disks:
+        return visit.t("As before, the failure of one disk can lose data.")
     if not tolerance.disks_without_loss:
         return visit.t("Afterwards, the failure of one disk can lose data.")
     return visit.tn(

@@ -79,3 +79,13 @@ async def test_another_node_and_another_user_than_root_are_refused(root: Any, cl
     await sign_in_allowed(root, "mys3d:*")
     assert (await root.post("add-disk", node=cluster.ids[0], **form)).status == 403
     assert list(machine.states()) == ["a", "b"]
+
+
+@pytest.mark.slow
+async def test_a_path_on_a_known_file_system_adds_no_space(root: Any, cluster: Any, machine: Machine) -> None:
+    await cluster[0].ports.registry.propose(ChangeSettings(survive=0))
+    beside = str(machine.folder("a").with_name("other"))
+    text = (await root.post("add-disk", node=cluster.ids[0], path=beside, force="on")).text
+    assert "Usable space stays at" in text
+    assert "As before, the failure of one disk can lose data." in text
+    assert "Object data: 0 bytes" in (await root.get("nodes")).text

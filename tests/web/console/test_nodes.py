@@ -36,7 +36,7 @@ async def test_each_disk_is_shown_with_its_state_and_its_next_step(root: Any, cl
     failed = directory(path="/<b>{x}", offline="EIO <i>", is_writable=False, size_bytes=0)
     cluster[0].blobs.usage = lambda: disk(failed, directory(path="/d2", device=2, damages_count=3))
     answer = await root.get("nodes?open=replace-disk&path=/%3Cb%3E{x}")
-    for words in ("/<b>{x}", "Failed", "EIO <i>", "restart n1", "3 errors", "900 GB used of 1.0 TB", "Old disk"):
+    for words in ("/<b>{x}", "Failed", "EIO <i>", "restart n1", "3 errors", "100 GB free of 1.0 TB", "Old disk"):
         assert words in answer.text, words
     assert "<b>" not in answer.html and "<i>" not in answer.html
 
