@@ -67,7 +67,7 @@ def test_a_bucket_is_created_tagged_and_deleted(person: Person) -> None:
 def test_the_key_of_a_locked_bucket_writes_and_cannot_delete_a_version(person: Person) -> None:
     person.open("buckets")
     person.press("Create a bucket")
-    person.fill("Bucket name", "vault")
+    person.fill("Bucket name", "coffer")
     person.tick("Object lock")
     person.sees("become old versions instead of going to the trash")  # Versioning is ticked too
     person.tick("Compliance")
@@ -76,11 +76,11 @@ def test_the_key_of_a_locked_bucket_writes_and_cannot_delete_a_version(person: P
     person.press("Create bucket")
     person.sees("Nobody, not even root, can delete a new object for 30 days.")
     person.check_accessibility()
-    person.fill("Type vault to confirm", "vault")
+    person.fill("Type coffer to confirm", "coffer")
     person.press("Create bucket")
-    person.sees("vault was created.")
+    person.sees("coffer was created.")
 
-    open_settings(person, "vault", "Data protection")
+    open_settings(person, "coffer", "Data protection")
     person.sees("Compliance, 30 days")
     person.check_accessibility()
     person.press("General")
@@ -90,11 +90,11 @@ def test_the_key_of_a_locked_bucket_writes_and_cannot_delete_a_version(person: P
     person.choose("Expires", "Never")
     person.press("Create access key")
     s3 = client_of(person, *(person.find(f"#card-{name}").text for name in ("key", "secret")))
-    version = s3.put_object(Bucket="vault", Key="monday.tar", Body=b"all of it")["VersionId"]
+    version = s3.put_object(Bucket="coffer", Key="monday.tar", Body=b"all of it")["VersionId"]
     for client in (s3, person.cluster.client()):
         with pytest.raises(ClientError, match="AccessDenied"):
-            client.delete_object(Bucket="vault", Key="monday.tar", VersionId=version)
-    assert s3.get_object(Bucket="vault", Key="monday.tar")["Body"].read() == b"all of it"
+            client.delete_object(Bucket="coffer", Key="monday.tar", VersionId=version)
+    assert s3.get_object(Bucket="coffer", Key="monday.tar")["Body"].read() == b"all of it"
 
 
 @pytest.mark.slow
