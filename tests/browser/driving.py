@@ -47,6 +47,11 @@ def start_chromium(profile: Path) -> Chrome:
     return Chrome(options=options, service=ChromeService(shutil.which("chromedriver")))
 
 
+def console_beside(s3_port: int) -> str:
+    """The origin of a node's console. `make console-jobs` also runs all tests through a port mapping."""
+    return map_ports(s3_port) if "MAPPED_PORTS" in os.environ else f"http://127.0.0.1:{s3_port + 1}"
+
+
 class Person:
     """Someone in front of a browser."""
 
@@ -54,10 +59,7 @@ class Person:
         self.driver = driver
         self.cluster = cluster
         self.s3_port = int(cluster.facts["nodes"][0]["s3"].rsplit(":", 1)[1])
-        # The console of the first node. `make console-jobs` also runs all tests through a port mapping.
-        self.origin = (
-            map_ports(self.s3_port) if "MAPPED_PORTS" in os.environ else f"http://127.0.0.1:{self.s3_port + 1}"
-        )
+        self.origin = console_beside(self.s3_port)
 
     def open(self, page: str = "") -> None:
         self.driver.get(f"{self.origin}/{page}")
@@ -162,5 +164,9 @@ class Person:
         assert serious == [], (self.driver.current_url, serious)
 
     def complaints(self) -> list[str]:
-        """What the browser wrote to its console: errors of scripts, and what the content policy refused."""
-        return [entry["message"] for entry in self.driver.get_log("browser") if entry["level"] == "SEVERE"]
+        """What the browser wrote to its console: errors of scripts, and what the content policy refused.
+
+        The search for the S3 port may fail.
+        """
+        messages = [entry["message"] for entry in self.driver.get_log("browser") if entry["level"] == "SEVERE"]
+        return [each for each in messages if not ("console-probe" in each and "ERR_CONNECTION_REFUSED" in each)]

@@ -24,7 +24,6 @@ def main() -> None:
         cluster = start_dev(Path(folder) / "data", free_port_run(), MYS3D_STATE=folder)
         try:
             fill(cluster)
-            cluster.command("backup", "schedule", "set", f"{folder}/backups")
             send_traffic(cluster)
             take(cluster, Path(folder) / "profile")
         finally:

@@ -29,7 +29,7 @@ def test_no_page_keeps_anyone_out(driver: Chrome, tmp_path: Path) -> None:
                 person.check_accessibility()
                 assert driver.execute_script(OVERFLOW) <= 0, (address, width)
             assert "This did not work" not in driver.title, address
-            assert [each for each in person.complaints() if "console-probe" not in each] == [], address
+            assert person.complaints() == [], address
         assert len(pages) > 35
     finally:
         person.look()

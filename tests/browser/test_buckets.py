@@ -13,7 +13,7 @@ from tests.browser.test_access import client_of
 
 def status_of(address: str) -> int:
     """What a request without a signature gets."""
-    assert address.startswith("http://127.0.0.1:"), "these tests reach no other machine"
+    assert address.startswith(("http://127.0.0.1:", "http://127.0.0.2:")), "these tests reach no other machine"
     try:
         with urllib.request.urlopen(address, timeout=10) as response:
             return int(response.status)

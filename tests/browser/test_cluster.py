@@ -8,7 +8,7 @@ import pytest
 from selenium.webdriver import Chrome
 
 from mys3d.limits import MIB
-from tests.browser.driving import Person
+from tests.browser.driving import Person, console_beside
 from tests.system import conftest as system
 from tests.system.machines import BUCKET, Machine, Site, done
 
@@ -20,14 +20,10 @@ class Operator(Person):
     """Root, at the console of a machine that was not started by `mys3d dev`."""
 
     def __init__(self, driver: Chrome, machine: Machine) -> None:
-        self.driver, self.machine = driver, machine
+        self.driver, self.origin = driver, console_beside(machine.port)
         driver.get("about:blank")
-        driver.get(done("console", "--data", machine.data).split()[0])
+        self.open("sign-in#" + done("console", "--data", machine.data).split()[0].partition("#")[2])
         self.sees("Overview")
-
-    @property
-    def origin(self) -> str:
-        return f"http://127.0.0.1:{self.machine.port + 1}"
 
 
 @pytest.fixture

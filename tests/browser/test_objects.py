@@ -51,7 +51,7 @@ def test_an_object_is_shared_seen_through_deleted_and_brought_back(person: Perso
     person.press("Share")
     person.press("Create presigned URL")
     link = person.find("#link").text
-    assert re.match(r"http://127\.0\.0\.1:\d+/holidays/plan\.txt\?", link)
+    assert re.match(r"http://127\.0\.0\.[12]:\d+/holidays/plan\.txt\?", link)
     with urllib.request.urlopen(link) as answer:
         assert answer.read() == b"swim"
     person.press("Done")

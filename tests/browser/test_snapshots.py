@@ -29,7 +29,7 @@ def test_a_deleted_object_is_previewed_and_downloaded_from_a_snapshot(person: Pe
     person.press("Share")
     person.press("Create presigned URL")
     link = person.find("#link").text
-    assert link.startswith("http://127.0.0.1:"), "these tests reach no other machine"
+    assert link.startswith(("http://127.0.0.1:", "http://127.0.0.2:")), "these tests reach no other machine"
     with urllib.request.urlopen(link, timeout=10) as response:
         assert response.read() == b"as it was"
 
