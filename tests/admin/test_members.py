@@ -151,6 +151,7 @@ async def test_what_would_cost_copies_is_refused_with_what_to_do(
             await ask(grid, act, number, dry_run=True)
 
 
+@pytest.mark.slow
 async def test_of_three_nodes_none_may_fail_while_one_is_drained_and_if_one_does_the_drain_can_be_taken_back(
     make_settled: MakeGrid, autojump_clock: MockClock
 ) -> None:

@@ -23,6 +23,7 @@ def test_a_chart_is_drawn_for_several_targets_and_loads() -> None:
     assert is_drawn(charts.chart_of("get", rows))
 
 
+@pytest.mark.slow
 def test_rows_without_intervals_answers_or_counted_servers_are_drawn_too() -> None:
     empty = slice_of(0, latencies={}, server_cpu_seconds={})
     assert is_drawn(charts.chart_of("get", measured_of([row_of(slices=[empty])])))

@@ -152,6 +152,7 @@ def killed(stores: Stores, plan: Plan = PLAN) -> Outcome:
     return kill_node(stores.target, NAMES, stores, plan, print)
 
 
+@pytest.mark.slow
 def test_everything_that_was_acknowledged_is_read_back_through_every_node(stores: Stores) -> None:
     found = killed(stores)
     assert found.is_sound
@@ -167,11 +168,13 @@ def test_everything_that_was_acknowledged_is_read_back_through_every_node(stores
 
 
 @pytest.mark.parametrize(("victim", "name", "was_leader"), [("follower", "n1", False), ("n3", "n3", False)])
+@pytest.mark.slow
 def test_the_victim_is_chosen(stores: Stores, victim: str, name: str, was_leader: bool) -> None:
     found = killed(stores, Plan(victim, 200, 2, 0.1, 0.1, 0.1))
     assert (found.victim, found.was_leader) == (name, was_leader)
 
 
+@pytest.mark.slow
 def test_a_lost_object_is_found(stores: Stores) -> None:
     stores.loses = 3
     found = killed(stores)

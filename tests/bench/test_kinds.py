@@ -65,6 +65,7 @@ def test_heads_have_no_body(store) -> None:
     assert (result.errors_count, len(result.latencies["head"]), result.body_bytes) == (0, 250, 0)
 
 
+@pytest.mark.slow
 def test_a_delete_meets_an_object_each_time_and_the_next_slice_has_as_many_as_it_takes(store) -> None:
     workload = kinds.Delete(store.target(), FEW)
     workload.prepare()

@@ -52,6 +52,7 @@ def test_more_connections_are_worth_it_while_they_bring_three_percent() -> None:
     assert not is_worth_more(100, 102)
 
 
+@pytest.mark.slow
 def test_every_phase_of_a_workload_gets_its_ceiling_from_a_process_of_its_own() -> None:
     with run.null_target() as null:
         workload = KINDS["small_files"].make(null, Load(0, objects=40))
@@ -139,17 +140,20 @@ def test_operations_without_a_size_have_none(store) -> None:
     assert len(rows) == 5
 
 
+@pytest.mark.slow
 def test_autotune_stops_where_more_connections_bring_nothing(store, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(run, "is_worth_more", lambda before, now: before is None)
     rows = list(run_all([store.target()], quick("head", autotune=True, duration=0.1), Notes()))
     assert [row.concurrency for row in rows] == [1, 2]
 
 
+@pytest.mark.slow
 def test_autoterm_stops_when_enough_is_known(store) -> None:
     rows = list(run_all([store.target()], quick("head", autoterm=1.0, duration=5.0, interleave=0.1), Notes()))
     assert 4 <= len(rows[0].slices) < 50
 
 
+@pytest.mark.slow
 def test_a_paced_run_tells_its_rate(store) -> None:
     (row,) = run_all([store.target()], quick("head", rate=50.0, duration=0.4, interleave=0.2), Notes())
     assert row.rate == 50.0
@@ -167,6 +171,7 @@ def test_a_target_that_is_down_ends_the_run_before_it_begins(store) -> None:
         list(run_all(targets, quick("put"), Notes()))
 
 
+@pytest.mark.slow
 def test_what_cannot_be_taken_away_is_reported_and_the_figures_stand(store) -> None:
     notes = Notes()
     store.spoil = lambda method, _p, status, body: (500 if method == "DELETE" else status, body)

@@ -30,6 +30,7 @@ def open_settings(person: Person, bucket: str, tab: str) -> None:
     person.press(tab)
 
 
+@pytest.mark.slow
 def test_a_bucket_is_created_tagged_and_deleted(person: Person) -> None:
     person.open("buckets")
     person.fill("Search buckets", "no such name")

@@ -26,6 +26,7 @@ def test_a_link_signs_in_from_the_tab_that_shows_the_sign_in_page(person: Person
     person.sees("Overview")
 
 
+@pytest.mark.slow
 def test_an_access_key_signs_in_and_a_wrong_one_does_not(person: Person) -> None:
     facts = person.cluster.facts
     person.driver.delete_all_cookies()

@@ -131,6 +131,7 @@ def test_every_command_in_a_message_is_understood_by_the_parser() -> None:
     assert [f"{place}: {command}: {fault}" for place, command in found if (fault := fault_of(command))] == []
 
 
+@pytest.mark.slow
 def test_the_commands_of_the_command_line_accept_the_directory() -> None:
     commands = {(place, with_data(command, "d")) for place, command in suggestions() if place.startswith("cli/")}
     assert [f"{place}: {command}: {fault}" for place, command in commands if (fault := fault_of(command))] == []

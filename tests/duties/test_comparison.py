@@ -90,6 +90,7 @@ async def test_of_two_nodes_that_differ_none_is_condemned(make_grid: MakeGrid, c
     assert condemned == []
 
 
+@pytest.mark.slow
 async def test_a_walk_goes_on_where_the_last_stretch_ended(
     make_grid: MakeGrid, condemned: list[NodeId], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -134,6 +134,7 @@ async def _says_what_it_waits_for(town: Town) -> None:
     assert silent or "draining" not in {node.state for node in told.nodes}
 
 
+@pytest.mark.slow
 async def test_a_change_that_counts_on_a_newcomer_who_died_or_was_removed_is_replaced(
     make_town: MakeTown, autojump_clock: MockClock
 ) -> None:

@@ -60,7 +60,7 @@ async def test_an_etag_that_is_the_md5_of_other_bytes_fails_the_upload(store, he
         assert (await client_of(store).send("PUT", "k", body=b"x")).status == 200
 
 
-async def test_transient_failures_are_retried_with_backoff_and_others_are_not(store):
+async def test_transient_failures_are_retried_with_backoff_and_others_are_not(store, autojump_clock):
     answers = iter(
         [HttpAnswer(429), error(400, "RequestTimeout"), error(400, "BadDigest"), error(200, "InternalError")]
     )

@@ -51,6 +51,7 @@ def stop(process: Node) -> None:
     assert process.wait(30) == 0
 
 
+@pytest.mark.slow
 def test_the_example_of_the_page_makes_a_store_ready(tools: Any, run: Any, tmp_path: Path) -> None:
     example, commands, *_ = re.findall(r"^```(?:toml)?\n(.*?)^```", PAGE.read_text(), re.DOTALL | re.MULTILINE)
     (tmp_path / "declared.toml").write_text(example)

@@ -28,6 +28,7 @@ def refusal(call: Any, **words: Any) -> str:
     return str(caught.value.response["Error"]["Code"])
 
 
+@pytest.mark.slow
 def test_what_a_new_user_may_do_is_known_to_all_nodes_at_once(shared_cluster: DevCluster) -> None:
     for name in ("hall", "cellar"):
         shared_cluster.client().create_bucket(Bucket=f"iam-{name}")

@@ -144,6 +144,7 @@ def test_the_usual_single_node_keeps_its_data(service: Callable[[str], Service],
     assert (found.folder / "minio_data" / "identity").exists()
 
 
+@pytest.mark.slow
 def test_four_disks_are_directories_of_one_node(service: Callable[[str], Service]) -> None:
     found = service("four-disks.yml")
     found.s3("app:CHANGEME123", "create_bucket", region="eu-central-1", Bucket="photos")
@@ -188,6 +189,7 @@ def test_a_second_service_joins_by_a_token(service: Callable[[str], Service], to
         second.stop()
 
 
+@pytest.mark.slow
 def test_the_file_that_our_page_prints_serves(service: Callable[[str], Service], tmp_path: Path) -> None:
     (printed,) = re.findall(r"```diff\n(.*?)```", (ROOT / "docs/from-minio.md").read_text(), re.DOTALL)
     lines = [line[1:] for line in printed.splitlines() if not line.startswith("-")]

@@ -148,6 +148,7 @@ def test_a_role_is_assumed_at_one_node_used_at_all_and_ends_with_its_key(own_clu
     check_ended(cluster, session)
 
 
+@pytest.mark.slow
 def test_jobs_with_a_token_of_an_openid_provider_need_no_key(
     shared_cluster: Any, provider: Provider, tmp_path: Path
 ) -> None:

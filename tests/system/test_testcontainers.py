@@ -71,6 +71,7 @@ QUICK: Final = ("python", "java 1")  # one that waits for an answer, and one tha
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=() if name in QUICK else pytest.mark.slow) for name in MODULES]
 )
+@pytest.mark.slow
 def test_a_module_for_minio_gets_a_store(name: str, tmp_path: Path) -> None:
     module, port, log = MODULES[name], free_port_run(1), tmp_path / "log"
     words = module.command.replace("PORT", str(port)).replace("CONSOLE", str(port + 1)).split()

@@ -4,9 +4,12 @@ import configparser
 from collections.abc import Mapping
 from typing import Any
 
+import pytest
+
 from tests.yardstick.users import SECTIONS, configuration, create_users
 
 
+@pytest.mark.slow
 def test_six_users_are_made_and_told_with_all_sections() -> None:
     asked: list[tuple[str, Mapping[str, str]]] = []
 

@@ -74,6 +74,7 @@ def test_a_target_over_https_is_measured_when_its_certificate_verifies(tmp_path:
     assert found["targets"][0]["endpoints"] == [f"https://{secure.endpoint}"]
 
 
+@pytest.mark.slow
 def test_a_ready_file_needs_no_keys(store: TinyStore, tmp_path: Path, mys3d: Any) -> None:
     ready = store.ready_file(tmp_path, os.getpid())
     result = mys3d("bench", "head", "--target", f"m={ready}", *QUICK, "--quiet")

@@ -190,6 +190,7 @@ def test_a_server_that_never_answers_is_reported_and_ended(monkeypatch: pytest.M
         pass
 
 
+@pytest.mark.slow
 def test_a_server_that_does_not_stop_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(targets, "STOP_SECONDS", 0.2)
     code = "import signal; signal.signal(signal.SIGINT, signal.SIG_IGN); import sys; sys.argv[1:] = ['{port}']; " + (
@@ -233,6 +234,7 @@ with targets.served(sys.argv[1], Sources((), (), "us-east-1", {}), "bench") as t
 
 
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGHUP, signal.SIGKILL])
+@pytest.mark.slow
 def test_a_server_ends_with_the_bench_however_that_ends(how: signal.Signals, tmp_path: Path) -> None:
     words = [sys.executable, "-c", ENDED, f"web={SERVER}"]
     environment = os.environ | {"TMPDIR": str(tmp_path)}
