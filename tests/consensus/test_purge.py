@@ -64,9 +64,14 @@ class Files(Cluster):
 
     def holders(self, node, data):
         """Where files hold any of the body: a directory of the registry, or the journal."""
-        files = [path for path in (self.directory / node[:4]).rglob("*") if path.is_file()]
-        found = [path for path in files if data[500:532] in path.read_bytes()]
-        return {path.parent.name if "registry" in path.parts else "journal" for path in found}
+        for _ in range(20):
+            files = [path for path in (self.directory / node[:4]).rglob("*") if path.is_file()]
+            try:
+                found = [path for path in files if data[500:532] in path.read_bytes()]
+            except FileNotFoundError:  # a compaction has moved its rows to a file that may not be listed
+                continue
+            return {path.parent.name if "registry" in path.parts else "journal" for path in found}
+        raise AssertionError("the files keep changing")
 
 
 @pytest.fixture
