@@ -68,9 +68,11 @@ def test_one_machine_is_protected_and_its_disks_are_replaced_and_removed(new_dis
     first, second, third = new_disk(), new_disk(), new_disk()
     n1 = start(site, first / "a" / "blobs", first / "b" / "blobs")
     add, protect = shown(n1, "one-disk")["commands"]
+    n1.wait_until(lambda status: status["health"] == "healthy", "it has checked its copies")
     assert n1.ask("status").exit_code == 0
     follow(n1, add, second)
     assert shown(n1, "unprotected")["commands"] == [protect]
+    n1.wait_until(lambda status: status["health"] == "healthy", "it has checked its copies")
     assert n1.ask("status").exit_code == 0
     follow(n1, protect)
     wait_for_sentence(n1, "can lose 1 disk")
