@@ -73,6 +73,7 @@ class Visit:
     is_form: bool = False  # forms.js sends a form, and stays on its page
     address: str = ""  # the name of this page with its query
     cookies: Mapping[str, str] = field(default_factory=dict)
+    _reach: Reach | None = None  # None: not needed yet
 
     @property
     def visitor(self) -> Visitor:
@@ -81,7 +82,9 @@ class Visit:
 
     @property
     def reach(self) -> Reach:
-        return reach_of(self.parts, self.host, self.cookies)
+        if self._reach is None:
+            self._reach = reach_of(self.parts, self.host, self.cookies)
+        return self._reach
 
     @property
     def s3_origin(self) -> str:

@@ -27,7 +27,7 @@ from mys3d.model.buckets import Bucket
 from mys3d.model.names import AccessKey, BucketName, UserId
 from mys3d.model.sessions import Session
 from mys3d.model.snapshots import Snapshot, address_of
-from mys3d.policy.decide import READ_SNAPSHOT, Resource, Verdict, admin_resource
+from mys3d.policy.decide import READ_SNAPSHOT, Resource, admin_resource
 from mys3d.policy.facts import Context, Principal
 from mys3d.policy.work import Budget, Exhausted
 from mys3d.ports import ADMIN, Event, Ports
@@ -205,9 +205,6 @@ class Visitor:
             return admin_resource(action, name)
         bucket = real_bucket(self.ports.registry.view(), name) if name else None
         return Resource(bucket, key, name=name)
-
-    def _decided(self, action: str, resource: Resource) -> Verdict:
-        return decide_at_once(self.ports, self.principal, action, resource, self._context())
 
     def _context(self) -> Context:
         return Context(self.remote, self.scheme == "https", {"user-agent": _AGENT}, now=self.ports.clock.now)
