@@ -2,7 +2,7 @@
 
 Called by: frame; static/sending.js.
 
-Law: the bytes of a file go by presigned URLs of the visitor's own credentials; they never come to these pages. An
+Files are uploaded by presigned URLs that the visitor's own credentials sign, never through these pages. An
 upload in parts becomes an object only when its parts have the size of the file.
 Source: S3 User Guide, "Uploading and copying objects using multipart upload".
 """

@@ -1,6 +1,6 @@
 """A folder or a selection as one zip file, written while it is sent.        Floor: web. Called by: frame.
 
-Law: it holds one piece of one object at a time, and never a file. Each object is read as the visitor.
+The archive is streamed, with one buffer of one object in memory. Each object is read with the visitor's permissions.
 What cannot be read is named in a text inside the zip; an object is whole in it, or not in it at all.
 Source: PKWARE, APPNOTE.TXT 6.3.9: 4.3.9 (sizes after the data), 4.5.3 (zip64), appendix D (names in UTF-8).
 """
