@@ -27,6 +27,7 @@ from mys3d.blobs.footprint import Footprint
 from mys3d.blobs.identity import FILE, FORMAT, Identity, allow_shards, claim
 from mys3d.blobs.index import IndexLost, IndexStuck, NoRoom, Place, Position
 from mys3d.blobs.record import Key, RecordHeader, VolumeHeader
+from mys3d.blobs.scan import all_keys
 from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.space import Space, volume_bytes
 from mys3d.blobs.volume import UNSUPPORTED, DiskCalls, Volume
@@ -165,7 +166,7 @@ class Directory:
         gone, and is rebuilt: every live record was synced in another volume before.
         """
         assert set(numbers) <= set(self.sealed_numbers()), f"one of the volumes {numbers} is still written"
-        self.index.check_unused(numbers)
+        self._check_unused(numbers)
         is_flushed = self._flush_without(numbers)
         try:
             for number in numbers:
@@ -181,6 +182,16 @@ class Directory:
             self._volumes.close_retired()
         if not is_flushed:
             self._flush_without(numbers)
+
+    def _check_unused(self, numbers: Sequence[int]) -> None:
+        """A large index is asked only for the records of these volumes, unless some of their headers are unreadable."""
+        if self.index.blobs_count + self.index.shards.held_count > limits.index_scan_rows_max:
+            with contextlib.suppress(record.Malformed, OSError):
+                for number in numbers:
+                    with self._volumes.pinned(number) as found:
+                        self.index.check_unused([number], all_keys(found))
+                return
+        self.index.check_unused(numbers)
 
     def _flush_without(self, numbers: Sequence[int]) -> bool:
         """Flush the index without the rows of these volumes. False: the disk has no room for it."""

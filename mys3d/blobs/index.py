@@ -10,7 +10,7 @@ import os
 import shutil
 import struct
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -158,14 +158,18 @@ class Index:
                     change.put(key, new)
             self._write(change, position)
 
-    def check_unused(self, volumes: Sequence[int]) -> None:
-        """Scan the whole index, to be sure that no blob is in these volumes before they are removed.
+    def check_unused(self, volumes: Sequence[int], keys: Iterable[Key] | None = None) -> None:
+        """Make sure that no blob is in these volumes before they are removed. Raises IndexLost if a row names one.
 
-        Raises IndexLost if the rows disagree with their counts.
+        `keys` are those of all their records. Without them, the whole index is scanned.
         """
         assert self.volumes.isdisjoint(volumes), f"one of the volumes {volumes} is in use"
-        numbers = {volume.to_bytes(4, "little") for volume in volumes}
-        if any(row[:4] in numbers for _, row in self._scan(BLOB, _AFTER_RECORDS)):
+        if keys is None:
+            numbers = {volume.to_bytes(4, "little") for volume in volumes}
+            is_used = any(row[:4] in numbers for _, row in self._scan(BLOB, _AFTER_RECORDS))
+        else:
+            is_used = any(place is not None and place.volume in volumes for place in map(self._row, keys))
+        if is_used:
             raise _fault(self._path, Exception(f"rows name one of the volumes {volumes}, which count as empty"))
 
     def drop_volumes(self, volumes: Sequence[int]) -> None:

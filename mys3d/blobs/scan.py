@@ -1,4 +1,4 @@
-"""Find the records of a volume.        Floor: blobs (driver). Called by: opening, verify, compaction.
+"""Find the records of a volume.        Floor: blobs (driver). Called by: opening, verify, compaction, directory.
 
 Law: damage to one record never loses its neighbours. An unreadable stretch is skipped, and only bytes after the last
 whole record may be cut. Data is verified where it is not known to have been synced.
@@ -12,7 +12,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.blobs import record
-from mys3d.blobs.record import Malformed, RecordHeader
+from mys3d.blobs.record import Key, Malformed, RecordHeader
 from mys3d.blobs.volume import Volume
 from mys3d.durable import sync_data
 
@@ -68,6 +68,18 @@ def headers(volume: Volume, start: int, size: int) -> Iterator[RecordHeader]:
             continue
         yield header
         offset = _stop(header)
+
+
+def all_keys(volume: Volume) -> Iterator[Key]:
+    """Yield the key of every record. Raises Malformed at a stretch without a readable header, and OSError."""
+    expected = record.RECORDS_START
+    for header in headers(volume, expected, volume.end):
+        if header.offset != expected or header.key is None:
+            break
+        yield header.key
+        expected = _stop(header)
+    if expected < volume.end:
+        raise Malformed(f"no known record begins at {expected}")
 
 
 class _Window:

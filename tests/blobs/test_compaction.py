@@ -14,6 +14,7 @@ import trio.testing
 from mys3d import limits
 from mys3d.blobs import compaction, record
 from mys3d.blobs.directory import Directory, NewBlob
+from mys3d.blobs.index import Index, IndexLost, Use
 from mys3d.blobs.reader import Reader
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore
@@ -336,3 +337,48 @@ async def test_an_index_that_breaks_in_a_compaction_takes_its_directory_offline(
         break_index(blobs.depots[0].directory)
         await blobs.depots[0].compact()
         assert blobs.depots[0].offline is not None
+
+
+@pytest.fixture
+def scans(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
+    """Every index counts as large. Returns where its scans began."""
+    starts, scan = [], Index._scan
+    monkeypatch.setattr(limits, "index_scan_rows_max", 0)
+    monkeypatch.setattr(Index, "_scan", lambda self, start, stop: starts.append(start) or scan(self, start, stop))
+    return starts
+
+
+@pytest.mark.parametrize("length", [LENGTH, 200 * KIB], ids=["whole", "punched"])
+def test_a_large_index_is_not_scanned_to_remove_a_volume(
+    length: int, open_directory: Open, new_blob: Write, scans: list[bytes]
+) -> None:
+    directory = open_directory()
+    blobs = [new_blob(seed, length) for seed in range(9 * MIB // length)]
+    directory.commit(blobs[:-20])
+    directory.commit(blobs[-20:])
+    directory.commit([new_blob(1000, length)])
+    for each in blobs:
+        directory.forget(each.digest)
+    directory.punch_dead()
+    scans.clear()
+    assert compaction.remove_empty(directory) == 1
+    assert not scans
+    directory.close()
+
+
+@pytest.mark.parametrize("is_header_damaged", [False, True])
+def test_a_volume_that_only_counts_as_empty_stays_with_a_large_index(
+    is_header_damaged: bool, open_directory: Open, new_blob: Write, scans: list[bytes]
+) -> None:
+    directory = open_directory()
+    fill(directory, new_blob, dead_share=COUNT - 1)
+    place, path = directory.index.find(new_blob(0, LENGTH).digest), directory.folder / "00000001.volume"
+    if is_header_damaged:
+        with path.open("r+b") as file:
+            os.pwrite(file.fileno(), bytes(16), place.offset)
+    directory.index._uses[1] = Use(0, 0)
+    scans.clear()
+    with pytest.raises(IndexLost, match="rows name one of the volumes"):
+        compaction.remove_empty(directory)
+    assert path.exists() and bool(scans) == is_header_damaged
+    directory.close()
