@@ -312,10 +312,18 @@ class CodedRound:
             while machine in self._world.nodes and (machine.services is None or self._has_rot(machine)):
                 await attempt(machine, lambda _, machine=machine: machine.node.scrub.act(ScrubAction.START))
                 await trio.sleep(2.0)
+                if machine.services is not None and _has_given_up_a_disk(machine):
+                    async with self._operator(machine).stopped():
+                        self._world.count("disks back in service after rot")
             self._world.count("rot repaired")
 
     def _has_rot(self, machine: Machine) -> bool:
-        return any(each.data() is None for each in records_on([machine]))
+        return _has_given_up_a_disk(machine) or any(each.data() is None for each in records_on([machine]))
+
+
+def _has_given_up_a_disk(machine: Machine) -> bool:
+    """A directory without shards is out of service until the next start if its records are damaged too often."""
+    return machine.has_failed_directory("damaged records")
 
 
 def _choices(things: Sequence[object], count: int) -> list[tuple]:

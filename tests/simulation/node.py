@@ -287,10 +287,11 @@ class SimulatedNode:
     def depots(self) -> list[Depot]:
         return [] if self.node is None else self.node.blobs.depots
 
-    def has_failed_directory(self) -> bool:
+    def has_failed_directory(self, why: str = "") -> bool:
         """As status reports it. A failed directory is closed once its copies are restored, and is then no depot."""
         try:
-            return self.node is not None and any(each.offline for each in self.node.blobs.usage().directories)
+            directories = () if self.node is None else self.node.blobs.usage().directories
+            return any(each.offline and why in each.offline for each in directories)
         except PowerCut:  # it is going down, and its disk cannot be asked
             return False
 
