@@ -145,7 +145,7 @@ class Cluster:
         if token is None and name == self.places[0].name:
             flags["bucket"] = BUCKET
         settings = KEY_SETTINGS | HASTE | place.settings | {"MYS3D_ADMIN_BIND": place.host}
-        if place.volumes:
+        if place.volumes and "--rejoin" not in options:
             words = ["server", place.volumes]
             flags |= {} if token is None else {"token": token}
             settings |= {f"MYS3D_{flag.upper()}": value for flag, value in flags.items()}

@@ -163,6 +163,18 @@ class Fleet:
                 disk.unmount()
                 disk.image.unlink()
 
+    def recover(self, failures: Sequence[Failure]) -> None:
+        """After `lose`: a machine that lost nothing becomes a new cluster, and the others that run rejoin it."""
+        cluster, struck = self.cluster, {at for at, _ in failures}
+        survivor = next(machine for at, machine in enumerate(self.machines) if at not in struck)
+        former = [machine for machine in self.running() if machine is not survivor]
+        cluster.kill(*cluster.names)
+        survivor.say("recover", "--yes")
+        survivor.start()
+        for machine in former:
+            cluster.launch(machine.name, survivor.say("token").strip(), ("--rejoin",))
+            cluster.wait_for(lambda m=machine: m.status().get("writable"), START_SECONDS, f"{machine.name} rejoins")
+
     def add_disk(self, machine: Machine, size_bytes: int) -> None:
         machine.disks.append(loop_disk(self.folder / machine.name, len(machine.disks) + 1, size_bytes))
         machine.say("disk", "add", str(machine.disks[-1].folder), "--yes", "--no-wait")

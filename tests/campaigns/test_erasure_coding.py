@@ -14,7 +14,7 @@ from random import Random
 import pytest
 
 from tests.campaigns.checks import Verdict, judge, sweep
-from tests.campaigns.coded import SETTLE_SECONDS, Fleet
+from tests.campaigns.coded import SETTLE_SECONDS, Failure, Fleet
 from tests.campaigns.sandbox import NotHere
 from tests.campaigns.trial import plan_of
 from tests.campaigns.workload import Workload
@@ -124,6 +124,25 @@ def test_one_failure_more_is_a_clear_error(shape: str, failures: list[int], form
     lost[0].mount()
     machine.start()
     fleet.read_all([machine])
+
+
+@pytest.mark.parametrize(
+    ("shape", "failures"), [("4x1", [(0, None), (1, None)]), ("3x4", [(0, None), (1, 3)])], ids=["4x1", "3x4"]
+)
+def test_a_recovered_cluster_has_all_objects_and_is_repaired(
+    shape: str, failures: list[Failure], form_fleet: Form, seed: int
+) -> None:
+    """Four machines have three voters, so these two failures end the quorum."""
+    fleet = form_fleet(SHAPES[shape], 2)
+    fleet.put(Random(seed), 16, 600_000, 3 * MIB)
+    fleet.settle(2)
+    fleet.wait_until_tidy()
+    fleet.lose(failures)
+    fleet.recover(failures)
+    fleet.read_all(fleet.running())
+    fleet.replace(failures)
+    fleet.settle(2)
+    fleet.read_all(fleet.machines)
 
 
 def test_growth_moves_little_and_codes_nothing_again(form_fleet: Form, seed: int, scale: float) -> None:
