@@ -211,6 +211,10 @@ class Faults:
                     os.pwrite(file.fileno(), bytes([byte[0] ^ 1]), at)
                     os.fsync(file.fileno())
         self.fleet.scrub()
+        while machine.in_service() != machine.disks:  # a disk without shards leaves after three damaged records
+            self.fleet.cluster.end(machine.name)
+            machine.start()
+            self.fleet.scrub()
 
     def layout_change(self) -> None:
         """A single machine gets another disk. In a cluster, a sixth machine joins, or leaves again."""
@@ -242,7 +246,7 @@ def test_faults_during_conversion_in_both_directions(shape: str, form_fleet: For
                 cluster.wait(faults.dice.uniform(0.2, 3))
                 fault()
                 struck.append(fault.__name__)
-                cluster.heal(SETTLE_SECONDS)
+                print(f"{shape}: {fault.__name__}, healthy after {cluster.heal(SETTLE_SECONDS):.0f} s", flush=True)
     fleet.settle(2)
     judge(verdict, workload, sweep(cluster, workload.keys, cluster.names[-2:]), rate_min=0.0)
     verdict.figures["faults"] = ", ".join(f"{struck.count(kind)} {kind}" for kind in sorted(set(struck)))
