@@ -127,6 +127,7 @@ class Network:
     def __init__(self, dice: Random, nursery: trio.Nursery, trace: Trace) -> None:
         self.trace = trace
         self.blocked_at = -math.inf  # when a way was last blocked
+        self.two_broken_at: dict[NodeId, float] = {}  # when a call last found two connections of its node down
         self.on_segment: Callable[[Segment], None] | None = None  # called soon after a segment has left its origin
         self._lines: dict[NodeId, Line] = {}
         self._salt = dice.random()
@@ -277,6 +278,8 @@ class Network:
         connection, reply = self._connection(source, target), _Reply()
         await trio.lowlevel.checkpoint()
         if not connection.is_up:
+            if any(not self.is_linked(source, other) for other in self._up if other not in (source, target)):
+                self.two_broken_at[source] = trio.current_time()
             raise Unavailable(f"node {target} is not reachable")
         with trio.move_on_after(seconds) as scope:
             connection.calls[scope] = None

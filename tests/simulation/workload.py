@@ -243,17 +243,3 @@ async def read_list(world: "World", services: Services, keys_max: int) -> None:
             world.problems.append(f"a list told keys that do not belong there: {sorted(told)}")
         left = [key for key in left if key not in covered]
         after = keys[-1] if keys else ""
-
-
-async def read_everything(world: "World", node: SimulatedNode) -> None:
-    """Read every key through one node, at the end. What cannot be read is a broken promise."""
-
-    async def read(services: Services) -> None:
-        for key in KEYS:
-            try:
-                await read_key(world, services, key)
-            except (Unavailable, Damaged, S3Error) as error:
-                world.problems.append(f"{key} through {node.id[:4]}: {error}")
-        await read_list(world, services, 1000)
-
-    await node.handle(read)

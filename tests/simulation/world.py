@@ -9,6 +9,7 @@ import contextlib
 import errno
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from itertools import permutations
 from random import Random
 
@@ -41,7 +42,7 @@ from tests.simulation.profiles import Profile
 from tests.simulation.rebuilds import Rebuilds
 from tests.simulation.snapshots import Snapshots
 from tests.simulation.storm import Storm
-from tests.simulation.workload import KEYS, Bodies, Client, read_everything
+from tests.simulation.workload import KEYS, Bodies, Client, read_key, read_list
 
 CLUSTER_ID = b"c" * 16
 RESTART_SECONDS_MAX = 2.0
@@ -442,10 +443,7 @@ class World:
         for node in self.nodes:
             if node.ports is None:
                 continue
-            await read_everything(self, node)
-            for key in list(self.archive.kept):
-                if why := await attempt(node, self.archive.reading(key)):
-                    self.problems.append(f"{key} through {node.id[:4]}: {why}")
+            await self._read_everything(node)
             self.problems += violations(node.rows()) + unopened(node)
         if not self.problems and self.snapshots.copies:
             await self.snapshots.judge()
@@ -460,6 +458,21 @@ class World:
         except Unavailable:
             self.problems += self._leaks()
         self.problems += [*wrong_answers(self.history, KEYS), *different_registries(self._seen)]
+
+    async def _read_everything(self, node: SimulatedNode) -> None:
+        """Connections still break at random. Shards do not survive two at once, so such a read is repeated."""
+        reads = {key: partial(read_key, self, key=key) for key in KEYS}
+        reads["a list"] = partial(read_list, self, keys_max=1000)
+        reads |= {key: self.archive.reading(key) for key in self.archive.kept}
+        for name, read in reads.items():
+            began = trio.current_time()
+            why = await attempt(node, read)
+            if "shards" in why and self.network.two_broken_at.get(node.id, 0.0) >= began:
+                self.tested()["reads repeated after two broken connections"] += 1
+                await trio.sleep(1.0)
+                why = await attempt(node, read)
+            if why:
+                self.problems.append(f"{name} through {node.id[:4]}: {why}")
 
     def _leaks(self) -> list[str]:
         return [problem for node in self.nodes if node.ports is not None for problem in leaks(node)]
