@@ -67,8 +67,9 @@ class Filling:
     def prepare(self) -> None:
         place = self._mirror.place
         self._on_target(partial(empty_place, place))
+        is_apart = place.registry.parent != place.journal.parent  # the operator has configured its path
         for folder in (place.journal, place.registry, self._incoming):
-            self._on_target(partial(_make_folder, folder))
+            self._on_target(partial(_make_folder, folder, parents=is_apart and folder == place.registry))
 
     def copy_rows(self) -> None:
         """Make the incoming directory a copy of the rows as they are now."""
@@ -193,8 +194,9 @@ def _ends_of(checkpoint: Checkpoint) -> dict[str, tuple[int, bytes]]:
     return found
 
 
-def _make_folder(folder: Path) -> None:
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+def _make_folder(folder: Path, *, parents: bool) -> None:
+    """The directory of a mirror is never made here: if it is gone, its disk was unmounted or replaced."""
+    folder.mkdir(mode=0o700, parents=parents, exist_ok=True)
     sync_folder(folder.parent)
 
 

@@ -73,6 +73,8 @@ class Machine:
 
     def __init__(self, root: Path):
         self.a, self.b, self.c = (Place(root / name / "journal", root / name / "registry") for name in "abc")
+        for name in "abc":
+            (root / name).mkdir(parents=True, exist_ok=True)
         self.listed, self.lost, self.set, self.last = (self.a,), {}, None, 1
 
     def record(self, places, lost):

@@ -101,6 +101,14 @@ async def test_a_cancelled_filling_lists_nothing_and_may_be_repeated(one, monkey
     one.assert_whole(one.a, one.b)
 
 
+async def test_nothing_is_written_where_the_disk_of_a_new_mirror_was(one, monkeypatch):
+    folder = one.b.journal.parent
+    before(monkeypatch, "prepare", folder.rmdir)
+    with pytest.raises(Unavailable, match="No such file"):
+        await one.set.add(one.b)
+    assert not folder.exists() and one.listed == (one.a,)
+
+
 async def test_a_disk_without_room_is_refused_before_anything_is_copied(one, monkeypatch):
     monkeypatch.setattr(generations, "free_bytes", lambda _: limits.snapshot_reserve_bytes)
     monkeypatch.setattr(mirror_filling, "write_all", failing())
