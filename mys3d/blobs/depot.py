@@ -415,7 +415,10 @@ class Depot:
     async def _in_thread(
         self, function: Callable[[Unpack[Args]], T], *args: *Args, is_read: bool = False, seconds: float = math.inf
     ) -> T:
-        """Raises Unavailable if it is abandoned. A cancelled caller leaves a read behind, and waits for all else."""
+        """Raises Unavailable if it is abandoned or the disk fails.
+
+        A cancelled caller leaves a read behind, and waits for all else.
+        """
         await trio.lowlevel.checkpoint_if_cancelled()
         with self._in_use(), trio.move_on_after(seconds) as scope:
             if self.offline is not None and self.is_stalled():
@@ -424,6 +427,8 @@ class Depot:
             self._waits[scope] = None
             try:
                 return await trio.to_thread.run_sync(function, *args, limiter=self._threads, abandon_on_cancel=True)
+            except OSError as error:
+                raise self.directory.failed(error) from error
             finally:
                 del self._waits[scope]
         raise Unavailable(f"the disk of {self.directory.folder} does not answer")
@@ -485,7 +490,7 @@ class Depot:
         except IndexLost as error:
             self.directory.lose_index(error)
             return Step()
-        except Unavailable:  # closed, or its files cannot be opened now
+        except Unavailable:  # closed, failed, or its files cannot be opened now
             await trio.sleep(limits.reclaim_seconds)
             return Step(next_volume=volume, next_offset=offset)
         return step

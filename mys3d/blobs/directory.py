@@ -274,12 +274,16 @@ class Directory:
 
     @contextlib.contextmanager
     def _alone(self) -> Iterator[None]:
-        """Hold the write lock, and turn disk errors into Unavailable."""
+        """Hold the write lock. After a disk error, cut off the failed batch and raise Unavailable."""
         with self._writing:
             try:
                 yield
             except OSError as error:
-                raise self._failed(error) from error
+                failure = self.failed(error)
+                if self._active is not None:
+                    with contextlib.suppress(OSError):  # the next open scans the tail that remains
+                        self._active.drop_tail()
+                raise failure from error
             except IndexLost as error:
                 self.lose_index(error)
                 raise
@@ -357,7 +361,11 @@ class Directory:
         found, current = self._measure(), self._active
         if not found.size_bytes:
             return found
-        set_aside_bytes = 0 if current is None else current.set_aside_bytes()
+        try:
+            set_aside_bytes = 0 if current is None else current.set_aside_bytes()
+        except OSError as error:  # XFS that was shut down still reports its free space, but not the size of a file
+            self.take_offline(f"reading the size of a volume: {error}")
+            return Space(0, 0)
         return replace(found, free_bytes=found.free_bytes + set_aside_bytes, copied_bytes=self.copied_bytes)
 
     def _measure(self) -> Space:
@@ -472,8 +480,8 @@ class Directory:
             self.unpin(sealed)
         return made
 
-    def _failed(self, error: OSError) -> Unavailable:
-        """Restore the volume to its state before a failed batch, and return the error to raise.
+    def failed(self, error: OSError) -> Unavailable:
+        """Go offline if the disk is at fault, and return the error to raise.
 
         A full disk and too many open files are temporary. After any other error the disk is not trusted, and no sync is
         tried again.
@@ -481,9 +489,6 @@ class Directory:
         if error.errno not in (*volume.FULL, *volume.SCARCE):
             self.is_index_lost = self.is_index_stuck = False  # now the disk is at fault, and reopening does not help
             self.take_offline(str(error))
-        if self._active is not None:
-            with contextlib.suppress(OSError):  # the next open scans the tail that remains
-                self._active.drop_tail()
         what = "finds too many files open" if error.errno in volume.SCARCE else "is full"
         return Unavailable(self.offline or f"{self.folder} {what}: {error}")
 
@@ -498,6 +503,9 @@ def _create(folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     for place in new:
         sync_folder(place.parent)
+    if not new and folder.stat().st_dev == folder.parent.stat().st_dev:  # whoever made it may not have synced it
+        with contextlib.suppress(PermissionError):  # the parent belongs to another account
+            sync_folder(folder.parent)
 
 
 def _ignore() -> None:

@@ -18,6 +18,7 @@ from mys3d.durable import sync_data
 
 _WINDOW: Final = limits.MIB  # bytes searched at a time for the next record
 _HEADERS_BYTES: Final = 64 * limits.KIB  # read at a time while records are small
+_SECTOR: Final = 4 * limits.KIB  # the unit in which the kernel reports unreadable bytes
 _ZEROS: Final = bytes(_WINDOW)
 
 
@@ -58,7 +59,7 @@ def _known(volume: Volume, start: int, size: int, synced_end: int) -> int:
 
 
 def headers(volume: Volume, start: int, size: int) -> Iterator[RecordHeader]:
-    """Yield every record header in [start, size) that can be read, from record to record."""
+    """Yield every valid record header in [start, size), from record to record. Raises OSError, as for a bad sector."""
     window = _Window(volume.fd)
     offset: int | None = start
     while offset is not None and offset < size:
@@ -68,6 +69,27 @@ def headers(volume: Volume, start: int, size: int) -> Iterator[RecordHeader]:
             continue
         yield header
         offset = _stop(header)
+
+
+def headers_around_bad_sectors(volume: Volume, on_bad: Callable[[OSError], None]) -> Iterator[RecordHeader]:
+    """As `headers` for a whole volume, but it goes on after a bad sector. Raises OSError if there are too many.
+
+    Only for reading: a node that opens the volume would cut off a last record that may be readable later.
+    """
+    start, size, bad_count = record.RECORDS_START, volume.size, 0
+    while True:
+        try:
+            for header in headers(volume, start, size):
+                yield header
+                start = _stop(header)
+        except OSError as error:
+            bad_count += 1
+            if error.errno != errno.EIO or bad_count > limits.bad_sectors_per_volume_max:
+                raise
+            on_bad(error)
+            start += _SECTOR - start % _SECTOR
+        else:
+            return
 
 
 def all_keys(volume: Volume) -> Iterator[Key]:

@@ -83,6 +83,7 @@ punch_bytes_min: Final = 64 * KIB  # Dead data from this size on is punched out;
 headers_step_max: Final = 4096  # Records that one step of a walk over a volume checks: 20 ms of CPU in its thread.
 # An index with more rows is not scanned before a volume is removed: the records of the volume are looked up instead.
 index_scan_rows_max: Final = 200_000
+bad_sectors_per_volume_max: Final = 1024  # Unreadable sectors that `mys3d export` skips in one volume.
 # The interval between checks for volumes to compact. It shortens as the disk fills.
 compaction_pause_seconds: Final = 60.0
 compaction_ample_percent: Final = 20  # With less of the disk left for blobs, compaction starts sooner and runs faster.

@@ -157,15 +157,19 @@ class StoppedNodes:
         LIMIT: this reads the header of every record. The node's own index may be damaged or out of date, and cannot be
         opened without writing to it.
         """
+        bad: list[OSError] = []
         try:
             with closing(volume.open_volume(path, volume.DiskCalls(), os.O_RDONLY)) as opened:
-                for header in scan.headers(opened, record.RECORDS_START, opened.size):
+                for header in scan.headers_around_bad_sectors(opened, bad.append):
                     if (key := header.key) is not None:
                         number = record.number_in(key) if record.is_shard(key) else None
                         start = header.offset + record.header_bytes(header.length)
                         yield Record(header.digest, number, header.offset, start, header.length)
         except (record.Malformed, OSError) as error:
             self._warn(f"{path} cannot be read to its end: {error}")
+        else:
+            if bad:
+                self._warn(f"{path} has unreadable sectors, which were skipped: {bad[0]}")
 
     def warn_of_absent_shards(self, rows: Reader) -> None:
         """Name the members whose directories with shards are not among those that are read."""

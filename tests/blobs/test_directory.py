@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from mys3d import limits
+from mys3d.blobs import directory as directory_module
 from mys3d.blobs import record
 from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.identity import claim
@@ -314,3 +315,13 @@ def test_a_real_disk_that_becomes_full_refuses_writes_keeps_its_blobs_and_recove
     (small_disk / "other").unlink()
     reopened.commit([new_blob(300)])
     reopened.close()
+
+
+def test_a_new_directory_that_someone_else_made_is_made_durable(
+    open_directory: Open, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    synced: list[Path] = []
+    monkeypatch.setattr(directory_module, "sync_folder", synced.append)
+    (tmp_path / "blobs").mkdir()
+    open_directory().close()
+    assert synced == [tmp_path]

@@ -18,6 +18,7 @@ from mys3d.node.offline import Metadata, NoNode, Refused, StoppedNodes
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.registry import entries, queries
 from mys3d.registry.transaction import Overlay, Reader
+from tests.blobs.bad_sectors import SECTOR, spoil
 from tests.released.data import KILLED, STOPPED, unpacked
 from tests.released.software import FIRST, SECOND
 
@@ -97,6 +98,22 @@ def test_an_unreadable_volume_is_reported(node: Path) -> None:
     with opened(node, warn=warnings.append) as nodes:
         assert list(nodes.records(nodes.volumes()[0])) == []
     assert "00000001.volume cannot be read" in warnings[0]
+
+
+def test_a_bad_sector_is_reported_and_the_records_after_it_are_listed(
+    original: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    warnings: list[str] = []
+    with opened(original, warn=warnings.append) as nodes:
+        (volume,) = nodes.volumes()
+        records = list(nodes.records(volume))
+        lost = records[len(records) // 2]
+        spoil(monkeypatch, volume, lost.offset)
+        found = set(nodes.records(volume))
+    assert lost not in found
+    assert found >= {each for each in records if abs(each.offset - lost.offset) > 2 * SECTOR}
+    assert records[-1] in found
+    assert warnings == [f"{volume} has unreadable sectors, which were skipped: [Errno 5] Input/output error"]
 
 
 def test_a_node_and_an_export_exclude_each_other(node: Path) -> None:

@@ -1,0 +1,87 @@
+"""A disk error in a walk over a volume costs its directory, never the node, and an export reads around it."""
+
+import errno
+import os
+
+import pytest
+
+from mys3d import limits
+from mys3d.blobs import scan
+from mys3d.blobs.volume import Volume
+from tests.blobs.bad_sectors import spoil
+
+LENGTH = 60 * limits.KIB
+
+
+@pytest.fixture
+def filled(new_blob):
+    """Write 20 blobs into a directory; return their volume and the offsets of their records."""
+
+    def fill(directory):
+        blobs = [new_blob(seed, LENGTH) for seed in range(20)]
+        directory.commit(blobs)
+        return directory._volumes[1], [directory.index.find(each.digest).offset for each in blobs]
+
+    return fill
+
+
+@pytest.mark.parametrize("number", [errno.EIO, errno.EUCLEAN])
+async def test_an_unreadable_header_in_a_compaction_takes_the_directory_offline(
+    open_store, filled, new_blob, monkeypatch, number
+):
+    async with open_store() as blobs:
+        depot = blobs.depots[0]
+        volume, offsets = filled(depot.directory)
+        for seed in range(10):
+            depot.forget(new_blob(seed, LENGTH).digest)
+        spoil(monkeypatch, volume.path, offsets[5], number=number)
+        (obstacle,) = await blobs.reclaim(purges=True)
+        assert os.strerror(number) in obstacle and obstacle == depot.offline
+        assert volume.path.exists()
+
+
+@pytest.mark.parametrize("number", [errno.EIO, errno.EUCLEAN])
+async def test_an_unreadable_header_in_a_scrub_takes_the_directory_offline(
+    open_store, filled, new_blob, monkeypatch, number
+):
+    monkeypatch.setattr(limits, "reclaim_seconds", 0)
+    async with open_store() as blobs:
+        depot = blobs.depots[0]
+        volume, offsets = filled(depot.directory)
+        depot.forget(new_blob(4, LENGTH).digest)
+        spoil(monkeypatch, volume.path, offsets[5], number=number)
+        step = await blobs.verify("", limits.GIB)
+        assert os.strerror(number) in depot.offline
+        assert (await blobs.verify(step.after, limits.GIB)).after is None
+
+
+async def test_a_volume_whose_size_cannot_be_read_takes_the_directory_offline(open_store, filled, monkeypatch):
+    def size(_):
+        raise OSError(errno.EIO, os.strerror(errno.EIO))
+
+    async with open_store() as blobs:
+        filled(blobs.depots[0].directory)
+        monkeypatch.setattr(Volume, "size", property(size))
+        (usage,) = blobs.usage().directories
+        assert "size of a volume" in usage.offline and not usage.is_writable
+
+
+def test_the_records_around_bad_sectors_are_found(open_directory, filled, monkeypatch):
+    directory = open_directory()
+    volume, offsets = filled(directory)
+    spoil(monkeypatch, volume.path, offsets[5], count=3)
+    errors = []
+    found = [header.offset for header in scan.headers_around_bad_sectors(volume, errors.append)]
+    assert found == offsets[:5] + offsets[6:]
+    assert len(errors) == 3
+    directory.close()
+
+
+def test_a_volume_with_too_many_bad_sectors_is_given_up(open_directory, filled, monkeypatch):
+    directory = open_directory()
+    volume, offsets = filled(directory)
+    monkeypatch.setattr(limits, "bad_sectors_per_volume_max", 2)
+    spoil(monkeypatch, volume.path, offsets[5], count=3)
+    with pytest.raises(OSError, match=os.strerror(errno.EIO)):
+        list(scan.headers_around_bad_sectors(volume, lambda _: None))
+    directory.close()
