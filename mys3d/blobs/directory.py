@@ -184,8 +184,8 @@ class Directory:
             self._flush_without(numbers)
 
     def _check_unused(self, numbers: Sequence[int]) -> None:
-        """A large index is asked only for the records of these volumes, unless some of their headers are unreadable."""
-        if self.index.blobs_count + self.index.shards.held_count > limits.index_scan_rows_max:
+        """A large index is asked only for the records of a few volumes, unless some of their headers are unreadable."""
+        if self.index.blobs_count + self.index.shards.held_count > limits.index_scan_rows_max * len(numbers):
             with contextlib.suppress(record.Malformed, OSError):
                 for number in numbers:
                     with self._volumes.pinned(number) as found:

@@ -21,6 +21,8 @@ _HEADERS_BYTES: Final = 64 * limits.KIB  # read at a time while records are smal
 _SECTOR: Final = 4 * limits.KIB  # the unit in which the kernel reports unreadable bytes
 _ZEROS: Final = bytes(_WINDOW)
 
+OnBad = Callable[[OSError], None]  # called for a sector that cannot be read
+
 
 @dataclass(frozen=True, slots=True)
 class Scan:
@@ -58,38 +60,37 @@ def _known(volume: Volume, start: int, size: int, synced_end: int) -> int:
     return max([synced_end, *(header.synced_end for header in headers(volume, start, size))])
 
 
-def headers(volume: Volume, start: int, size: int) -> Iterator[RecordHeader]:
-    """Yield every valid record header in [start, size), from record to record. Raises OSError, as for a bad sector."""
+def headers(volume: Volume, start: int, size: int, on_bad: OnBad | None = None) -> Iterator[RecordHeader]:
+    """Yield every valid record header in [start, size), from record to record.
+
+    Raises OSError, also for a bad sector unless there is `on_bad`.
+    """
     window = _Window(volume.fd)
     offset: int | None = start
     while offset is not None and offset < size:
         header = _header_at(window, offset, volume.header.record_key)
         if header is None:
-            offset = _next_magic(volume.fd, offset + record.ALIGNMENT, size)
+            offset = _next_magic(volume.fd, offset + record.ALIGNMENT, size, on_bad)
             continue
         yield header
         offset = _stop(header)
 
 
-def headers_around_bad_sectors(volume: Volume, on_bad: Callable[[OSError], None]) -> Iterator[RecordHeader]:
+def headers_around_bad_sectors(volume: Volume, on_bad: OnBad) -> Iterator[RecordHeader]:
     """As `headers` for a whole volume, but it goes on after a bad sector. Raises OSError if there are too many.
 
     Only for reading: a node that opens the volume would cut off a last record that may be readable later.
     """
-    start, size, bad_count = record.RECORDS_START, volume.size, 0
-    while True:
-        try:
-            for header in headers(volume, start, size):
-                yield header
-                start = _stop(header)
-        except OSError as error:
-            bad_count += 1
-            if error.errno != errno.EIO or bad_count > limits.bad_sectors_per_volume_max:
-                raise
-            on_bad(error)
-            start += _SECTOR - start % _SECTOR
-        else:
-            return
+    bad_count = 0
+
+    def skip(error: OSError) -> None:
+        nonlocal bad_count
+        bad_count += 1
+        if bad_count > limits.bad_sectors_per_volume_max:
+            raise error
+        on_bad(error)
+
+    return headers(volume, record.RECORDS_START, volume.size, skip)
 
 
 def all_keys(volume: Volume) -> Iterator[Key]:
@@ -162,14 +163,22 @@ def _stop(header: RecordHeader) -> int:
     return header.offset + record.record_bytes(header.length)
 
 
-def _next_magic(fd: int, offset: int, size: int) -> int | None:
+def _next_magic(fd: int, offset: int, size: int, on_bad: OnBad | None) -> int | None:
     """Return the next aligned offset that starts like a record. None: there is none up to the end of the file.
 
-    A window of zeros, such as preallocated space, costs one comparison.
+    A window of zeros, such as preallocated space, costs one comparison. With `on_bad` it reads sector by sector.
     """
     window = bytearray(_WINDOW)
     while offset < size:
-        count = os.preadv(fd, [window], offset)
+        wanted = _WINDOW if on_bad is None else _SECTOR - offset % _SECTOR
+        try:
+            count = os.preadv(fd, [memoryview(window)[:wanted]], offset)
+        except OSError as error:
+            if on_bad is None or error.errno != errno.EIO:
+                raise
+            on_bad(error)
+            offset += wanted
+            continue
         if count == 0:
             return None
         if count < _WINDOW or window != _ZEROS:

@@ -81,7 +81,7 @@ verified_blobs_max: Final = 40_000  # Verified blobs remembered, 100 bytes each;
 touched_blobs_max: Final = 200_000
 punch_bytes_min: Final = 64 * KIB  # Dead data from this size on is punched out; smaller is left to compaction.
 headers_step_max: Final = 4096  # Records that one step of a walk over a volume checks: 20 ms of CPU in its thread.
-# An index with more rows is not scanned before a volume is removed: the records of the volume are looked up instead.
+# An index with more rows than this for each volume to be removed is not scanned: their records are looked up instead.
 index_scan_rows_max: Final = 200_000
 bad_sectors_per_volume_max: Final = 1024  # Unreadable sectors that `mys3d export` skips in one volume.
 # The interval between checks for volumes to compact. It shortens as the disk fills.

@@ -70,10 +70,12 @@ def test_the_records_around_bad_sectors_are_found(open_directory, filled, monkey
     directory = open_directory()
     volume, offsets = filled(directory)
     spoil(monkeypatch, volume.path, offsets[5], count=3)
+    spoil(monkeypatch, volume.path, offsets[6])
+    spoil(monkeypatch, volume.path, offsets[12] + LENGTH // 2)  # in the data, which is not read
     errors = []
     found = [header.offset for header in scan.headers_around_bad_sectors(volume, errors.append)]
-    assert found == offsets[:5] + offsets[6:]
-    assert len(errors) == 3
+    assert found == offsets[:5] + offsets[7:]
+    assert len(errors) == 4
     directory.close()
 
 
