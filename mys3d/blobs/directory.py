@@ -503,7 +503,7 @@ def _create(folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     for place in new:
         sync_folder(place.parent)
-    if not new and folder.stat().st_dev == folder.parent.stat().st_dev:  # whoever made it may not have synced it
+    if not new and folder.stat().st_dev == folder.parent.stat().st_dev:  # an existing directory may lack an fsync
         with contextlib.suppress(PermissionError):  # the parent belongs to another account
             sync_folder(folder.parent)
 

@@ -468,7 +468,7 @@ class World:
             began = trio.current_time()
             why = await attempt(node, read)
             if "shards" in why and self.network.two_broken_at.get(node.id, 0.0) >= began:
-                self.tested()["reads repeated after two broken connections"] += 1
+                self.claims.counts["reads repeated after two broken connections"] += 1
                 await trio.sleep(1.0)
                 why = await attempt(node, read)
             if why:
