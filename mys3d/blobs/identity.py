@@ -23,6 +23,10 @@ FORMAT: Final = 1
 FORMAT_WITH_SHARDS: Final = 2  # releases that would compact shards away refuse it
 FILE: Final = "directory.json"
 _FORMAT_DIGIT: Final = re.compile(rb'"format"\s*:\s*([12])')
+_NO_LOCKS: Final = (
+    "its file system grants no locks, which keep two nodes from writing to one directory. "
+    "With NFS, mount version 4, or run the lock service (rpc.statd) on the client and the server"
+)
 
 
 class _Stored(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -84,7 +88,7 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
     path = folder / FILE
     if expected is None and not path.exists():
         _write_new(folder, path, cluster_id)
-    fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)  # NFS grants an exclusive lock only to a writer
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
         stored = msgspec.json.decode(os.pread(fd, os.fstat(fd).st_size, 0), type=_Stored)
@@ -92,8 +96,10 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
     except BlockingIOError as error:
         os.close(fd)
         raise InUse(f"{folder} is used by another process: {error}") from error
-    except OSError:
+    except OSError as error:
         os.close(fd)
+        if error.errno in (errno.ENOLCK, errno.ENOTSUP, errno.ENOSYS):
+            raise OSError(error.errno, _NO_LOCKS) from error
         raise
     except (msgspec.DecodeError, ValueError) as error:
         os.close(fd)

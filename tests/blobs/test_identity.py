@@ -1,5 +1,8 @@
 """Identities of directories, and the roster of a node."""
 
+import errno
+import fcntl
+import os
 from pathlib import Path
 
 import pytest
@@ -84,3 +87,20 @@ def test_an_expected_directory_is_never_created(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
         claim(tmp_path, OURS, b"z" * 16)
     assert not any(tmp_path.iterdir())
+
+
+def test_the_locked_file_is_open_for_writing_as_nfs_requires(tmp_path: Path) -> None:
+    identity = claim(tmp_path, OURS)
+    assert fcntl.fcntl(identity.lock_fd, fcntl.F_GETFL) & os.O_ACCMODE == os.O_RDWR
+    identity.release()
+
+
+def test_a_file_system_without_locks_is_refused_with_the_reason(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(*_: int) -> None:
+        raise OSError(errno.ENOLCK, "No locks available")
+
+    monkeypatch.setattr(fcntl, "flock", refuse)
+    with pytest.raises(OSError, match=r"grants no locks.*mount version 4"):
+        claim(tmp_path, OURS)
