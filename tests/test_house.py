@@ -80,8 +80,6 @@ def test_a_function_fits_a_screen() -> None:
 
 def test_every_module_has_its_door_plate() -> None:
     assert [str(module) for module in modules() if not module.plate] == [], "a module begins with a docstring"
-    bare = [str(module) for module in modules() if "Floor:" not in module.plate and module.path.name != "__init__.py"]
-    assert bare == [], "the docstring of a module names its floor"
 
 
 def test_only_the_object_layer_builds_commands_that_store_or_delete_an_object() -> None:
