@@ -40,7 +40,7 @@ def lists(machine):
 def test_each_entry_has_its_own_expiry_list_while_a_member_runs_older_software(machine, make):
     machine.join("n2")
     machine.done(UpdateMember("n1", level=LEVEL))
-    machine.done(UpdateMember("n2", level=LEVEL - 1))
+    machine.done(UpdateMember("n2", level=2))
     while machine.index <= 2 * GROUP_ENTRIES:
         machine.do(make.delete(1, "k"))
     assert lists(machine) == list(range(1, machine.index + 1))
