@@ -18,7 +18,9 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.suggestions import data_words
 
 LINE_BYTES_MAX: Final = 4096
-SECONDS: Final = 30.0
+ANSWER_BYTES_MAX: Final = 1 << 20  # an error comes with the end of the node's log
+SERVE_SECONDS: Final = 60.0  # until a node that was started serves
+SECONDS: Final = SERVE_SECONDS + 10  # the answer to `start` comes after that wait
 
 Handler = Callable[[str, str], Awaitable[str]]  # (verb, node name) -> sentence; raises Failure
 
@@ -74,7 +76,7 @@ def ask_supervisor(data: Path, verb: str, name: str) -> str:
         with socket.create_connection((HOST, facts["control"]), timeout=SECONDS) as connection:
             connection.sendall(request)
             with connection.makefile("rb") as answers:
-                line = answers.readline(LINE_BYTES_MAX)
+                line = answers.readline(ANSWER_BYTES_MAX)
         answer = json.loads(line)
     except (OSError, ValueError) as error:
         hint = f"start it: mys3d dev {data_words(data)}"

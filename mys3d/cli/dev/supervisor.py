@@ -16,7 +16,7 @@ from typing import Any, Final
 import trio
 
 from mys3d.cli import admin_client
-from mys3d.cli.dev.control import serve_control
+from mys3d.cli.dev.control import SERVE_SECONDS, serve_control
 from mys3d.cli.dev.plan import HOST, DevNode, DevPlan, ready_facts, write_whole
 from mys3d.cli.dev.process import DevProcess, Wish, is_member
 from mys3d.cli.failure import Exit, Failure
@@ -25,7 +25,6 @@ from mys3d.cli.nodes import DEV_FILE, RunningNode
 from mys3d.cli.suggestions import data_words
 from mys3d.limits import replicas_max
 
-SERVE_SECONDS: Final = 60.0
 SETTLE_SECONDS: Final = 20.0  # votes and copies follow a join; a large directory may need longer, which is printed
 POLL_SECONDS: Final = 0.05
 STATUS_SECONDS: Final = 0.15  # a status asks every node: not more often than needed
