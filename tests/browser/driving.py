@@ -139,15 +139,14 @@ class Person:
         """The first true answer of a statement. A page that changes meanwhile is looked at again."""
         deadline = time.monotonic() + seconds
         while True:
+            is_late = time.monotonic() >= deadline  # before the look, which may itself be slow
             try:
                 answer = statement()
             except (StaleElementReferenceException, WebDriverException):
                 answer = None
             if answer:
                 return answer
-            assert time.monotonic() < deadline, (
-                f"not within {seconds} s: {what}\n{self.text[:3000]}\n{self.complaints()}"
-            )
+            assert not is_late, f"not within {seconds} s: {what}\n{self.text[:3000]}\n{self.complaints()}"
             time.sleep(0.05)
 
     def check_accessibility(self) -> None:

@@ -30,10 +30,11 @@ def eventually(statement: Callable[[], Any], seconds: float, what: str, pause: f
     """Return the first true answer of `statement`; fail naming `what` when none came in time."""
     deadline = time.monotonic() + seconds
     while True:
+        is_late = time.monotonic() >= deadline  # before the look, which may itself be slow
         answer = statement()
         if answer:
             return answer
-        assert time.monotonic() < deadline, f"not within {seconds} s: {what}"
+        assert not is_late, f"not within {seconds} s: {what}"
         time.sleep(pause)
 
 
