@@ -201,13 +201,14 @@ PLANTS = [
 
 # Seeds that find a bug, tried first. A change of the schedules may make them miss it: then all others are tried.
 FINDERS = {
-    install_without_a_note: 1,
+    install_without_a_note: 9,
     stand_without_rows: 5,
-    apply_while_installing: 16,
+    apply_while_installing: 10,
     commit_without_a_match: 2,
     vote_twice_in_a_term: 3,
     change_voters_twice_at_once: 1,
-    vote_in_any_name: 6,
+    keep_changes_that_were_cut: 4,
+    vote_in_any_name: 15,
 }
 
 
