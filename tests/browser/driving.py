@@ -17,6 +17,12 @@ from tests.browser.mapping import ADDRESS, map_ports
 from tests.system.conftest import DevCluster
 
 WAIT_SECONDS = 20.0
+# No page can observe these, and they cost CPU time, as an emulated GPU does. The back/forward cache has to stay on:
+# a test checks that the back button does not show a secret again.
+UNUSED_FEATURES = (
+    "AutofillServerCommunication", "InitialWebUI", "OptimizationHints", "SpareRendererForSitePerProcess", "Translate",
+    "WebUIOmniboxAimPopup", "WebUIOmniboxPopup", "WebUIReloadButton",
+)  # fmt: skip
 AXE = Path(__file__).parent / "axe" / "axe.min.js"  # axe-core 4.14.1, as its package in the npm registry has it
 # What `press` presses. Asking the driver about every link of a page takes two requests for each.
 WITH_WORDS = """
@@ -41,6 +47,7 @@ def start_chromium(profile: Path) -> Chrome:
         "--headless=new", "--no-sandbox", "--disable-dev-shm-usage", "--window-size=1360,900", "--lang=en",
         "--disable-background-networking", "--disable-component-update", "--no-first-run", f"--user-data-dir={profile}",
         f"--host-resolver-rules=MAP * ~NOTFOUND , EXCLUDE 127.0.0.1, EXCLUDE {ADDRESS}, EXCLUDE localhost",
+        "--disable-gpu", f"--disable-features={','.join(UNUSED_FEATURES)}",
     ):  # fmt: skip
         options.add_argument(argument)
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
@@ -151,9 +158,10 @@ class Person:
 
     def check_accessibility(self) -> None:
         """Nothing serious keeps people with a screen reader or a keyboard alone from using this page."""
-        self.driver.execute_script(AXE.read_text("utf-8"))
+        if self.driver.execute_script("return window.axe === undefined"):
+            self.driver.execute_script(AXE.read_text("utf-8"))
         found = self.driver.execute_async_script(
-            'axe.run({resultTypes: ["violations"]}).then(arguments[0], arguments[0])'
+            'axe.run({resultTypes: ["violations"]}).then(({violations}) => arguments[0]({violations}), arguments[0])'
         )
         serious = [
             (each["id"], [node["html"][:200] for node in each["nodes"]])
