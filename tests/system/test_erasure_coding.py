@@ -21,7 +21,7 @@ def test_a_cluster_chooses_erasure_coding_shrinks_and_goes_back(site: Site) -> N
     first, *_, last = site.form(4, objects_count=2)
     data = ("--data", first.data)
     put_large(site, first, "a", "b", "c")
-    assert "mys3d survive --erasure-coding" in first.refusal("settings", "erasure_coding=on")
+    assert "mys3d survive 2 --erasure-coding" in first.refusal("settings", "erasure_coding=on")
 
     done("settings", "erasure_coding_after_ms=0", *data)
     assert "8+8 shards" in done(*switch_on, "--yes", *data)
