@@ -1,7 +1,8 @@
-"""How `make test` shares the tests among its workers, and how they log.
+"""How `make test` and `make test-slow` share the tests among their workers, and how they log.
 
 There is a worker for each core, and each takes file after file, so fixtures of a file are made once. With two workers,
 one takes all tests that start clusters of processes: two clusters at once on two cores would get into each other's way.
+The slow tests are mostly such clusters, which also wait much. They get two workers for each core, and all share them.
 """
 
 import gc
@@ -38,6 +39,8 @@ PROCESSES = (
     "tests/testing/",
 )  # whose tests start clusters, some of them shared
 BROWSER = "tests/browser/"  # whose tests share one browser
+LONG = ("tests/simulation/", "tests/manual/")  # whose files must not be left for the end, when other workers are idle
+SLOW = "slow and not campaign"  # what `make test-slow` selects
 WORKERS_MIN = 2  # also on one core: clusters wait much
 WORKERS_MAX = 8  # each collects all tests, which takes seconds, and the longest file decides
 
@@ -56,7 +59,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
     Campaigns write more, and some of them are about disks. So is what uses `disk_path`, and the shared cluster.
     """
-    if config.option.markexpr in ("not campaign and not slow", "slow and not campaign") and has_room(MEMORY):
+    if config.option.markexpr in ("not campaign and not slow", SLOW) and has_room(MEMORY):
         os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", str(MEMORY))  # --basetemp counts more
 
 
@@ -98,7 +101,7 @@ def pytest_make_collect_report(collector: pytest.Collector):
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """One order for all workers. Clusters first: they take longest."""
     if "PYTEST_XDIST_WORKER" in os.environ:
-        items.sort(key=lambda item: (not item.nodeid.startswith(PROCESSES), item.path.parts))
+        items.sort(key=lambda item: ([not item.nodeid.startswith(each) for each in (PROCESSES, LONG)], item.path.parts))
 
 
 def pytest_collection_finish() -> None:
@@ -166,10 +169,11 @@ def no_descriptors() -> Callable[[], AbstractContextManager[None]]:
 
 
 @pytest.hookimpl(optionalhook=True)
-def pytest_xdist_auto_num_workers() -> int:
-    """One for each core that this process may use."""
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    """One for each core that this process may use, or two for the slow tests."""
     cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    return max(WORKERS_MIN, min(cores, WORKERS_MAX))
+    wanted = 2 * cores if config.option.markexpr == SLOW else cores
+    return max(WORKERS_MIN, min(wanted, WORKERS_MAX))
 
 
 @pytest.hookimpl(optionalhook=True)
