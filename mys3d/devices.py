@@ -1,14 +1,15 @@
 """Which disk a directory lies on, and what is mounted where.        Floor: ground. Called by: blobs, node.
 
 Law: directories that fail together get the same name: those of one file system, ZFS pool or drive. Where the system
-does not say what lies below a file system (other systems than Linux, some containers), each one counts as a disk.
+does not say what lies below a file system (other systems than Linux, some containers), each one counts as a disk, and
+its name shows that this is a guess.
 LIMIT: virtual disks, loop devices and ZFS pools count as separate disks even if they share a drive.
 Source: proc_pid_mountinfo(5), fstab(5): fields are separated by blanks, and blanks within them are octal. sysfs(5).
 """
 
 import os
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -18,6 +19,12 @@ SYSTEM: Final = Path("/sys")
 _ROOT: Final = Path("/")
 _OCTAL: Final = re.compile(r"\\([0-7]{3})")
 _JOINT: Final = "+"  # between the drives of one volume
+_DECLARED: Final = "drive-"  # before a name that the operator gave, so that it never equals one of the kernel
+# Linux names a namespace after its drive: after the subsystem with native multipath, else after the controller.
+_NAMESPACE: Final = re.compile(r"(nvme\d+)n\d+")
+_IN_MEMORY: Final = ("tmpfs-", "ramfs-")
+
+Declared = Sequence[tuple[Path, tuple[str, ...]]]  # paths, each with the operator's names for the drives below it
 
 
 class _Mount(NamedTuple):
@@ -43,6 +50,64 @@ def disk_of(path: Path, mounted: Path = MOUNTED, system: Path = SYSTEM) -> str:
     if mount is None:
         return device
     return f"zfs-{mount.source.partition('/')[0]}" if mount.kind == "zfs" else f"{mount.kind}-{mount.device}"
+
+
+def declared_disk_of(path: Path, declared: Declared) -> str:
+    """As `disk_of`, with the drives of the nearest declared path around `path`. Raises OSError.
+
+    The detected name stays a part, so a declaration never separates what is known to be one device.
+    """
+    around = [each for each in declared if is_within(path, each[0])]
+    _, names = max(around, key=lambda each: len(each[0].parts), default=(path, ()))
+    return _JOINT.join(sorted({*disk_of(path).split(_JOINT), *(_DECLARED + name for name in names)}))
+
+
+def is_within(path: Path, outer: Path) -> bool:
+    """`outer` is not resolved, because it may be on another disk, which may hang."""
+    return path.is_relative_to(outer) or Path(os.path.realpath(path)).is_relative_to(outer)
+
+
+def with_all_namespaces(disk: str) -> str:
+    """Extend the name of a disk by the other namespaces of its NVMe drives, unless its drives are declared."""
+    parts = set(disk.split(_JOINT))
+    for drive in drives_in(disk) - parts:
+        names = (block.name for block in SYSTEM.glob(f"class/block/{drive}n*"))
+        parts.update(filter(_NAMESPACE.fullmatch, names))
+    return _JOINT.join(sorted(parts))
+
+
+def drives_in(disk: str) -> frozenset[str]:
+    """The drives that the name of a disk stands for. A declaration overrides what namespaces suggest, because clouds
+    and storage arrays attach separate volumes as namespaces of one controller."""
+    parts = disk.split(_JOINT)
+    if _is_declared(disk):
+        return frozenset(parts)
+    return frozenset(found[1] if (found := _NAMESPACE.fullmatch(part)) else part for part in parts)
+
+
+def spans_namespaces(disk: str) -> bool:
+    """True if the name has several namespaces of one drive."""
+    return len(drives_in(disk)) < len(disk.split(_JOINT))
+
+
+def has_unknown_drives(disk: str) -> bool:
+    """True for a disk that is named only by the device number of its file system, as with FUSE, overlayfs and NFS."""
+    return ":" in disk and not disk.startswith((*_IN_MEMORY, "zfs-")) and not _is_declared(disk)
+
+
+def overlap(one: str, other: str) -> bool:
+    """True if `merged` gives these two disks one name."""
+    return not set(one.split(_JOINT)).isdisjoint(other.split(_JOINT))
+
+
+def file_system_number(path: Path, mounted: Path = MOUNTED) -> int:
+    """A number that is equal for paths that share their free space: `st_dev`, but one for all subvolumes of a btrfs.
+
+    Raises OSError.
+    """
+    device, mount = _file_system_of(path, mounted)
+    major, minor = (device if mount is None else mount.device).split(":")
+    return os.makedev(int(major), int(minor))
 
 
 def is_rotational(path: Path, mounted: Path = MOUNTED, system: Path = SYSTEM) -> bool:
@@ -83,6 +148,10 @@ def is_private_tmp(point: Path, mounted: Path = MOUNTED) -> bool:
 def nearest_existing(path: Path) -> Path:
     """`path`, or else the directory in which it would be created. Raises OSError."""
     return next(place for place in (path, *path.parents) if place.exists())
+
+
+def _is_declared(disk: str) -> bool:
+    return any(part.startswith(_DECLARED) for part in disk.split(_JOINT))
 
 
 def _file_system_of(path: Path, mounted: Path) -> tuple[str, _Mount | None]:

@@ -5,7 +5,18 @@ from pathlib import Path
 
 import pytest
 
-from mys3d.devices import disk_of, is_rotational, merged, missing_mount, mount_of
+from mys3d import devices
+from mys3d.devices import (
+    declared_disk_of,
+    disk_of,
+    file_system_number,
+    has_unknown_drives,
+    is_rotational,
+    merged,
+    missing_mount,
+    mount_of,
+    with_all_namespaces,
+)
 
 
 def test_directories_of_one_file_system_are_one_disk(tmp_path: Path) -> None:
@@ -95,6 +106,50 @@ def test_a_file_system_without_known_drives_is_a_disk_of_its_own(tmp_path: Path)
     tables = machine.mount("tmpfs", "none")
     assert (disk_of(*tables), is_rotational(*tables)) == (f"tmpfs-{machine.device}", False)
     assert disk_of(tmp_path, tmp_path / "absent", tmp_path / "absent") == machine.device
+
+
+def test_the_subvolumes_of_btrfs_have_the_number_of_their_file_system(tmp_path: Path) -> None:
+    machine = Machine(tmp_path)
+    assert file_system_number(*machine.mount("btrfs", "/dev/sdb1", "0:999")[:2]) == os.makedev(0, 999)
+    assert file_system_number(*machine.mount("ext4", "/dev/sdb1")[:2]) == tmp_path.stat().st_dev
+
+
+@pytest.mark.parametrize(
+    ("kind", "source", "is_unknown"),
+    [
+        ("fuse.mergerfs", "1:2", True),
+        ("overlay", "overlay", True),
+        ("nfs4", "nas:/export", True),
+        ("ext4", "/dev/hidden", True),
+        ("fuseblk", "/dev/sdb1", False),
+        ("tmpfs", "none", False),
+        ("zfs", "tank:1/a", False),
+    ],
+)
+def test_the_name_of_a_disk_shows_whether_it_is_a_guess(
+    tmp_path: Path, kind: str, source: str, is_unknown: bool
+) -> None:
+    assert has_unknown_drives(disk_of(*Machine(tmp_path).mount(kind, source))) == is_unknown
+
+
+def test_a_namespace_stands_for_all_of_its_drive(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    machine = Machine(tmp_path)
+    for name in ("nvme0n2", "nvme0c0n2", "nvme1n1", "nvme10n1"):
+        machine.make(name, {})
+    monkeypatch.setattr(devices, "SYSTEM", machine.system)
+    assert with_all_namespaces("nvme0n2+sda") == "nvme0n1+nvme0n2+sda"
+    assert with_all_namespaces("nvme1n1") == "nvme1n1"
+    assert with_all_namespaces("drive-a+nvme0n2") == "drive-a+nvme0n2"
+
+
+def test_the_nearest_declaration_adds_to_the_detected_disk(tmp_path: Path) -> None:
+    (tmp_path / "pool").mkdir()
+    (tmp_path / "link").symlink_to("pool")
+    declared = [(tmp_path / "pool", ("a", "b")), (tmp_path, ("c",))]
+    for name, drives in (("pool/blobs", "drive-a+drive-b"), ("link/blobs", "drive-a+drive-b"), ("pool2", "drive-c")):
+        assert declared_disk_of(tmp_path / name, declared).split("+") == sorted(
+            f"{drives}+{disk_of(tmp_path)}".split("+")
+        )
 
 
 def test_volumes_that_share_a_drive_get_one_name() -> None:

@@ -8,9 +8,10 @@ the floor is larger than a volume, so a disk that blobs have filled can always b
 import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from pathlib import Path
 
-from mys3d import limits
+from mys3d import devices, limits
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,15 +68,22 @@ def volume_bytes(size_bytes: int) -> int:
 
 def measure(folder: Path) -> Space:
     found = os.statvfs(folder)
-    return Space(found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize, os.stat(folder).st_dev)
+    number = _file_system_number(folder, (os.stat(folder).st_dev, found.f_fsid))
+    return Space(found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize, number)
+
+
+@lru_cache(maxsize=limits.file_systems_kept_max)
+def _file_system_number(folder: Path, _mounted: tuple[int, int]) -> int:
+    """Each write measures, so the table of mounts is read again only when something else is mounted at `folder`."""
+    return devices.file_system_number(folder)
 
 
 def measure_beside(others: Sequence[Path]) -> Callable[[Path], Space]:
     """Return a `measure` that notes whether a folder shares its disk with `others`, the journal and the registry."""
-    devices = {os.stat(path).st_dev for path in others if path.exists()}
+    numbers = {devices.file_system_number(path) for path in others if path.exists()}
 
     def measured(folder: Path) -> Space:
         found = measure(folder)
-        return Space(found.size_bytes, found.free_bytes, found.device, found.device in devices)
+        return Space(found.size_bytes, found.free_bytes, found.device, found.device in numbers)
 
     return measured

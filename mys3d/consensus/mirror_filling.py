@@ -26,6 +26,7 @@ from mys3d.consensus.mirrored_journal import MirroredJournal
 from mys3d.consensus.mirrored_store import MirroredStore
 from mys3d.consensus.segments import JournalDamaged, SegmentHeader
 from mys3d.consensus.store_faults import StoreDamaged
+from mys3d.devices import file_system_number
 from mys3d.durable import sync_file, sync_folder, write_aside
 from mys3d.errors import Unavailable
 from mys3d.model.digest import digest_of
@@ -134,7 +135,7 @@ class Filling:
 
     def _check_room(self, rows_bytes: int) -> None:
         place, journal_bytes = self._mirror.place, sum(each.length for each in list(self._source.disk.segments))
-        is_together = place.journal.stat().st_dev == place.registry.stat().st_dev
+        is_together = file_system_number(place.journal) == file_system_number(place.registry)
         for folder, own, other in (
             (place.registry, rows_bytes, journal_bytes),
             (place.journal, journal_bytes, rows_bytes),

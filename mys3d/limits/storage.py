@@ -113,6 +113,8 @@ journal_reserve_divisor: Final = 16  # On a small disk, that additional reserve 
 disk_floor_divisor: Final = 4  # Compaction leaves the whole reserve divided by this to journal, registry and index.
 
 # --- The disks of one node --------------------------------------------------------------------------------------
+disk_name_length_max: Final = 255  # Characters of the name of a disk in a coding plan. The name lists its drives.
+file_systems_kept_max: Final = 1024  # Directories for which a node remembers which file system they are on.
 disk_copies_max: Final = 3  # Copies of a blob on one node: a single machine that survives two failures.
 # The interval between checks that a directory still exists. They need no access to its disk.
 disk_probe_seconds: Final = 2.0

@@ -15,7 +15,7 @@ from mys3d.auth.admission import Description
 from mys3d.blobs import roster
 from mys3d.blobs.identity import cluster_of
 from mys3d.config import NodeConfig, write_remembered
-from mys3d.devices import nearest_existing
+from mys3d.devices import file_system_number, nearest_existing
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses
 from mys3d.node import belongings, known_directories
@@ -174,7 +174,7 @@ def capacity_of(config: NodeConfig) -> int:
     for path in (folder.path for folder in folders if folder.capacity_bytes is None):
         try:
             existing = nearest_existing(path)
-            sizes[existing.stat().st_dev] = shutil.disk_usage(existing).total
+            sizes[file_system_number(existing)] = shutil.disk_usage(existing).total
         except OSError as error:
             log.warning("a directory does not count towards the capacity", path=str(path), why=str(error))
     return sum(sizes.values()) + sum(folder.capacity_bytes or 0 for folder in folders)

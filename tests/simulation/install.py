@@ -28,7 +28,7 @@ from trio._core import _run
 import mys3d
 from mys3d import devices, limits
 from mys3d.auth import cluster_keys
-from mys3d.blobs import volume
+from mys3d.blobs import space, volume
 from mys3d.blobs.committer import Committer
 from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.index import Index
@@ -201,6 +201,8 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         for holder, name, wrap in PROMISING:
             patches.set(holder, name, wrap(getattr(holder, name)))
         patches.set(devices, "_text_of", lambda _: "")  # the tables of the real machine say nothing about these
+        patches.set(devices, "has_unknown_drives", lambda _: False)  # each simulated file system is a drive
+        patches.set(space, "_file_system_number", lambda _, mounted: mounted[0])  # no cache outlasts a seed
         patches.set(identities, "_check_certificate", lambda _: None)
         for module, functions in ((pki, papers.PKI), (cluster_keys, papers.ENVELOPES)):
             for name, value in functions.items():

@@ -165,7 +165,7 @@ class SimulatedOs:
         area = _area_below(disk, path)
         free = 0 if disk.trouble.is_full or disk.trouble.is_brimming else disk.free_bytes(area) // 4096
         return SimpleNamespace(
-            f_frsize=4096, f_bsize=4096, f_blocks=disk.total_bytes(area) // 4096, f_bavail=free, f_bfree=free
+            f_frsize=4096, f_bsize=4096, f_blocks=disk.total_bytes(area) // 4096, f_bavail=free, f_bfree=free, f_fsid=0
         )
 
     # --- by file number
