@@ -17,10 +17,11 @@ import structlog
 import trio
 
 from mys3d import devices, limits
+from mys3d.blobs import drives
 from mys3d.blobs.depot import Depot, World
 from mys3d.blobs.directory import Directory
 from mys3d.blobs.freshness import Touches
-from mys3d.blobs.identity import InUse
+from mys3d.blobs.identity import InUse, is_there
 from mys3d.blobs.index import IndexLost, IndexStuck, NoRoom
 from mys3d.blobs.record import Key, digest_in, is_shard
 from mys3d.blobs.rendezvous import disks_count, ordered, weights_of
@@ -173,7 +174,15 @@ class Depots:
         """Return it with the name of its disk. Waits for the disk. Raises Unavailable, OSError."""
         world, disk = self.world, self.hardware.disk_of(path)
         files_max = max(limits.volumes_open_min, self.hardware.volumes_open_max // max(1, len(self.folders)))
-        return Directory(path, world.cluster_id, world.calls, world.space, expected, files_max), disk
+        needs_marker = devices.spans_namespaces(disk) and not is_there(path)
+        directory = Directory(path, world.cluster_id, world.calls, world.space, expected, files_max)
+        if needs_marker:
+            try:
+                drives.mark(path)
+            except OSError:
+                directory.close()
+                raise
+        return directory, disk
 
     def _depot(self, opened: tuple[Directory, str]) -> Depot:
         directory, disk = opened

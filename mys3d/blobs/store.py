@@ -9,6 +9,7 @@ import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import Self
@@ -21,6 +22,7 @@ from mys3d.blobs.depot import Depot
 from mys3d.blobs.depots import Depots, Hardware
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.disks import StoreDisks
+from mys3d.blobs.drives import disk_of_directory
 from mys3d.blobs.index import IndexLost
 from mys3d.blobs.outside import Location
 from mys3d.blobs.record import is_shard, shard_key
@@ -60,6 +62,7 @@ class BlobStore:
         calls: DiskCalls | None = None,
         space: Callable[[Path], Space] = measure,
         disk_of: Callable[[Path], str] | None = None,
+        drives: devices.Declared = (),
         other_node_at: Callable[[Path], str] = lambda _: "",
         monotonic: Callable[[], float] = time.monotonic,
         volumes_open_max: int = limits.volumes_open_max,
@@ -76,7 +79,7 @@ class BlobStore:
         hardware = Hardware(
             calls if direct_writes else replace(calls, direct_block_bytes=lambda _: 0),
             space,
-            disk_of or devices.disk_of,
+            disk_of or partial(disk_of_directory, declared=drives),
             other_node_at,
             monotonic,
             volumes_open_max,

@@ -113,7 +113,7 @@ def _doubts_of_disk(depots: Depots, folder: Path, disk: str, replaced: Path | No
         if names[depot.own_disk] == names[disk]:
             return [f"{folder} is on the same disk ({disk}) as {depot.directory.folder}, so they would fail together"]
     for place in (_ROOT, *(devices.mount_of(depot.directory.folder).parent for depot in others)):
-        if depots.hardware.disk_of(place) == disk and not _is_mounted_below(folder, place):
+        if devices.overlap(depots.hardware.disk_of(place), disk) and not _is_mounted_below(folder, place):
             return [f"{folder} is on the same file system as {place}: is its own disk mounted?"]
     return []
 

@@ -378,6 +378,7 @@ def _record(
         buckets=values.get("buckets", ()),
         cors_origins=values.get("cors_origins", ()),
         apply=sources.directory / values["apply"] if "apply" in values else None,
+        drives=tuple((sources.directory / path, names) for path, names in values.get("drives", ())),
         direct_writes=values.get("direct_writes", True),
         peers_bulk=values.get("peers_bulk", "records"),
         state=sources.directory / values["state"] if "state" in values else sources.state,

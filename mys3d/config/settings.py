@@ -74,6 +74,15 @@ SETTINGS: Final = (
         'a size such as "2TB" or "500GiB"',
         "the size of the file system",
     ),
+    # The drives below directories, where the node cannot see them. Directories with a name in common count as one disk.
+    # See docs/deploy/hardware.md.
+    Setting(
+        "drives",
+        "node.drives",
+        values.read_drives,
+        'paths with names of drives, such as "/mnt/a=one" or "/mnt/pool=one+two", no path twice',
+        "the drives that the system reports",
+    ),
     # Write large blobs with direct I/O on ext4 and XFS. If false, all writes go through the page cache.
     Setting("direct_writes", "node.direct_writes", values.read_bool, _BOOLS, "true"),
     # The directory in which this machine records which directories hold nodes. Keep it on another disk than theirs.

@@ -102,6 +102,17 @@ def read_blobs(value: object, strict: bool) -> tuple[tuple[Path, int | None], ..
     return tuple(folders)
 
 
+def read_drives(value: object, strict: bool) -> tuple[tuple[Path, tuple[str, ...]], ...]:
+    """`PATH=NAME`, or `PATH=NAME+NAME` for a pool: a list, or one text with commas between them."""
+    drives: dict[Path, tuple[str, ...]] = {}
+    for entry in value if isinstance(value, list) else read_text(value, strict).split(","):
+        text, _, names = read_text(entry, True).rpartition("=")
+        if not text.strip() or (path := read_path(text.strip(), True)) in drives:
+            raise ValueError("no path, or one twice")
+        drives[path] = tuple(read_name(name.strip(), True) for name in names.split("+"))
+    return tuple(drives.items())
+
+
 def _read_folder(text: object) -> tuple[Path, int | None]:
     path, separator, size = read_text(text, True).strip().partition("=")
     if not path.strip():

@@ -101,7 +101,8 @@ def _sharing(directory: DirectoryUsage, everyone: Sequence[DirectoryUsage]) -> l
 
 
 def _disk_of(directory: DirectoryUsage) -> str:
-    return directory.disk or f"device-{directory.device}"
+    """The registry bounds names. Two disks have no drive in common, so their names differ at the beginning."""
+    return directory.disk[: limits.disk_name_length_max] or f"device-{directory.device}"
 
 
 def _taken_bytes(directory: DirectoryUsage) -> int:

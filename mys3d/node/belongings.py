@@ -34,6 +34,7 @@ _NAMES: Final = re.compile(
         GENERATION(\.new)? | former(\.new)?(/.*)?
         | (g|checkpoint|incoming|damaged)-\d+(\.tmp)?(/.*)? | {_ROCKSDB}
         | directory\.(json(\.new)?|new) | \d+\.(volume|new) | index\.lost | index(/({_ROCKSDB}))?
+        | \.whole-drive(\.new)?
     )
 """,
     re.VERBOSE,

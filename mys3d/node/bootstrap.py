@@ -18,6 +18,7 @@ from mys3d import devices, limits
 from mys3d.auth.admission import Description, announce
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import NONCE_BYTES, Vault
+from mys3d.blobs.drives import disk_of_directory
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.config import Credentials, NodeConfig, generate_credentials, read_credentials, write_credentials
 from mys3d.config.credentials import CREDENTIALS_NAME
@@ -168,7 +169,7 @@ def disks_count(config: NodeConfig) -> int:
     disks = set()
     for folder in config.blobs:
         try:
-            disks.add(devices.disk_of(folder.path))
+            disks.add(disk_of_directory(folder.path, config.drives))
         except OSError as error:
             log.warning("a directory does not count as a disk", path=str(folder.path), why=str(error))
     return len(set(devices.merged(disks).values()))

@@ -11,11 +11,12 @@ from collections.abc import Callable
 from contextlib import aclosing
 from dataclasses import dataclass, replace
 from functools import partial
+from pathlib import Path
 
 import structlog
 import trio
 
-from mys3d import limits
+from mys3d import devices, limits
 from mys3d.admin.alerts import ProblemMetrics, survey
 from mys3d.admin.backup_status import measure_backups
 from mys3d.admin.capacity import Configured
@@ -227,6 +228,18 @@ class Node:
         blobs, mirrors = self.blobs.usage().directories, self.ports.mirrors().each
         return [*(each.path for each in blobs), *(each.path for each in mirrors)]
 
+    def _in_service(self) -> list[Path]:
+        """The directories with blobs or metadata that the node has not given up."""
+        blobs = [Path(each.path) for each in self.blobs.usage().directories if not each.offline]
+        places = self.metadata.mirrors.places
+        return [*(each.journal.parent for each in places), *(each.registry for each in places), *blobs]
+
+    def _warn_of_unused_drives(self, directories: list[Path]) -> None:
+        """With a mistyped path, two directories on one drive would silently count as two disks."""
+        for path, _ in self.config.drives:
+            if not any(devices.is_within(each, path) for each in directories):
+                log.warning("a path in node.drives contains no directory that is in service", path=str(path))
+
     def _served(self) -> list[Served]:
         return [each.served(port) for port, each in self.certificates.items() if each is not None]
 
@@ -350,6 +363,8 @@ class Node:
         name = await become_ready(config, self.identity, self.ports, self.keys, self.acquaintances, self.consensus)
         await trio.to_thread.run_sync(self.files.copy_files)
         await self.placing.begin()
+        if config.drives:
+            await trio.to_thread.run_sync(self._warn_of_unused_drives, self._in_service())
         async with trio.open_nursery() as later:
             later.start_soon(announce_machine, self.ports, config.machine)
             await later.start(enforce_settings, config.enforced_settings, self.ports)

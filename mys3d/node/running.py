@@ -147,6 +147,7 @@ def _blobs_of(metadata: Metadata) -> BlobStore:
         other_node_at=partial(finding.other_node_at, metadata.identity.node),
         volumes_open_max=descriptors.volumes(),
         capacity_bytes=config.capacity_bytes,
+        drives=config.drives,
         direct_writes=config.direct_writes,
     )
 

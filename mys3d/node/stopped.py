@@ -34,6 +34,7 @@ def store_of(config: NodeConfig, identity: Identity) -> BlobStore:
         data=config.data,
         keeps_left_out=True,
         space=space,
+        drives=config.drives,
         direct_writes=config.direct_writes,
     )
 

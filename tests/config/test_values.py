@@ -201,3 +201,14 @@ def test_what_names_no_network_is_refused(wrong: object) -> None:
 )
 def test_an_origin_is_what_browsers_call_an_endpoint(text: str, origin: str) -> None:
     assert values.read_origin(text, False) == origin
+
+
+def test_drives_are_paths_with_one_name_or_several() -> None:
+    expected = ((Path("/a"), ("x",)), (Path("/pool"), ("x", "y")))
+    assert values.read_drives("/a=x, /pool=x+y", False) == values.read_drives(["/a=x", "/pool=x+y"], True) == expected
+
+
+@pytest.mark.parametrize("value", ["/a", "=x", "/a=", "/a=x+", "/a=x,/a/=y", "/a=/dev/sda", [1]])
+def test_drives_need_different_paths_and_plain_names(value: object) -> None:
+    with pytest.raises(ValueError, match=r"."):
+        values.read_drives(value, False)

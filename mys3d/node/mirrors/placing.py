@@ -76,7 +76,8 @@ class Placing:
         self._filling: Path | None = None
         self._wiped: set[Path] = set()
         self._retries: dict[Path, tuple[float, float]] = {}  # of a lost mirror: when, and the pause before that
-        self._disks = {path: self._disks_of(path) for path in keeper.current}  # as last seen
+        directories = ports.blobs.usage().directories
+        self._disks = {path: self._disks_of(path, directories) for path in keeper.current}  # as last seen
         self.duty: Final = Duty(ports, "mirrors", self._look, self._rest_seconds, changes=(ChangeSettings,))
         ports.disks.subscribe(self.duty.wake)
 
@@ -208,16 +209,18 @@ class Placing:
         self._is_home_empty = not is_known and finding.read(self._home / finding.LIST_NAME) is None
         if self._is_home_empty:
             return None
-        disks = self._disks_of(self._home)
-        merged = {part: each.disk for each in directories for part in each.disk.split("+")}
-        return Site(self._home, tuple(merged.get(disk.split("+")[0], disk) for disk in disks)) if disks else None
+        disks = self._disks_of(self._home, directories)
+        return Site(self._home, disks) if disks else None
 
-    def _disks_of(self, path: Path) -> tuple[str, ...]:
-        """Empty: it cannot be read."""
+    def _disks_of(self, path: Path, directories: Sequence[DirectoryUsage]) -> tuple[str, ...]:
+        """Under the names that the directories for blobs give them. Empty: it cannot be read."""
+        folders = path, self._keeper.place_of(path).registry
         try:
-            return tuple(dict.fromkeys(map(devices.disk_of, (path, self._keeper.place_of(path).registry))))
+            disks = [devices.declared_disk_of(folder, self._keeper.config.drives) for folder in folders]
         except OSError:
             return ()
+        named = ([each.disk for each in directories if devices.overlap(each.disk, disk)] or [disk] for disk in disks)
+        return tuple(dict.fromkeys(name for names in named for name in names))
 
     async def _end_pauses(self, sites: Sequence[Path]) -> None:
         """A directory whose mirror has failed is tried again after a pause; at once if its disk was replaced."""
