@@ -10,6 +10,7 @@ from itertools import accumulate
 from pathlib import PurePath
 
 from mys3d import limits
+from mys3d.admin.drives import drive_problems
 from mys3d.admin.growth import joining_notes
 from mys3d.admin.redundancy import disk_name
 from mys3d.admin.space import capacities_of, fitting_bytes, rooms_of
@@ -27,10 +28,12 @@ from mys3d.shard_placement import Shape, best_shape, goal_of
 
 
 def greeting(ports: Ports) -> tuple[str, ...]:
-    return *_of_blobs(ports), *lines_of_mirrors(ports.mirrors(), ports.blobs.usage())
+    usage, mirrors = ports.blobs.usage(), ports.mirrors()
+    doubts = [f"WARNING: {each.text} {each.risk} {each.remedy}" for each in drive_problems("this node", usage, mirrors)]
+    return *_of_blobs(ports, are_separate=not doubts), *lines_of_mirrors(mirrors, usage), *doubts
 
 
-def _of_blobs(ports: Ports) -> tuple[str, ...]:
+def _of_blobs(ports: Ports, *, are_separate: bool) -> tuple[str, ...]:
     view = ports.registry.view()
     layout = queries.layout(view)
     assert layout is not None, "a node that is ready knows its layout"
@@ -43,7 +46,14 @@ def _of_blobs(ports: Ports) -> tuple[str, ...]:
         shape = _shape(queries.member(view, ports.node), usage, survive) if is_coding else None
         plan = queries.coding_plan(view)
         coded = plan.base if plan is not None and queries.coded_totals(view).blobs_count else ()
-        return lines_of_one_machine(usage, survive, is_copying=ports.copies.blobs_lacking > 0, shape=shape, coded=coded)
+        return lines_of_one_machine(
+            usage,
+            survive,
+            is_copying=ports.copies.blobs_lacking > 0,
+            shape=shape,
+            coded=coded,
+            are_separate=are_separate,
+        )
     member = queries.member(view, ports.node)
     is_new = member is not None and member.is_staying() and ports.node not in nodes_of(layout.base)
     return *lines_of_a_member(usage), *(joining_notes(view, ports.node) if is_new else ())
@@ -81,9 +91,18 @@ def lines_of_a_member(usage: DiskUsage) -> tuple[str, ...]:
 
 
 def lines_of_one_machine(
-    usage: DiskUsage, survive: int, *, is_copying: bool = False, shape: Shape | None = None, coded: ShardTable = ()
+    usage: DiskUsage,
+    survive: int,
+    *,
+    is_copying: bool = False,
+    shape: Shape | None = None,
+    coded: ShardTable = (),
+    are_separate: bool = True,
 ) -> tuple[str, ...]:
-    """`coded`: where the shards of the coded blobs are. Empty: there are none."""
+    """`coded`: where the shards of the coded blobs are. Empty: there are none.
+
+    `are_separate`: the disks are known to be separate drives. Otherwise no loss is said to be survived.
+    """
     rooms, wanted = rooms_of(usage), copies_per_node(1, survive)
     copies = min(wanted, len(rooms))
     if not rooms:
@@ -92,7 +111,7 @@ def lines_of_one_machine(
     spare_count = _spare_disks_count(coded, usage) if coded else copies - 1
     if copies > 1:
         kept = f"objects and metadata are written to {copies} of them"
-        kept += f", to survive the loss of any {copies - 1}" * (spare_count >= copies - 1)
+        kept += f", to survive the loss of any {copies - 1}" * (are_separate and spare_count >= copies - 1)
     usable, free = (size(fitting_bytes(each.values(), copies)) for each in (capacities_of(usage), rooms))
     space = f"{usable} usable" if usable == free else f"{usable} usable, {free} of it free"
     lines = [f"{_disks(usage)}: {kept}; {space}", *_degraded(usage)]
@@ -101,7 +120,7 @@ def lines_of_one_machine(
         lines.append(
             f"objects above 512 KiB are erasure-coded as {code} instead; {size(shape.usable_bytes)} of those fit"
         )
-    if coded and (shape is None or spare_count < copies - 1):
+    if coded and (shape is None or spare_count < copies - 1) and (are_separate or spare_count <= 0):
         lines.append(_of_coded(coded, min(spare_count, copies - 1)))
     if is_copying:
         lines.append("older objects still lack copies: `mys3d survive` shows the progress")

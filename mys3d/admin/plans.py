@@ -14,6 +14,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin.coding_progress import coding_obstacles, coding_work, shard_bytes_left
+from mys3d.admin.drives import may_share_drives
 from mys3d.admin.redundancy import staying_disks
 from mys3d.admin.reports import Reports
 from mys3d.admin.space import capacities_of, capacity_bytes, fitting_bytes, rooms_of
@@ -26,6 +27,9 @@ from mys3d.model.units import counted, size
 from mys3d.placement import copies_per_node, replicas_count
 from mys3d.ports import Mirror, NodeStatus
 
+_ASSUMED_DRIVES: Final = (
+    "these figures assume separate drives, but some directories may share one; declare the drives in node.drives"
+)
 _FIGURES: Final = {
     "disks_without_loss": "disks that may fail without loss of data",
     "nodes_without_loss": "machines that may fail without loss of data",
@@ -252,6 +256,8 @@ def stored_of(partition: tuple[float, float], partitions_count: int = limits.par
 
 def plan_of(action: str, before: Setup, after: Setup, stored: Stored, copied_bytes: int, notes: Iterable[str]) -> Plan:
     least, most = seconds_for(copied_bytes, stored)
+    if any(map(may_share_drives, after.machines.values())):
+        notes = (*notes, _ASSUMED_DRIVES)
     return Plan(
         action=action,
         usable_before_bytes=before.usable_bytes,

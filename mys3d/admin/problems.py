@@ -17,6 +17,7 @@ from mys3d import limits
 from mys3d.admin.absent import absent_members
 from mys3d.admin.coding_problems import coding_problems
 from mys3d.admin.disks import disk_problems
+from mys3d.admin.drives import drive_problems
 from mys3d.admin.protection import protection_problems
 from mys3d.admin.redundancy import staying_disks
 from mys3d.admin.reports import Reports, follows
@@ -294,6 +295,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
     ]
     for node, answer in reports.answers.items():
         problems += disk_problems(reports, node)
+        problems += drive_problems(reports.named([node]), answer.disk, answer.mirrors)
         problems += protection_problems(reports, node)
         if reports.standstill is None:  # else they all fail, for a reason that is listed
             problems += _of_duties(reports.named([node]), answer, now)

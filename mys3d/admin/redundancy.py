@@ -5,6 +5,8 @@ Law: directories and mirrors on one disk count once, and a disk that is out of s
 
 from collections.abc import Iterable
 
+from mys3d import devices
+from mys3d.admin.drives import drive_problems
 from mys3d.admin.tolerance import Redundancy, disks_to_destroy
 from mys3d.ports import DirectoryUsage, NodeStatus
 
@@ -40,13 +42,21 @@ def writable_count(answer: NodeStatus, copies_count: int) -> int:
     return len(roomy) if roomy == staying_disks(answer) else max(0, len(roomy) - copies_count + 1)
 
 
+def has_doubtful_drives(answer: NodeStatus) -> bool:
+    """True if the failure of one drive may take several disks of the node."""
+    return bool(drive_problems(answer.node, answer.disk, answer.mirrors))
+
+
 def redundancy_of(answer: NodeStatus, host: str, copies_count: int, survive: int) -> Redundancy:
     """Nodes at one `host` may share disks. A node that loses more than `survive` disks at once stops, since it cannot
-    know that the remaining mirrors are current."""
+    know that the remaining mirrors are current. A node whose disks may share a drive counts as one disk."""
     holding = disks_of(answer.disk.directories)
     named = holding.union(*(each.disks for each in answer.mirrors.each if each.is_current))
+    drives = frozenset(f"{host}/{drive}" for disk in named for drive in devices.drives_in(disk))
+    if has_doubtful_drives(answer):
+        return Redundancy(drives, min(1, answer.copies.least_count), 1, min(1, writable_count(answer, copies_count)))
     return Redundancy(
-        disks=frozenset(f"{host}/{disk}" for disk in named) or frozenset({answer.node}),
+        disks=drives or frozenset({answer.node}),
         blobs=min(answer.copies.least_count, max(1, len(holding))),
         metadata=min(mirrored_count(answer), survive + 1),
         writes=writable_count(answer, copies_count),

@@ -18,7 +18,7 @@ from mys3d.admin.import_problems import import_warnings
 from mys3d.admin.imports import ImportState, state_of
 from mys3d.admin.moving import Progress, progress_of
 from mys3d.admin.problems import UPGRADE, problems_of, troubles_of
-from mys3d.admin.redundancy import mirrored_count, staying_disks
+from mys3d.admin.redundancy import has_doubtful_drives, mirrored_count, staying_disks
 from mys3d.admin.reports import Reports, collect_reports, machines_survived, tolerance_of
 from mys3d.admin.space import Space, space_of
 from mys3d.admin.targets import Waiting, all_waiting
@@ -303,6 +303,8 @@ def _disk_losses(reports: Reports, answer: NodeStatus, tolerance: Tolerance) -> 
         return "cannot lose a disk: too few of the others have room"
     if any(each.offline for each in answer.disk.directories) and reports.settings.survive:
         return "cannot lose another disk"
+    if reports.settings.survive and has_doubtful_drives(answer):
+        return "may not survive the loss of a disk: its directories are not known to be on separate drives"
     if reason := _of_shards(reports):
         return f"cannot lose a disk: {reason}"
     if not reports.settings.survive or len(staying_disks(answer)) < 2:

@@ -49,6 +49,8 @@ class Kind(enum.StrEnum):
     DISK_OFFLINE = "disk-offline"
     DISK_ERRORS = "disk-errors"
     UNPROTECTED = "unprotected"
+    DRIVES_UNKNOWN = "drives-unknown"
+    DRIVE_SHARED = "drive-shared"
     TOO_FEW_DISKS = "too-few-disks"
     DISK_COPIES_MISSING = "disk-copies-missing"
     MIRRORS_MISSING = "mirrors-missing"

@@ -5,12 +5,15 @@ from typing import Any
 
 import pytest
 
+from mys3d import devices
+from mys3d.admin.greeting import greeting
 from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig
 from mys3d.engine.budget import BufferBudget
 from mys3d.model.names import NodeId
 from mys3d.node.services import services_of, settings_of
 from mys3d.ports import Ports
+from tests.node.box import until
 
 UNUSED: Any = None
 
@@ -33,3 +36,23 @@ def test_operations_get_the_settings_of_the_s3_port(
         services = services_of(settings_of(config), ports, BufferBudget(), Vault(b"k" * 32))
         assert getattr(services, told) == expected
         assert services.host_id == "a" * 32
+
+
+async def test_a_start_warns_of_unknown_drives_and_a_declaration_separates_the_copies(
+    make_box, monkeypatch, capfd
+) -> None:
+    box = make_box(3)
+    monkeypatch.setattr(devices, "disk_of", lambda path: f"fuse-0:{path.relative_to(box.root).parts[0][1:]}")
+    monkeypatch.setattr(devices, "file_system_number", lambda path: int(devices.disk_of(path)[-1]))
+    async with box.running() as node:
+        said = "\n".join(greeting(node.ports))
+        assert "written to 2 of them;" in said and "WARNING: The drives below" in said
+        for number in range(12):
+            await box.put(str(number), bytes([number]) * 20_000)
+    drives = tuple(zip([*box.disks, box.root / "typo"], [("a",), ("a", "b"), ("c",), ("c",)], strict=True))
+    async with box.running(drives=drives, log_level="warning") as node:
+        said = "\n".join(greeting(node.ports))
+        assert "3 directories on 2 disks" in said and "the loss of any 1" in said and "WARNING" not in said
+        await until(lambda: set(node.files.current) == {box.places[0], box.places[2]})
+        await until(lambda: node.blobs.usage().directories[2].blobs_count == 12)
+    assert "".join(capfd.readouterr()).count("a path in node.drives contains no directory") == 1

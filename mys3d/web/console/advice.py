@@ -142,6 +142,9 @@ REWORDED: Final = {
     "partitions move between the nodes{rest}": "Data is rebalanced between the nodes, by their new capacities.",
     "to survive the loss of a disk, add another{rest}": "To survive a disk failure, add a second disk or node.",
     "{node} has one disk, and is down if{rest}": "{node} has one disk, and stops if that disk fails.",
+    "these figures assume separate drives{rest}": (
+        "These figures assume separate drives, but some directories may share one. Declare the drives in node.drives."
+    ),
     "the disks do not protect each other{rest}": "The disks do not protect each other at a fault tolerance of 0.",
     "{node} is down if the disk with its metadata fails{rest}": (
         "At a fault tolerance of 0, {node} stops if the disk with its metadata fails."
