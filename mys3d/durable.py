@@ -69,6 +69,15 @@ def reserve(fd: int, offset: int, size: int) -> None:
         os.ftruncate(fd, offset + size)
 
 
+def require_mounted(folder: Path, name: str) -> None:
+    """Call this before creating something in `folder`, which always contains `name`.
+
+    Raises OSError without it: `folder` may be an empty mount point, and the write would go to the system disk.
+    """
+    if not (folder / name).exists():
+        raise FileNotFoundError(errno.ENOENT, f"it has no file '{name}' any more: is its disk mounted?", str(folder))
+
+
 def write_aside(path: Path, data: bytes) -> None:
     """Write beside `path`, sync, rename, sync the directory. The file is 0600.
 

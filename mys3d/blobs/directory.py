@@ -466,6 +466,7 @@ class Directory:
         return self._begin_volume()
 
     def _begin_volume(self) -> Volume:
+        self._check_present()  # the directory may be a mount point, and empty by now
         if self._active is not None:
             self._active.cut()  # a sealed volume ends where its records end
             if self._has_room_to_flush():

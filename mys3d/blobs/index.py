@@ -423,7 +423,7 @@ def _fault(path: Path, error: Exception, *, is_noted: bool = True) -> Unavailabl
     if any(os.strerror(number) in str(error) for number in SCARCE):
         return IndexStuck(f"{path} has to be reopened: {error}")
     with contextlib.suppress(OSError):  # without the mark the next open finds the same fault
-        if is_noted:
+        if is_noted and path.exists():  # otherwise its disk may be unmounted, and a missing index is rebuilt anyway
             _marker(path).touch()
     return IndexLost(f"{path} is unreadable and has to be rebuilt: {error}")
 

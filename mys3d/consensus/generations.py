@@ -16,12 +16,12 @@ from typing import Final
 import structlog
 
 from mys3d import limits
-from mys3d.consensus.generation_files import CHECKPOINT_PREFIX, INCOMING_PREFIX, GenerationFiles
+from mys3d.consensus.generation_files import CHECKPOINT_PREFIX, FILE_NAME, INCOMING_PREFIX, GenerationFiles
 from mys3d.consensus.snapshot import SnapshotUnusable
 from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.consensus.store_readers import LiveReader, SnapshotReader
-from mys3d.durable import sync_file, sync_folder
+from mys3d.durable import require_mounted, sync_file, sync_folder
 from mys3d.errors import Unavailable
 from mys3d.ports import SnapshotFile
 from mys3d.registry.transaction import Reader
@@ -163,6 +163,7 @@ class GenerationStore:
     def _copied(self, copy: Callable[[RocksStore, Path], None]) -> tuple[RocksStore, Path]:
         """Copy the current store to a path that no copy has had since the start; return both."""
         with self._disk:
+            self._require_mounted()
             self._checkpoints_count += 1
             path = self._files.path / f"{CHECKPOINT_PREFIX}{self._checkpoints_count}"
             try:
@@ -172,6 +173,12 @@ class GenerationStore:
                 raise
             return self._store, path
 
+    def _require_mounted(self) -> None:
+        try:
+            require_mounted(self._files.path, FILE_NAME)
+        except OSError as error:
+            raise Unavailable(f"the registry cannot be used: {error}") from error
+
     def receive(self, files: tuple[SnapshotFile, ...]) -> "Incoming":
         """Begin to receive a snapshot of these files. For a thread. Raises Unavailable: there is no space for it."""
         wanted = sum(file.length for file in files) + limits.snapshot_reserve_bytes
@@ -179,6 +186,7 @@ class GenerationStore:
         if free < wanted:
             advice = f"{wanted} bytes must be free: it is fetched as soon as they are"
             raise Unavailable(f"the disk of {self._files.path} has {free} bytes left for a snapshot, {advice}")
+        self._require_mounted()
         self._incoming_count += 1
         path = self._files.path / f"{INCOMING_PREFIX}{self._incoming_count}"
         path.mkdir(mode=0o700)

@@ -26,13 +26,14 @@ from mys3d.consensus.mirrored_journal import MirroredJournal
 from mys3d.consensus.mirrored_store import MirroredStore
 from mys3d.consensus.segments import JournalDamaged, SegmentHeader
 from mys3d.consensus.store_faults import StoreDamaged
-from mys3d.devices import file_system_number
+from mys3d.devices import file_system_number, missing_mount, mount_of, nearest_existing
 from mys3d.durable import sync_file, sync_folder, write_aside
 from mys3d.errors import Unavailable
 from mys3d.model.digest import digest_of
 
 T = TypeVar("T")
 
+_EMPTIED: Final = ".emptied"  # tells the directory of a removed registry from an empty mount point
 _JOURNAL_FILES: Final = re.compile(rf"[0-9a-f]{{16}}\.log|term-[ab]|{segments.INSTALL_NAME}|{INCARNATION_NAME}(\.new)?")
 
 
@@ -43,11 +44,14 @@ def empty_place(place: Place) -> None:
             if _JOURNAL_FILES.fullmatch(path.name):
                 path.unlink()
         sync_folder(place.journal)
-    for path in GenerationFiles(place.registry).entries():
+    entries = GenerationFiles(place.registry).entries()
+    for path in entries:
         if path.is_dir():
             shutil.rmtree(path)
         else:
             path.unlink()
+    if entries and _is_apart(place):
+        (place.registry / _EMPTIED).touch()
 
 
 class Filling:
@@ -68,7 +72,9 @@ class Filling:
     def prepare(self) -> None:
         place = self._mirror.place
         self._on_target(partial(empty_place, place))
-        is_apart = place.registry.parent != place.journal.parent  # the operator has configured its path
+        is_apart = _is_apart(place)
+        if is_apart:
+            self._on_target(partial(_refuse_empty_mount_point, place.registry))
         for folder in (place.journal, place.registry, self._incoming):
             self._on_target(partial(_make_folder, folder, parents=is_apart and folder == place.registry))
 
@@ -193,6 +199,18 @@ def _ends_of(checkpoint: Checkpoint) -> dict[str, tuple[int, bytes]]:
             ends = checkpoint.read(number, 0, size) + checkpoint.read(number, file.length - size, file.length)
             found[file.name] = file.length, digest_of(ends)
     return found
+
+
+def _is_apart(place: Place) -> bool:
+    """True if the operator has configured the path of the registry."""
+    return place.registry.parent != place.journal.parent
+
+
+def _refuse_empty_mount_point(registry: Path) -> None:
+    """A registry on a disk of its own has no list beside it that would show whether the disk is there."""
+    around = nearest_existing(Path(os.path.realpath(registry)))
+    if missing_mount(around) is not None or (mount_of(around) != around and not os.listdir(around)):
+        raise Unavailable(f"nothing is mounted at {around}: mount the disk for the registry {registry}")
 
 
 def _make_folder(folder: Path, *, parents: bool) -> None:

@@ -259,7 +259,7 @@ def _opened(path: Path, cache: Cache, *, is_read_only: bool) -> Rdict:
     families = {"default": _reopening(path, cache) or options}
     if is_read_only:
         return Rdict(str(path), options, families, AccessType.read_only(error_if_log_file_exist=False))
-    path.mkdir(mode=0o700, parents=True, exist_ok=True)
+    path.mkdir(mode=0o700, exist_ok=True)  # a missing parent means that its disk was unmounted
     rows = Rdict(str(path), options, families)
     rows.set_options(_PROTECTION)
     return rows

@@ -14,7 +14,7 @@ from mys3d import devices, limits
 from mys3d.blobs import identity
 from mys3d.blobs.space import reserve_bytes
 from mys3d.duties.filling import room_bytes
-from mys3d.errors import Damaged
+from mys3d.errors import Damaged, Unavailable
 from mys3d.limits import MIB
 from tests.blobs.machine import Machine, name_of, take_offline, until
 
@@ -177,3 +177,17 @@ async def test_a_new_directory_on_the_system_disk_is_named_once_if_others_have_t
             async with machine.started(names):
                 pass
     assert [line["folder"] for line in lines if "system disk" in line["event"]] == [str(machine.folder("c"))]
+
+
+@pytest.mark.parametrize("written_count", [0, 1])
+async def test_a_directory_that_is_a_mount_point_stays_empty_without_its_disk(
+    tmp_path: Path, written_count: int
+) -> None:
+    machine = Machine(tmp_path)
+    async with machine.started(["a"], 1):
+        await machine.fill(written_count)
+        machine.folder("a").rename(tmp_path / "away")
+        machine.folder("a").mkdir()
+        with pytest.raises(Unavailable):
+            await machine.put(1)
+    assert list(machine.folder("a").iterdir()) == []

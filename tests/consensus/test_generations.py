@@ -2,6 +2,7 @@
 
 import os
 import threading
+from pathlib import Path
 
 import pytest
 
@@ -204,3 +205,15 @@ def test_a_snapshot_for_which_there_is_no_space_is_not_started(tmp_path, other):
 def test_the_free_space_is_that_of_the_file_system(tmp_path):
     found = os.statvfs(tmp_path)
     assert 0 < free_bytes(tmp_path) <= found.f_blocks * found.f_frsize
+
+
+def test_no_snapshot_is_written_into_an_empty_mount_point(tmp_path: Path) -> None:
+    point = tmp_path / "point"
+    store = GenerationStore(point)
+    point.rename(tmp_path / "away")
+    point.mkdir()
+    for work in (store.export, lambda: store.receive(())):
+        with pytest.raises(Unavailable, match="is its disk mounted"):
+            work()
+    store.close()
+    assert list(point.iterdir()) == []

@@ -12,6 +12,7 @@ from mys3d.consensus import generations, mirror_filling
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirror_filling import Filling
+from mys3d.consensus.mirrors import Place
 from mys3d.errors import Unavailable
 from tests.consensus.mirrored import failing, rows_at, rows_of
 
@@ -107,6 +108,22 @@ async def test_nothing_is_written_where_the_disk_of_a_new_mirror_was(one, monkey
     with pytest.raises(Unavailable, match="No such file"):
         await one.set.add(one.b)
     assert not folder.exists() and one.listed == (one.a,)
+
+
+@pytest.mark.parametrize("within", [".", "mys3d/registry"])
+async def test_a_registry_of_its_own_is_not_filled_into_an_empty_mount_point(one, tmp_path, within):
+    (tmp_path / "ssd").mkdir()
+    with pytest.raises(Unavailable, match="nothing is mounted"):
+        await one.set.add(Place(one.b.journal, tmp_path / "ssd" / within))
+    assert list((tmp_path / "ssd").iterdir()) == []
+
+
+async def test_a_registry_of_its_own_is_filled_again_after_it_was_emptied(one, tmp_path):
+    place = Place(one.b.journal, tmp_path / "registry-apart")
+    (place.registry / "g-00000001").mkdir(parents=True)
+    mirror_filling.empty_place(place)
+    await one.set.add(place)
+    assert place in one.set.places
 
 
 async def test_a_disk_without_room_is_refused_before_anything_is_copied(one, monkeypatch):

@@ -20,9 +20,10 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.audit.log import AUDIT_NAME
 from mys3d.blobs.volume import SCARCE
+from mys3d.config.sources import IDENTITY_NAME
 from mys3d.consensus.mirror_snapshots import INSTALLING
 from mys3d.consensus.mirrors import Place
-from mys3d.durable import sync_folder, write_aside
+from mys3d.durable import require_mounted, sync_folder, write_aside
 from mys3d.errors import Unavailable
 from mys3d.node import founding
 from mys3d.node.mirror_lists import finding
@@ -124,11 +125,16 @@ class Keeper:
         return [] if self.listed is None else [Path(path) for path in self.listed.disks.values()]
 
     def audit_folder(self) -> Path:
-        """The audit log is not mirrored. It stays on its disk for as long as that is in service."""
+        """The audit log is not mirrored. It stays on its disk for as long as that is in service. Raises OSError."""
         if self.listed is not None:
             places = [place for place in (self._audit, *self.current) if place in self.disks]
             self._audit = next((place for place in places if finding.read(place / finding.LIST_NAME)), self._audit)
+        require_mounted(self._audit, IDENTITY_NAME if self.listed is None else finding.LIST_NAME)
         return self._audit / AUDIT_NAME
+
+    def has_given_up(self, place: Path) -> bool:
+        """True if this disk has left the list. Waits for no disk."""
+        return self.listed is not None and place not in self.disks
 
     # --- The list
 
@@ -145,6 +151,7 @@ class Keeper:
 
     def _first_list(self) -> MirrorList:
         data = self.config.data
+        require_mounted(data, IDENTITY_NAME)
         first = self._begin_history(MirrorList(_new_id(), 1, finding.node_in(data), str(data), {}, (), 0))
         first = replace(first, number=2, digests=files.digests_of(files.read_all(data)))
         self._commit(first)
@@ -256,6 +263,7 @@ class Keeper:
         assert name in files.NAMES, f"{name} would be missing in the next mirror"
         with self._lock:
             if self.listed is None:
+                require_mounted(self.config.data, IDENTITY_NAME)
                 write_aside(self.config.data / name, data)
             else:
                 self._write({name: data})

@@ -10,7 +10,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.durable import write_aside
-from mys3d.node import founding
+from mys3d.node import founding, rejoining
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import files
 from mys3d.node.world import MachineClock, MachineEntropy
@@ -24,6 +24,23 @@ def test_a_node_without_mirrors_gets_no_further_file(make_box) -> None:
     keeper.close()
     assert keeper.read("cluster.key") == b"new"
     assert list(box.root.rglob("*mirror*")) == []
+
+
+def test_a_node_without_mirrors_writes_nothing_into_its_empty_mount_point(make_box) -> None:
+    box = make_box(1)
+    founding.open_identity(box.config, MachineEntropy(), MachineClock())
+    keeper = box.keeper()
+    box.unplug(1)
+    for work in (
+        keeper.audit_folder,
+        lambda: keeper.write("charts", b"new"),
+        lambda: keeper.describe(box.places, 1, 2, uses_home=True),
+    ):
+        with pytest.raises(OSError, match="is its disk mounted"):
+            work()
+    founding.keep_settings(box.config)
+    rejoining.note_removal(box.config.data)
+    assert list(box.disks[0].iterdir()) == []
 
 
 def test_a_file_goes_to_every_mirror_and_to_no_other_disk(make_box) -> None:
