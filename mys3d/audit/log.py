@@ -8,8 +8,9 @@ rate of refusals and the disk are bounded, and at each bound a caller that flood
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 import structlog
 import trio
@@ -29,6 +30,8 @@ from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 
 log = structlog.get_logger("mys3d.audit")
+
+T = TypeVar("T")
 
 AUDIT_NAME: Final = "audit"  # the folder in the data directory
 NOBODY: Final[Owner] = ("", "", "", REFUSALS)  # counts the events that were left out, if their owner is not known
@@ -123,12 +126,21 @@ class ForwardedAudit(_Choice):
 class AuditLog(_Choice):
     """Implements ports.Audit. `run` writes."""
 
-    def __init__(self, folder: Path | Callable[[], Path], registry: ObjectRegistry, clock: Clock) -> None:
-        """If `folder` changes, because its disk has failed, a new log begins there."""
+    def __init__(
+        self,
+        folder: Path | Callable[[], Path],
+        registry: ObjectRegistry,
+        clock: Clock,
+        has_given_up: Callable[[Path], bool] = lambda _: False,
+    ) -> None:
+        """If `folder` changes, because its disk has failed, a new log begins there.
+
+        `has_given_up` says, without waiting, whether the directory around such a folder is out of service.
+        """
         super().__init__(registry, clock)
         self._where: Final[Callable[[], Path]] = (lambda: folder) if isinstance(folder, Path) else folder
-        self._folder = self._where()
-        self._opened: tuple[Series, Series] | None = None  # refusals and changes
+        self._has_given_up: Final = has_given_up
+        self._files = _Files(self._where, self._where())
         self._writing: Final = trio.Lock()
         self._reading: Final = trio.CapacityLimiter(1)  # a search may read half a gigabyte, and anyone can ask for one
         self._waiting: _Waiting = {}
@@ -182,26 +194,19 @@ class AuditLog(_Choice):
             with trio.CancelScope(shield=True):
                 await self._write()
                 async with self._writing:
-                    await trio.to_thread.run_sync(self._close)
+                    await self._close()
 
     async def find(self, question: Question) -> Answer:
         await self._write()
         try:
             async with self._reading:
                 async with self._writing:
-                    look = await trio.to_thread.run_sync(self._prepare, question)
-                return await trio.to_thread.run_sync(look)
+                    look = await self._on_files(partial(self._files.prepare, question))
+                    folder = self._files.folder
+                await trio.lowlevel.checkpoint()
+                return await self._on_disk(look, lambda: folder)
         except OSError as error:
             raise Unavailable(f"the audit log cannot be read: {error}") from error
-
-    def _prepare(self, question: Question) -> Callable[[], Answer]:
-        """Note how the files are now, and return what reads them while writing goes on."""
-        refusals, changes = self._series()
-        if question.is_check:
-            snapshots = [(series, series.snapshot()) for series in (refusals, changes)]
-            return lambda: verify(snapshots)
-        files = refusals.files(), changes.files(only_shared=question.only_refused)  # 0.2 kept refused keys there
-        return lambda: search(self._folder, question, *files)
 
     async def _write(self) -> None:
         async with self._writing:
@@ -213,9 +218,9 @@ class AuditLog(_Choice):
             events = (event for items in waiting.values() for _, event, _ in items if isinstance(event, Event))
             names = _names_in(self._registry, events)
             try:
-                with trio.CancelScope(shield=True):
-                    await trio.to_thread.run_sync(self._put, waiting, left_out, names, self._clock.now())
+                await self._on_files(partial(self._files.put, waiting, left_out, names, self._clock.now()))
             except OSError as error:
+                waiting, left_out = waiting.copy(), left_out.copy()  # an abandoned thread may still change them
                 for owner, count in (*left_out.items(), *((owner, len(items)) for owner, items in waiting.items())):
                     self.leave_out(owner, count)
                 if not self._is_failing:
@@ -224,8 +229,67 @@ class AuditLog(_Choice):
             else:
                 self._is_failing = False
 
-    def _put(self, waiting: _Waiting, left_out: Counter[Owner], names: Mapping[str, str], now: Instant) -> None:
-        """Write, and remove from `waiting` and `left_out` what was written. Raises OSError."""
+    async def _close(self) -> None:
+        try:
+            await self._on_files(self._files.close)
+        except OSError as error:
+            log.error("the audit log cannot be written", why=str(error))
+
+    async def _on_files(self, work: Callable[[], T]) -> T:
+        """Run a method of `_files`, which is replaced if its thread may still be running. Raises OSError."""
+        files = self._files
+        try:
+            return await self._on_disk(work, lambda: files.folder)
+        except _DiskGivenUp:
+            files.is_abandoned, self._files = True, _Files(self._where, files.folder)
+            raise
+
+    async def _on_disk(self, work: Callable[[], T], folder: Callable[[], Path]) -> T:
+        """Wait for a thread, even when cancelled, unless the node gives up the disk meanwhile. Raises OSError."""
+        failure: OSError = _DiskGivenUp("its disk went out of service")
+
+        async def watch(scope: trio.CancelScope) -> None:
+            while True:
+                await trio.sleep(limits.disk_probe_seconds)
+                if self._has_given_up(folder().parent):
+                    scope.cancel()
+
+        with trio.CancelScope(shield=True):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(watch, nursery.cancel_scope)
+                try:
+                    return await trio.to_thread.run_sync(work, abandon_on_cancel=True)
+                except OSError as error:  # raised below, where the nursery does not wrap it
+                    failure = error
+                finally:
+                    nursery.cancel_scope.cancel()
+        raise failure
+
+
+class _DiskGivenUp(OSError):
+    """A call has not returned, and its disk is out of service."""
+
+
+class _Files:
+    """Both series, in the folder that is in service. One thread at a time calls these methods, which raise OSError."""
+
+    def __init__(self, where: Callable[[], Path], folder: Path) -> None:
+        self._where: Final = where
+        self.folder = folder
+        self.is_abandoned = False  # a thread that returns late must not write beside its successor
+        self._opened: tuple[Series, Series] | None = None  # refusals and changes
+
+    def prepare(self, question: Question) -> Callable[[], Answer]:
+        """Note how the files are now, and return what reads them while writing goes on."""
+        refusals, changes = self._series()
+        if question.is_check:
+            snapshots = [(series, series.snapshot()) for series in (refusals, changes)]
+            return lambda: verify(snapshots)
+        files = refusals.files(), changes.files(only_shared=question.only_refused)  # 0.2 kept refused keys there
+        return lambda: search(refusals.folder, question, *files)
+
+    def put(self, waiting: _Waiting, left_out: Counter[Owner], names: Mapping[str, str], now: Instant) -> None:
+        """Write, and remove from `waiting` and `left_out` what was written."""
         refusals, changes = self._series()
         for owner in list(waiting):
             lines: list[bytes] = []
@@ -237,23 +301,23 @@ class AuditLog(_Choice):
             refusals.append(owner, [left_out_line(now, owner, left_out[owner])])
             del left_out[owner]
 
+    def close(self) -> None:
+        if self._opened is not None:
+            for series in self._series():
+                series.note_digests()
+
     def _series(self) -> tuple[Series, Series]:
-        """Raises OSError."""
-        if (folder := self._where()) != self._folder:
-            self._folder, self._opened = folder, None
+        folder = self._where()
+        if self.is_abandoned:
+            raise _DiskGivenUp
+        if folder != self.folder:
+            self.folder, self._opened = folder, None
         if self._opened is None:
             self._opened = (
-                Series(self._folder, REFUSALS, Bounds(limits.audit_refusals_bytes_max)),
-                Series(self._folder, "changes", Bounds(limits.audit_changes_bytes_max)),
+                Series(folder, REFUSALS, Bounds(limits.audit_refusals_bytes_max)),
+                Series(folder, "changes", Bounds(limits.audit_changes_bytes_max)),
             )
         return self._opened
-
-    def _close(self) -> None:
-        try:
-            for series in self._opened or ():
-                series.note_digests()
-        except OSError as error:
-            log.error("the audit log cannot be written", why=str(error))
 
 
 def _names_in(registry: ObjectRegistry, events: Iterable[Event]) -> dict[str, str]:

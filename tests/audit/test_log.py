@@ -1,6 +1,7 @@
 """What becomes a line of the audit log, and what a flood or a broken disk leaves of it."""
 
 import json
+import threading
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +10,7 @@ from msgspec.structs import replace
 from trio.testing import wait_all_tasks_blocked
 
 from mys3d import limits
+from mys3d.audit import trail
 from mys3d.audit.log import AuditLog, ForwardedAudit
 from mys3d.cluster_settings import AuditReads
 from mys3d.errors import Unavailable
@@ -219,3 +221,29 @@ async def test_lines_of_a_gateway_keep_their_owner(audit: AuditLog, registry: Re
     gateway.note(deleting("1", ("gone", "", ""), ("stays", "", "AccessDenied")))
     assert [(line["user"], line["status"]) for line in await lines(audit)] == [("ann", 403), ("ann", 200)]
     assert len(await lines(audit, only_refused=True)) == 1
+
+
+async def test_the_log_continues_elsewhere_when_its_disk_hangs_and_is_given_up(
+    registry: Registry, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    disks, released, begin = [tmp_path / "a", tmp_path / "b"], threading.Event(), trail.begin
+    for disk in disks:
+        disk.mkdir()
+
+    def hang_on_the_first(folder: Path, *rest: Any) -> trail.File:
+        if folder.parent.name == "a":
+            del disks[0]
+            assert released.wait(60), "the log has waited for a disk that is out of service"
+            raise OSError("Input/output error")
+        return begin(folder, *rest)
+
+    monkeypatch.setattr(trail, "begin", hang_on_the_first)
+    monkeypatch.setattr(limits, "disk_probe_seconds", 0.2)
+    audit = AuditLog(lambda: disks[0] / "audit", registry, FakeClock(), lambda disk: disk not in disks)
+    audit.note(event("PUT", 200, "1"))
+    await audit._write()
+    monkeypatch.undo()
+    audit.note(event("PUT", 200, "2"))
+    assert len(await lines(audit, bucket="photos")) == 1
+    assert any(b'"left_out":1' in path.read_bytes() for path in (disks[0] / "audit").iterdir())
+    released.set()
