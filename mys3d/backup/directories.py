@@ -12,13 +12,16 @@ from mys3d.backup.format import BACKUPS, HEAD
 from mys3d.errors import Unavailable
 
 
-def accept(directory: Path, own: Iterable[Path], *, allows_root_disk: bool) -> tuple[Path, str]:
+def accept(
+    directory: Path, own: Iterable[Path], given_up: Iterable[Path] = (), *, allows_root_disk: bool
+) -> tuple[Path, str]:
     """Check a new destination, and create it. Return its mount point, and a note for the operator or nothing.
 
-    `own`: the directories of the node. Raises Unavailable, OSError.
+    `own`: the directories of the node. `given_up`: those out of service, whose disks may fail or hang.
+    Raises Unavailable, OSError.
     """
     real, own = directory.resolve(), [each.resolve() for each in own]
-    _refuse_own(real, own)
+    _refuse_own(real, [*own, *given_up])
     if point := devices.missing_mount(real):
         raise Unavailable(f"nothing is mounted at {point}, although fstab lists it")
     mount = devices.mount_of(real)
@@ -29,14 +32,15 @@ def accept(directory: Path, own: Iterable[Path], *, allows_root_disk: bool) -> t
             f"{directory} is on the root file system. Mount its disk, or accept this with --allow-root-disk"
         )
     real.mkdir(mode=0o700, parents=True, exist_ok=True)
-    is_shared = any(devices.disk_of(each) == devices.disk_of(real) for each in own)
+    drives = devices.drives_in(devices.disk_of(real))
+    is_shared = any(drives & devices.drives_in(devices.disk_of(each)) for each in own)
     return mount, f"{directory} is on a disk that the node uses: it fails together with that" if is_shared else ""
 
 
-def check(directory: Path, mount: Path, own: Iterable[Path]) -> None:
+def check(directory: Path, mount: Path, own: Iterable[Path], given_up: Iterable[Path] = ()) -> None:
     """Check before a run that a destination is still where `accept` found it. Raises Unavailable, OSError."""
     real = directory.resolve()
-    _refuse_own(real, [each.resolve() for each in own])
+    _refuse_own(real, [*(each.resolve() for each in own), *given_up])
     is_marked = (real / HEAD).exists() or (real / BACKUPS).is_dir()  # this also triggers an automatic mount
     present = devices.mount_of(real)
     if present != mount:

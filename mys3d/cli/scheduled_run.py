@@ -31,6 +31,8 @@ from mys3d.backup.places import Bucket, Folder, Place
 from mys3d.cli.backup import backup
 from mys3d.cli.destinations import Scheduled, failing_plainly
 from mys3d.cli.failure import Exit
+from mys3d.config.sources import IDENTITY_NAME
+from mys3d.durable import require_mounted
 from mys3d.errors import Unavailable
 from mys3d.model.alerts import plain
 from mys3d.model.schedules import Report, Result, Task, is_bucket
@@ -110,6 +112,7 @@ def perform(job: Job, progress: _LastLine) -> Report:
 def _scratch(job: Job) -> Iterator[None]:
     """Lock the folder for temporary files, so that this run never overlaps with one of before the node restarted."""
     folder = Path(job.scratch)
+    require_mounted(Path(job.data), IDENTITY_NAME)
     for each in (folder.parent, folder):
         each.mkdir(mode=0o700, exist_ok=True)
     descriptor = os.open(folder, os.O_RDONLY)
@@ -130,7 +133,7 @@ def _test(job: Job) -> Report:
     mount, note = "", ""
     if not is_bucket(job.schedule.destination):
         directory, own = Path(job.schedule.destination), map(Path, job.own)
-        point, note = directories.accept(directory, own, allows_root_disk=job.allows_root_disk)
+        point, note = directories.accept(directory, own, map(Path, job.given_up), allows_root_disk=job.allows_root_disk)
         mount = str(point)
     place = _place(job)
     with taking.working_in(place, _refuse_to_wait) as lock:
@@ -163,7 +166,7 @@ def _place(job: Job) -> Place:
 def _run(job: Job) -> Report:
     schedule = job.schedule
     if not is_bucket(schedule.destination):
-        directories.check(Path(schedule.destination), Path(schedule.mount), map(Path, job.own))
+        directories.check(Path(schedule.destination), Path(schedule.mount), map(Path, job.own), map(Path, job.given_up))
     _check_room(job)
     return _verify(job) if job.task is Task.VERIFY else _back_up(job)
 

@@ -3,15 +3,17 @@
 The child reads a `Job` from standard input, and after it an empty line whenever the lease was renewed. It writes a
 `Message` whenever it has done some work, and one with its report at the end.
 Law: the child ends when its standard input closes, so it never outlives the node. Secrets reach it only through that
-pipe. A child that does no work is ended. The temporary copy of the registry lies in the node's own directory.
+pipe. A child that does no work is ended. The temporary copy of the registry lies in a current mirror of the
+metadata, and a run whose mirror is given up starts again in another one.
 """
 
 import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -20,7 +22,7 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.config import NodeConfig
+from mys3d.consensus.mirrors import Place
 from mys3d.model.schedules import Report, Result, Schedule, Task
 from mys3d.model.units import span
 from mys3d.ports.backups import Lease
@@ -43,6 +45,7 @@ class Job(msgspec.Struct, frozen=True):
     scratch: str  # for temporary files
     allows_root_disk: bool = False
     backup: str = ""  # the one to verify; empty: all
+    given_up: tuple[str, ...] = ()  # directories of the node that are out of service, and must not be touched
 
 
 class Message(msgspec.Struct, frozen=True):
@@ -50,14 +53,19 @@ class Message(msgspec.Struct, frozen=True):
     report: Report | None = None
 
 
+@dataclass(frozen=True, slots=True)
+class Directories:
+    """The directories of a node at one moment."""
+
+    mirrors: Sequence[Place]  # the current ones
+    in_service: Sequence[Path]  # with blobs or metadata
+    given_up: Sequence[Path] = ()
+
+
 class BackupProcesses:
     """Implements ports.backups.Backups."""
 
-    def __init__(
-        self, config: NodeConfig, is_ready: Callable[[], bool], directories: Callable[[], list[str]] = list
-    ) -> None:
-        """`directories`: those of the node that the configuration may not name."""
-        self._config: Final = config
+    def __init__(self, directories: Callable[[], Directories], is_ready: Callable[[], bool]) -> None:
         self.is_ready: Final = is_ready
         self._directories: Final = directories
         self._testing: Final = trio.Lock()
@@ -66,28 +74,51 @@ class BackupProcesses:
         seconds = limits.schedule_test_seconds
         with trio.move_on_after(seconds):
             async with self._testing:
-                job = replace(self._job(None, schedule, secret), allows_root_disk=allows_root_disk)
-                return await self._run(job, Lease(trio.current_time() + seconds))
+                return await self._run_on_a_mirror(
+                    lambda: replace(self._job(None, schedule, secret), allows_root_disk=allows_root_disk),
+                    Lease(trio.current_time() + seconds),
+                )
         return Report(Result.FAILED, f"the destination did not answer within {span(seconds)}")
 
     async def run(self, task: Task, schedule: Schedule, secret: str, lease: Lease, backup: str = "") -> Report:
         report = Report(Result.FAILED, f"the run was ended after {span(limits.schedule_run_seconds_max)}")
         with trio.move_on_after(limits.schedule_run_seconds_max):
-            report = await self._run(replace(self._job(task, schedule, secret), backup=backup), lease)
+            report = await self._run_on_a_mirror(
+                lambda: replace(self._job(task, schedule, secret), backup=backup), lease
+            )
         if report.result is Result.FAILED and not self.is_ready():
             return Report(Result.INTERRUPTED, "the node was stopped during the run")
         return report
 
     async def clean_up(self) -> None:
         """Remove the copy of the registry that a run has left when it was killed."""
-        scratch = self._config.data / FOLDER / _RUN
-        await trio.to_thread.run_sync(empty, scratch, abandon_on_cancel=True)
+        for mirror in self._directories().mirrors:
+            await _clean(mirror.journal.parent / FOLDER / _RUN)
 
     def _job(self, task: Task | None, schedule: Schedule, secret: str) -> Job:
-        config = self._config
-        paths = (config.data, config.named_data, config.registry_path, *(path for path, _ in config.blobs))
-        own, scratch = (*map(str, paths), *self._directories()), config.data / FOLDER / (_RUN if task else _TEST)
-        return Job(task, schedule, secret, str(config.data), str(config.registry_path), own, str(scratch))
+        now = self._directories()
+        data, registry = now.mirrors[0].journal.parent, now.mirrors[0].registry
+        own, given_up = tuple(map(str, now.in_service)), tuple(map(str, now.given_up))
+        scratch = data / FOLDER / (_RUN if task else _TEST)
+        return Job(task, schedule, secret, str(data), str(registry), own, str(scratch), given_up=given_up)
+
+    async def _run_on_a_mirror(self, next_job: Callable[[], Job], lease: Lease) -> Report:
+        for _ in range(limits.disk_copies_max):
+            job = next_job()
+            report = await self._run(job, lease)
+            if report.result is not Result.FAILED or self._has_mirror(job):
+                break
+        return report
+
+    def _has_mirror(self, job: Job) -> bool:
+        return any(str(mirror.journal.parent) == job.data for mirror in self._directories().mirrors)
+
+    async def _cancel_without_mirror(self, job: Job, scope: trio.CancelScope) -> None:
+        """Otherwise the child would wait for a disk that hangs, or keep a removed one from being unmounted."""
+        while True:
+            await trio.sleep(limits.schedule_tick_seconds)
+            if not self._has_mirror(job):
+                scope.cancel()
 
     async def _run(self, job: Job, lease: Lease) -> Report:
         try:
@@ -99,8 +130,10 @@ class BackupProcesses:
             )
         except OSError as error:
             return Report(Result.FAILED, f"no process could be started: {error}")
+        report = Report(Result.FAILED, f"{job.data} went out of service during the run")
         try:
             async with trio.open_nursery() as nursery:
+                nursery.start_soon(self._cancel_without_mirror, job, nursery.cancel_scope)
                 nursery.start_soon(_feed, process, job, lease)
                 report = await _listen(process, lease)
                 nursery.cancel_scope.cancel()
@@ -108,7 +141,7 @@ class BackupProcesses:
             with trio.move_on_after(2 * limits.schedule_exit_seconds, shield=True):
                 await _end(process)
                 if job.task is not None:
-                    await self.clean_up()
+                    await _clean(Path(job.scratch))
         return report
 
 
@@ -120,6 +153,11 @@ def empty(folder: Path) -> None:
                 shutil.rmtree(path, ignore_errors=True)
             else:
                 path.unlink(missing_ok=True)
+
+
+async def _clean(scratch: Path) -> None:
+    with trio.move_on_after(limits.schedule_exit_seconds):
+        await trio.to_thread.run_sync(empty, scratch, abandon_on_cancel=True)
 
 
 async def _feed(process: trio.Process, job: Job, lease: Lease) -> None:

@@ -7,7 +7,7 @@ as shared, and keeps its mode.
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -27,14 +27,14 @@ _NAMES: Final = re.compile(
     rf"""
     identity(\.new|\.probe(\.new)?)? | cluster\.key[\w.-]* | tls(/(ca|node|members)[\w.-]*)?
     | (credentials|charts|node\.json|begun|admin-on-loopback)(\.new)? | (scrub|directories|settings)\.(json(\.new)?|new)
-    | (refounding|rejoining)(/.*)? | audit(/(changes|refusals)-\d+\.jsonl)?
+    | (refounding|rejoining|backup-tmp)(/.*)? | audit(/(changes|refusals)-\d+\.jsonl)?
     | (alerts|conversion|filling|mirrors)\.json(\.new)? | removed(\.new)? | not-restored\.jsonl | (blobs/)?mirror(/.*)?
     | journal(/([0-9a-f]+\.log|term-[ab]|install|incarnation(\.new)?))? | journal\.lost-\d+(/.*)?
     | registry | blobs | ((registry|blobs)/)?(
         GENERATION(\.new)? | former(\.new)?(/.*)?
         | (g|checkpoint|incoming|damaged)-\d+(\.tmp)?(/.*)? | {_ROCKSDB}
         | directory\.(json(\.new)?|new) | \d+\.(volume|new) | index\.lost | index(/({_ROCKSDB}))?
-        | \.whole-drive(\.new)?
+        | \.whole-drive(\.new)? | \.emptied
     )
 """,
     re.VERBOSE,
@@ -54,10 +54,13 @@ def close(config: NodeConfig) -> None:
             log.warning("not closed to other accounts of this machine", path=str(found.path), remedy=found.remedy)
 
 
-def exposed(config: NodeConfig) -> list[Exposed]:
-    """Some of the files that other accounts can read now: files with secrets that the operator made, and the node's."""
+def exposed(config: NodeConfig, in_service: Sequence[Path] = ()) -> list[Exposed]:
+    """Some of the files that other accounts can read now: files with secrets that the operator made, and the node's.
+
+    `in_service`: the directories of a running node, whose other disks may hang. Empty: all are looked at.
+    """
     ours = _names(config)
-    kept = [each for place in places(config) for each in modes.exposed(place, ours)]
+    kept = [each for place in in_service or places(config) for each in modes.exposed(place, ours)]
     made = [each for file in config.secret_files for each in modes.exposed_file(file)]
     return list(dict.fromkeys([*made, *kept]))[: limits.exposed_max]  # one directory may lie in another
 

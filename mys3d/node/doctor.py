@@ -8,7 +8,7 @@ LIMIT: rocksdict writes its `rocksdict-config.json` again, with the same bytes, 
 """
 
 import pyexpat
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -138,9 +138,9 @@ def _store_against_journal(entries: list[Entry], index: int, term: int) -> Itera
         yield f"the registry applied entry {index} in term {term}, and the journal has it in term {found}"
 
 
-def advice(config: NodeConfig) -> list[str]:
+def advice(config: NodeConfig, in_service: Sequence[Path] = ()) -> list[str]:
     """Warnings about this machine and this process, one sentence each. Waits for the disk."""
-    return [*config.warnings, *map(str, belongings.exposed(config)), *_about_expat(pyexpat.version_info)]
+    return [*config.warnings, *map(str, belongings.exposed(config, in_service)), *_about_expat(pyexpat.version_info)]
 
 
 def _about_expat(found: tuple[int, int, int]) -> list[str]:

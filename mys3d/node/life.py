@@ -7,7 +7,7 @@ flight, leadership is handed over, then duties and parts end.
 """
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, replace
 from functools import partial
@@ -85,7 +85,7 @@ from mys3d.model.admin_calls import RUN_BYTES
 from mys3d.model.names import NodeId
 from mys3d.node import founding, rejoining
 from mys3d.node.acquaintances import Acquaintances
-from mys3d.node.backup_processes import BackupProcesses
+from mys3d.node.backup_processes import BackupProcesses, Directories
 from mys3d.node.bootstrap import become_ready
 from mys3d.node.declaring import add_declared, add_webhooks, enforce_settings, sources_of, without_declared
 from mys3d.node.doctor import advice
@@ -182,10 +182,10 @@ class Node:
         bare = replace(bare, shards=blobs.shards, downloads=Downloads(buffers=self.buffers))
         self.carried = CarriedBodies(bare)
         self.placing = Placing(bare, metadata.keeper, metadata.mirrors)
-        self.backups = BackupProcesses(config, lambda: self.is_announced and not stop.is_set(), self._directories)
+        self.backups = BackupProcesses(self._directories, lambda: self.is_announced and not stop.is_set())
         bare = replace(bare, carrier=self.carried, mirrors=self.placing.report, backups=self.backups)
         self.missing = MissingCopies(bare)
-        self.audit = AuditLog(metadata.keeper.audit_folder, self.consensus, clock)
+        self.audit = AuditLog(metadata.keeper.audit_folder, self.consensus, clock, metadata.keeper.has_given_up)
         self.http = HttpClient()
         vault = Vault(identity.cluster_key)
         if config.kms is not None:
@@ -223,18 +223,19 @@ class Node:
         self.issuers = issuers_of(self.config, ports.clock)
         self.expiry = certificates(ports, self._served, has_any=has_any)
 
-    def _directories(self) -> list[str]:
-        """Those with blobs or a mirror of the metadata, as they are now."""
-        blobs, mirrors = self.blobs.usage().directories, self.ports.mirrors().each
-        return [*(each.path for each in blobs), *(each.path for each in mirrors)]
+    def _directories(self) -> Directories:
+        """Ask this before each use: `self.config` names the disks of the start, which may have failed since."""
+        blobs, mirrors, config = self.blobs.usage().directories, self.metadata.mirrors.places, self.config
+        in_service = [path for each in mirrors for path in (each.journal.parent, each.registry)]
+        in_service += [Path(each.path) for each in blobs if not each.offline]
+        known = [config.named_data, config.named_registry, *(Path(each.path) for each in blobs)]
+        return Directories(mirrors, in_service, [path for path in known if path not in in_service])
 
-    def _in_service(self) -> list[Path]:
-        """The directories with blobs or metadata that the node has not given up."""
-        blobs = [Path(each.path) for each in self.blobs.usage().directories if not each.offline]
-        places = self.metadata.mirrors.places
-        return [*(each.journal.parent for each in places), *(each.registry for each in places), *blobs]
+    def _advice(self) -> list[str]:
+        """For a thread."""
+        return advice(self.metadata.config, trio.from_thread.run_sync(self._directories).in_service)
 
-    def _warn_of_unused_drives(self, directories: list[Path]) -> None:
+    def _warn_of_unused_drives(self, directories: Sequence[Path]) -> None:
         """With a mistyped path, two directories on one drive would silently count as two disks."""
         for path, _ in self.config.drives:
             if not any(devices.is_within(each, path) for each in directories):
@@ -329,7 +330,7 @@ class Node:
             await charts.save()
             drivers.cancel_scope.cancel()
         if self.acquaintances.is_removed:
-            await trio.to_thread.run_sync(rejoining.note_removal, self.config.data)
+            await trio.to_thread.run_sync(rejoining.note_removal, self.metadata.config.data)
             raise Rejected(Reason.NO_SUCH_MEMBER, f"{self.config.data} belongs to a node that was removed")
         if self.is_restarting:
             raise Restarting
@@ -364,7 +365,7 @@ class Node:
         await trio.to_thread.run_sync(self.files.copy_files)
         await self.placing.begin()
         if config.drives:
-            await trio.to_thread.run_sync(self._warn_of_unused_drives, self._in_service())
+            await trio.to_thread.run_sync(self._warn_of_unused_drives, self._directories().in_service)
         async with trio.open_nursery() as later:
             later.start_soon(announce_machine, self.ports, config.machine)
             await later.start(enforce_settings, config.enforced_settings, self.ports)
@@ -437,7 +438,9 @@ class Node:
 
     async def _load_certificates(self) -> None:
         self.certificates["s3"] = await checked_certificate(self.config.certificate)
-        self.certificates["admin"] = await checked_certificate(self.config.admin_certificate)
+        # The node's own certificate never changes, and the mirror that it is read from may fail later.
+        files, is_renewable = self.metadata.config.admin_certificate, self.config.certificate is not None
+        self.certificates["admin"] = await checked_certificate(files, is_renewable=is_renewable)
         self.expiry.wake()
 
     def _services(self) -> Services:
@@ -477,7 +480,7 @@ class Node:
             self.config.region,
             self._new_authority,
             join_token,
-            partial(advice, self.config),
+            self._advice,
             self.usage,
             self.restart,
             Links(founding.console_address(self.config)),

@@ -25,9 +25,10 @@ Stamp = tuple[int, int, int, int]
 class Certificate:
     """A chain and its key, both PEM, and the contexts that show them to clients."""
 
-    def __init__(self, chain: Path, key: Path) -> None:
+    def __init__(self, chain: Path, key: Path, *, is_renewable: bool = True) -> None:
         self.chain: Final = chain
         self.key: Final = key
+        self._is_renewable: Final = is_renewable
         self._contexts: Final[list[ssl.SSLContext]] = []
         self._shown: Stamp | None = None  # None: nothing was loaded yet
         self._expires_at: Instant | None = None
@@ -53,6 +54,8 @@ class Certificate:
 
     def renew(self) -> bool:
         """Load the files when they have changed; True when that was done. Raises Unavailable. Blocks."""
+        if not self._is_renewable:
+            return False
         try:
             if self._stamp() == self._shown:
                 return False
@@ -90,10 +93,10 @@ def _expiry_of(chain: bytes) -> Instant | None:
     return Instant(int(1000 * min(ends).timestamp()))
 
 
-async def checked_certificate(files: tuple[Path, Path] | None) -> Certificate | None:
+async def checked_certificate(files: tuple[Path, Path] | None, *, is_renewable: bool = True) -> Certificate | None:
     """Return the certificate of a chain and its key. None: there are no files. Raises Unavailable: they do not fit."""
     if files is None:
         return None
-    certificate = Certificate(*files)
+    certificate = Certificate(*files, is_renewable=is_renewable)
     await trio.to_thread.run_sync(certificate.check)
     return certificate

@@ -4,15 +4,19 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
+import trio
 
 from mys3d import devices
 from mys3d.admin.greeting import greeting
 from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig
 from mys3d.engine.budget import BufferBudget
+from mys3d.model.audit import Question
 from mys3d.model.names import NodeId
+from mys3d.model.schedules import Result, Schedule, Task
 from mys3d.node.services import services_of, settings_of
 from mys3d.ports import Ports
+from mys3d.ports.backups import Lease
 from tests.node.box import until
 
 UNUSED: Any = None
@@ -56,3 +60,24 @@ async def test_a_start_warns_of_unknown_drives_and_a_declaration_separates_the_c
         await until(lambda: set(node.files.current) == {box.places[0], box.places[2]})
         await until(lambda: node.blobs.usage().directories[2].blobs_count == 12)
     assert "".join(capfd.readouterr()).count("a path in node.drives contains no directory") == 1
+
+
+@pytest.mark.slow
+async def test_no_job_needs_the_first_disk_once_it_is_given_up(make_box, monkeypatch) -> None:
+    box = make_box(2)
+    monkeypatch.setenv("MYS3D_STATE", str(box.config.state))
+    destination = str(box.root / "backup")
+    async with box.running(admin_tls=True) as node:
+        await box.put("before", b"1")
+        box.unplug(1)
+        await until(lambda: node.files.has_given_up(box.places[0]) and len(node.metadata.mirrors.places) == 1)
+        await box.put("after", b"2")
+        tested = await node.backups.test(Schedule(1, "a", destination, 60, 0), "", allows_root_disk=True)
+        schedule = Schedule(1, "a", destination, 60, 0, mount=tested.mount)
+        report = await node.backups.run(Task.BACKUP, schedule, "", Lease(trio.current_time() + 60))
+        assert (report.result, report.objects_count) == (Result.SUCCEEDED, 2), report
+        assert len((await node.audit.find(Question(key="after"))).lines) == 1
+        assert not node.certificates["admin"].renew()
+        assert str(box.disks[0]) not in "".join(await trio.to_thread.run_sync(node._advice))
+    assert (box.places[1] / "charts").exists()
+    assert list(box.disks[0].iterdir()) == []
