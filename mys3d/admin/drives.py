@@ -20,7 +20,7 @@ UNKNOWN_DRIVES: Final = Template(
     "The drives below these directories of {subject} are unknown: {paths}.",
     "If they share a drive with another directory, its failure takes several copies at once.",
     "Declare the drives of all directories in node.drives, or as MYS3D_DRIVES=PATH=NAME,PATH=NAME, and restart the "
-    "node. Directories with a name in common then count as one disk.",
+    "node. Directories with a name in common then count as one disk, so add a disk first if too few would remain.",
 )
 SHARED_DRIVE: Final = Template(
     "shared-drive",
