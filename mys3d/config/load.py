@@ -333,7 +333,6 @@ def _record(
     values, port, bind = found.values, _default(found, "port", _PORT), found.values.get("bind", "0.0.0.0")
     advertise = _default(found, "advertise", sources.host_address if bind in _WILDCARDS else bind)
     data = sources.directory / _default(found, "data", sources.data)
-    admin_bind = Address(_admin_host(found, bind, data, has_open_admin), values.get("admin_port", port + 1))
     scheme = "https" if "certificate" in values else "http"
     _note_absent_keys(found)
     return NodeConfig(
@@ -341,7 +340,7 @@ def _record(
         registry_path=sources.directory / _default(found, "registry", data / "registry"),
         blobs=_blobs(found, sources, data),
         s3_bind=Address(bind, port),
-        admin_bind=admin_bind,
+        admin_bind=Address(_admin_host(found, bind, data, has_open_admin), values.get("admin_port", port + 1)),
         peers_bind=Address(bind, _peers_port(values, port)),
         advertise_host=advertise,
         endpoint=_default(found, "endpoint", f"{scheme}://{Address(advertise, port)}"),

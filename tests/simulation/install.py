@@ -200,9 +200,7 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         patches.set(Index, "forget", _told_of(Index.forget))
         for holder, name, wrap in PROMISING:
             patches.set(holder, name, wrap(getattr(holder, name)))
-        patches.set(devices, "_text_of", lambda _: "")  # the tables of the real machine say nothing about these
-        patches.set(devices, "has_unknown_drives", lambda _: False)  # each simulated file system is a drive
-        patches.set(space, "_file_system_number", lambda _, mounted: mounted[0])  # no cache outlasts a seed
+        _hide_real_devices(patches)
         patches.set(identities, "_check_certificate", lambda _: None)
         for module, functions in ((pki, papers.PKI), (cluster_keys, papers.ENVELOPES)):
             for name, value in functions.items():
@@ -218,6 +216,12 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         patches.undo()
         machine.DISKS.clear()
         rocks.ON_WRITE.clear()
+
+
+def _hide_real_devices(patches: Patches) -> None:
+    patches.set(devices, "_text_of", lambda _: "")  # the tables of the real machine say nothing about these
+    patches.set(devices, "has_unknown_drives", lambda _: False)  # each simulated file system is a drive
+    patches.set(space, "_file_system_number", lambda _, mounted: mounted[0])  # no cache outlasts a seed
 
 
 def _told_of(forget: Callable[[Index, Digest], object]) -> Callable[[Index, Digest], object]:
