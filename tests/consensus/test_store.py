@@ -127,8 +127,10 @@ def test_rows_and_the_applied_row_are_there_after_closing(tmp_path):
     again.close()
 
 
-def test_a_new_store_makes_its_directory(tmp_path):
-    store = RocksStore(tmp_path / "a" / "b")
+def test_a_new_store_makes_its_directory_but_none_around_it(tmp_path):
+    with pytest.raises(FileNotFoundError):
+        RocksStore(tmp_path / "a" / "b")
+    store = RocksStore(tmp_path / "a")
     assert store.reader().get(b"k") is None
     store.close()
 

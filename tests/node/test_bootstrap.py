@@ -178,6 +178,7 @@ async def test_a_node_keeps_what_the_others_know_and_says_who_is_called_alike(
 ) -> None:
     config: Any = config_of("n2", remembered={"port": 9010})
     config.data.mkdir()
+    (config.data / "identity").touch()
     with capture_logs() as logs:
         assert await introduce(twins, config, ME) == "vm"
     assert [line["event"] for line in logs] == ["another node has the same name"]

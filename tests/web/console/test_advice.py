@@ -10,7 +10,7 @@ from mys3d.web.console.words import french
 
 SOURCES = (
     "admin/disk_changes", "admin/survive", "admin/members", "admin/growth", "auth/admission", "blobs/disks",
-    "blobs/vetting", "admin/coding_choice", "admin/replanning", "ports/last_shards",
+    "blobs/vetting", "admin/coding_choice", "admin/replanning", "ports/last_shards", "admin/plans",
 )  # fmt: skip
 NAME = re.compile(r"{(\w+)}")
 
