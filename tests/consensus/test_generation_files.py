@@ -16,6 +16,7 @@ def files(tmp_path):
 
 
 def make(path, value):
+    path.parent.mkdir(parents=True, exist_ok=True)
     store = RocksStore(path)
     store.write([(b"k", value)])
     store.flush()
