@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from mys3d.registry import members
+from mys3d.registry.levels import LEVEL
 from mys3d.registry.rights import of_user
 from tests.operations.test_control import PHOTOS, ask, conditional, elements, limited_key, tag, tags_of
 from tests.operations.test_identities import BOB, give, policy
@@ -58,6 +59,6 @@ async def test_the_switch_is_refused_to_strangers_and_for_an_unknown_status(phot
 
 
 async def test_it_is_not_enabled_before_all_nodes_know_it(photos: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(members, "BUCKET_TAG_CONDITIONS", members.BUCKET_TAG_CONDITIONS + 1)
+    monkeypatch.setattr(members, "BUCKET_TAG_CONDITIONS", LEVEL + 1)
     assert "Upgrade n1 first" in (await switch(photos, "Enabled")).message
     assert (await photos("GET", "/photos?abac")).xml["Status"] == "Disabled"
