@@ -406,7 +406,6 @@ _FOURTH: Final[Mapping[str, int]] = {
 FROZEN: Final[tuple[Mapping[str, int], ...]] = (_FIRST, _SECOND, _THIRD, _FOURTH)
 LEVEL: Final = len(FROZEN)  # of this software
 _ONCE_REFUSED: Final = frozenset((CompleteUpload, PutPolicy, RenameGroup, SetRights))  # see `fault_of_before`
-_LOOKED_INTO_MAX: Final = 8  # records of a list that are looked into: longer ones are lists of blobs
 
 
 def level_of(command: Command) -> int:
@@ -471,34 +470,31 @@ def _is_known(record: msgspec.Struct, level: int) -> bool:
     for name, default in new:
         if getattr(record, name) != default:
             return False
-    for name in records:
-        value = getattr(record, name)
-        if isinstance(value, msgspec.Struct):
-            if not _is_known(value, level):
-                return False
-        elif isinstance(value, tuple):
-            for each in value[:_LOOKED_INTO_MAX]:
-                if isinstance(each, msgspec.Struct) and not _is_known(each, level):
-                    return False
-    return True
+    return all(_holds_only_known(getattr(record, name), level) for name in records)
 
 
-@lru_cache(maxsize=256)  # called for every proposal, a few records each
+def _holds_only_known(value: object, level: int) -> bool:
+    if isinstance(value, tuple):
+        return all(_holds_only_known(each, level) for each in value)
+    return not isinstance(value, msgspec.Struct) or _is_known(value, level)
+
+
+@lru_cache(maxsize=1024)  # called for every proposal, a few records each
 def _fields(kind: type[msgspec.Struct], level: int) -> tuple[tuple[str, ...], tuple[tuple[str, object], ...]] | None:
-    """Of a record, the fields that a level knows and that may hold records; the fields that it does not know, with
-    their defaults. None: it does not know the kind."""
+    """Of a record, the fields that a level knows and that may hold something newer; the fields that it does not know,
+    with their defaults. None: it does not know the kind."""
     count = FROZEN[level].get(kind.__name__)
     if count is None:
         return None
     names, defaults = kind.__struct_fields__, kind.__struct_defaults__
     new, hints = names[count:], get_type_hints(kind)
-    records = tuple(name for name in names[:count] if _may_hold_records(hints[name]))
+    records = tuple(name for name in names[:count] if _may_hold_newer(hints[name], level))
     return records, tuple(zip(new, defaults[len(defaults) - len(new) :], strict=True))
 
 
-def _may_hold_records(hint: object) -> bool:
+def _may_hold_newer(hint: object, level: int) -> bool:
     if isinstance(hint, NewType):
-        return _may_hold_records(hint.__supertype__)
+        return _may_hold_newer(hint.__supertype__, level)
     if isinstance(hint, type) and not get_args(hint):
-        return issubclass(hint, msgspec.Struct) or hint in (object, tuple)
-    return any(_may_hold_records(argument) for argument in get_args(hint))
+        return _fields(hint, level) != ((), ()) if issubclass(hint, msgspec.Struct) else hint in (object, tuple)
+    return any(_may_hold_newer(argument, level) for argument in get_args(hint))

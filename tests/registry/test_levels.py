@@ -11,12 +11,15 @@ from mys3d.registry.commands import (
     Command,
     CompleteUpload,
     CreateToken,
+    DeleteObjects,
     JoinMember,
+    Precondition,
     PutPolicy,
     RemoveMember,
     SetRights,
     TagBucket,
     UpdateMember,
+    Wanted,
 )
 from mys3d.registry.levels import FROZEN, LEVEL, behind, fault_of_before, level_of, obstacle
 from mys3d.registry.members import lowest_level as lowest
@@ -64,6 +67,12 @@ def test_commands_of_the_second_level_need_no_higher_one_and_newer_ones_do():
 
     assert level_of(CompleteUpload(2, "k", 9, 1, (), 0, "e", ())) == 1
     assert level_of(Newer()) == LEVEL == 4
+
+
+def test_a_new_field_counts_at_the_end_of_a_long_list():
+    plain = (Wanted(None, Precondition()),) * 99
+    assert level_of(DeleteObjects(2, ("k",) * 99, plain)) == 1
+    assert level_of(DeleteObjects(2, ("k",) * 100, (*plain, Wanted(None, Precondition(), True)))) == 2
 
 
 def with_levels(machine, **given):
