@@ -25,7 +25,7 @@ from mys3d.backup.places import Place
 from mys3d.backup.repairing import Repair
 from mys3d.errors import SNAPSHOTS_BUSY, Unavailable
 from mys3d.model.body import BlobRef, batches
-from mys3d.registry import carried, keys, queries
+from mys3d.registry import carried, keys, members, queries
 from mys3d.registry.levels import LEVEL
 from mys3d.registry.transaction import Transaction
 
@@ -221,7 +221,8 @@ class Backup:
             region=cluster.region,
             index=index,
             term=term,
-            level=LEVEL,
+            # Members that are not upgraded yet take turns with this one, and must be able to verify and prune.
+            level=min(max(members.lowest_level(self._rows), members.BACKUP_COPIES), LEVEL),
             secrets=secrets,
             rows=tuple(rows),
             objects_count=plan.objects_count,

@@ -35,6 +35,7 @@ FORM_EVENTS: Final = 2  # from this level on, an upload by a form is an event of
 ALERTS: Final = 3  # from this level on, a node shares in sending problems to a webhook
 EVENT_DETAILS: Final = 3  # from this level on, events have a caller and a sequencer of time, and backlogs a limit
 SCHEDULES: Final = 3  # from this level on, backups are scheduled and recorded in the registry
+BACKUP_COPIES: Final = 3  # from this level on, software knows that a backup stores its metadata twice
 RECLAIM: Final = 3  # from this level on, a node frees space when another one asks
 AUTHORS: Final = 3  # from this level on, rules of replication remember who configured them
 LOCKS_OF_RENAMES: Final = 3  # from this level on, a renamed object gets the default retention of its bucket
@@ -52,6 +53,7 @@ IMPORTS: Final = 3  # from this level on, other stores can be imported
 SHARED_EXPIRY: Final = 3  # from this level on, the outcomes of several entries share one expiry list
 ERASURE_CODING: Final = 3  # from this level on, blobs may be stored as shards
 WITNESSES: Final = 3  # from this level on, a member may be a witness
+SECRET_FENCES: Final = 4  # from this level on, a proposal may depend on the secret that signed its request
 
 
 class VotersRow(msgspec.Struct, frozen=True, array_like=True):

@@ -94,6 +94,15 @@ async def test_a_damaged_pack_costs_only_its_bad_blobs_that_no_other_pack_has(
         assert [blob.digest for blob in contents.blobs.left()] == [first.blobs[0][0]]
 
 
+@pytest.mark.parametrize(("lowest", "level"), [(2, 3), (3, 3), (LEVEL, LEVEL)])
+async def test_a_backup_of_a_mixed_cluster_can_be_read_by_its_members_from_0_12_on(
+    origin: Origin, tmp_path: Path, lowest: int, level: int
+) -> None:
+    with patch.object(members, "lowest_level", lambda _: lowest):
+        _, manifest = take(origin, tmp_path / "backup", has_blobs=False)
+    assert manifest.level == level
+
+
 @pytest.mark.parametrize(("level", "bucket"), [(2, "account"), (LEVEL, "mys3d")])
 async def test_restored_policies_read_the_audience_of_a_token_as_before(
     origin: Origin, tmp_path: Path, config_of: Callable[..., NodeConfig], level: int, bucket: str
