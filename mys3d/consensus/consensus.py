@@ -40,8 +40,10 @@ from mys3d.errors import Unavailable
 from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.ports import SPENT, AppliedEntry, Clock, Entropy, RaftStatus, SnapshotOffer, Wire
 from mys3d.ports.requesters import requester_of
+from mys3d.ports.secret_fences import fence_for_log, propose_fenced
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command, CompareRows, CondemnRows
+from mys3d.registry.keyring import SecretFence
 from mys3d.registry.outcomes import Applied
 from mys3d.registry.transaction import Reader
 
@@ -163,6 +165,10 @@ class Consensus:
     # --- ports.Registry
 
     async def propose(self, command: Command) -> Applied:
+        return await propose_fenced(self._propose, command)
+
+    async def _propose(self, command: Command, fence: SecretFence | None) -> Applied:
+        fence = await fence_for_log(self, fence)
         self._refuse_when_damaged()
         reader = self._store.reader()
         obstacle = self._machine.obstacle(reader, command)
@@ -170,7 +176,7 @@ class Consensus:
             raise Unavailable(obstacle)
         began = perf_counter()
         try:
-            return await self.proposer.propose(command, requester_of(reader, command, self.node))
+            return await self.proposer.propose(command, requester_of(reader, command, self.node), fence)
         finally:
             SPENT.get().registry += perf_counter() - began
 

@@ -17,10 +17,12 @@ from mys3d.model.changes import Requester
 from mys3d.model.names import Instant, LogIndex, NodeId, OperationId, Term
 from mys3d.ports import AppliedEntry, Clock, Compared, RaftStatus
 from mys3d.ports.requesters import requester_of
+from mys3d.ports.secret_fences import fence_for_log, propose_fenced
 from mys3d.registry.apply import apply_command, apply_membership
 from mys3d.registry.codec import FORMAT, RowDamaged
 from mys3d.registry.commands import Command, CompareRows, Proposal, encode_proposal
 from mys3d.registry.comparing import digest_rows
+from mys3d.registry.keyring import SecretFence
 from mys3d.registry.levels import behind, obstacle
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.outcomes import Applied, Effects, Outcome
@@ -109,12 +111,18 @@ class MemoryCluster:
             registry.follow()
         return LogIndex(len(self.log))
 
-    def proposal(self, command: Command, applied_index: LogIndex, requester: Requester | None = None) -> Proposal:
+    def proposal(
+        self,
+        command: Command,
+        applied_index: LogIndex,
+        requester: Requester | None = None,
+        fence: SecretFence | None = None,
+    ) -> Proposal:
         self._operations_count += 1
         operation = OperationId(self._operations_count.to_bytes(16, "big"))
         now = Instant(_first_instant + self._operations_count) if self._clock is None else self._clock.now()
         expires_at = LogIndex(applied_index + limits.operation_lifetime_entries)
-        return Proposal(FORMAT, operation, expires_at, now, command, requester)
+        return Proposal(FORMAT, operation, expires_at, now, command, requester, fence)
 
     def _voters(self) -> tuple[NodeId, ...]:
         """The voters according to the longest log; before the first entry every node votes."""
@@ -141,11 +149,16 @@ class MemoryRegistry:
 
     async def propose(self, command: Command) -> Applied:
         """Raises Rejected, Unavailable (no majority is connected), OutcomeUnknown (not applied here in time)."""
+        return await propose_fenced(self._propose, command)
+
+    async def _propose(self, command: Command, fence: SecretFence | None) -> Applied:
+        fence = await fence_for_log(self, fence)
         await trio.lowlevel.checkpoint()
         self._connected()
         if why := obstacle(self.rows, command):
             raise Unavailable(why)
-        proposal = self.cluster.proposal(command, self.applied_index, requester_of(self.rows, command, self.node))
+        requester = requester_of(self.rows, command, self.node)
+        proposal = self.cluster.proposal(command, self.applied_index, requester, fence)
         index = self.cluster.append(LogEntry(self.cluster.term, encode_proposal(proposal)))
         with trio.move_on_after(limits.propose_deadline_seconds):
             await self._until(index)

@@ -24,6 +24,7 @@ from mys3d.model.changes import Requester
 from mys3d.model.names import LogIndex, OperationId
 from mys3d.ports import Clock, Entropy
 from mys3d.registry.commands import CancelOperation, Command, Proposal
+from mys3d.registry.keyring import SecretFence
 from mys3d.registry.outcomes import Applied, Outcome
 
 FORMAT: Final = 1
@@ -91,10 +92,12 @@ class Proposer:
         self._led_by: tuple[int, str | None] = (0, None)
         self._next_look = 0.0
 
-    async def propose(self, command: Command, requester: Requester | None = None) -> Applied:
+    async def propose(
+        self, command: Command, requester: Requester | None = None, fence: SecretFence | None = None
+    ) -> Applied:
         operation = OperationId(self._entropy.token(OPERATION_ID_BYTES))
         expires_at = LogIndex(self._raft.last_applied + limits.operation_lifetime_entries)
-        payload = self._encode(Proposal(FORMAT, operation, expires_at, self._clock.now(), command, requester))
+        payload = self._encode(Proposal(FORMAT, operation, expires_at, self._clock.now(), command, requester, fence))
         if len(payload) > limits.command_bytes_max:
             detail = f"a command has at most {limits.command_bytes_max} bytes, found {len(payload)}"
             raise Rejected(Reason.TOO_LARGE, detail)

@@ -97,7 +97,8 @@ def _answer(tx: Overlay, index: LogIndex, proposal: Proposal, effects: Effects) 
         return Rejected(Reason.EXPIRED, f"at {proposal.expires_at}, applied at {index}")
     at = Moment(index, _advance(tx, proposal.time), effects, proposal.requester)
     attempt = Attempt(tx)
-    outcome = proposal.command.apply(attempt, at)
+    refusal = None if proposal.fence is None else proposal.fence.refusal(tx)
+    outcome = refusal or proposal.command.apply(attempt, at)
     if isinstance(outcome, Applied):
         outcome = snapshot_rows.refusal_of_writes(attempt) or quotas.refusal_of_writes(attempt) or outcome
     if isinstance(outcome, Applied):

@@ -49,7 +49,7 @@ from mys3d.registry.import_marks import DeleteImportMarks
 from mys3d.registry.import_steps import ApplyImportSteps
 from mys3d.registry.imported import DeleteImported, ImportMarker, NoteNotImported, UpdateImported
 from mys3d.registry.imports import BeginImport, CancelImport, ConfirmImport, FinishImport, ForgetImport, UpdateImport
-from mys3d.registry.keyring import Replacement, ReplaceSecrets, RotateKeys
+from mys3d.registry.keyring import Replacement, ReplaceSecrets, RotateKeys, SecretFence
 from mys3d.registry.layout import BeginLayout, ReleaseLayout, ReportHomes, SealLayout
 from mys3d.registry.lifecycle import RunLifecycle
 from mys3d.registry.locks import LockBucket, LockVersion
@@ -110,6 +110,7 @@ from mys3d.registry.users import (
 )
 
 _WITHOUT_REQUESTER: Final = b"\x95"  # MessagePack: an array of five, which is all that releases 0.1 and 0.2 write
+_WITHOUT_FENCE: Final = b"\x96"  # an array of six, as release 0.12 writes with a requester
 
 Command = (
     InitialiseCluster
@@ -248,6 +249,7 @@ class Proposal(msgspec.Struct, frozen=True, array_like=True):
     time: Instant  # the proposer's clock; the registry's `now` never runs backwards
     command: Command
     requester: Requester | None = None  # left out of the bytes while it is None; see ports/requesters.py
+    fence: SecretFence | None = None  # likewise; see ports/secret_fences.py
 
 
 _decoder: Final = msgspec.msgpack.Decoder(Proposal)
@@ -255,7 +257,9 @@ _decoder: Final = msgspec.msgpack.Decoder(Proposal)
 
 def encode_proposal(proposal: Proposal) -> bytes:
     data = encode(proposal)
-    return _WITHOUT_REQUESTER + data[1:-1] if proposal.requester is None else data
+    if proposal.fence is not None:
+        return data
+    return _WITHOUT_REQUESTER + data[1:-2] if proposal.requester is None else _WITHOUT_FENCE + data[1:-1]
 
 
 def decode_proposal(payload: bytes) -> Proposal:

@@ -23,6 +23,24 @@ from mys3d.registry.transaction import Reader, Transaction
 
 decode_credential: Final = lru_cache(maxsize=limits.rows_kept)(decoder(Credential).decode)
 _keyring: Final = lru_cache(maxsize=4)(decoder(Keyring).decode)
+_TAG_BYTES: Final = 16  # of AES-GCM, at the end of a sealed secret
+
+
+class SecretFence(msgspec.Struct, frozen=True, array_like=True):
+    """The condition of a proposal that an access key still has the sealed secret that verified its request."""
+
+    access_key: AccessKey
+    tag: bytes
+
+    @classmethod
+    def of(cls, access_key: AccessKey, sealed_secret: bytes) -> "SecretFence":
+        return cls(access_key, sealed_secret[-_TAG_BYTES:])
+
+    def refusal(self, reader: Reader) -> Rejected | None:
+        key = credential(reader, self.access_key)
+        if key is not None and key.sealed_secret[-_TAG_BYTES:] == self.tag:
+            return None
+        return Rejected(Reason.RIGHTS_CHANGED, "the secret that signed the request was replaced or resealed")
 
 
 def keyring(reader: Reader) -> Keyring | None:

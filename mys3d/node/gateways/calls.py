@@ -24,6 +24,7 @@ from mys3d.node.services import S3Settings
 from mys3d.policy.delivery import Origin
 from mys3d.ports import WrappingKey
 from mys3d.registry.commands import Command
+from mys3d.registry.keyring import SecretFence
 from mys3d.registry.outcomes import Applied
 
 Rows = dict[bytes, bytes | None]  # None: there is no such row
@@ -126,7 +127,9 @@ class NodeSide(Protocol):
         """Does nothing: every answer comes with the present state."""
         ...
 
-    async def propose(self, command: Command, row: bytes, requester: Requester | None) -> Applied:
+    async def propose(
+        self, command: Command, row: bytes, requester: Requester | None, fence: SecretFence | None
+    ) -> Applied:
         """`row` comes with the answer, unless it is empty. `requester`: for the events of the command."""
         ...
 

@@ -36,9 +36,11 @@ from mys3d.node.gateways.line import Bulk, Line
 from mys3d.policy.delivery import Origin
 from mys3d.ports import Ports, T, WrappingKey
 from mys3d.ports.requesters import CAUSE
+from mys3d.ports.secret_fences import UNCONFIRMED, UnconfirmedSecret
 from mys3d.registry import queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command
+from mys3d.registry.keyring import SecretFence
 from mys3d.registry.outcomes import Applied
 from mys3d.registry.versions import decode_version
 from mys3d.web.s3_front import IN_FLIGHT
@@ -115,8 +117,11 @@ class Desk(NodeSide, Lookups):
     async def catch_up(self) -> None:
         return
 
-    async def propose(self, command: Command, row: bytes, requester: Requester | None) -> Applied:
+    async def propose(
+        self, command: Command, row: bytes, requester: Requester | None, fence: SecretFence | None
+    ) -> Applied:
         CAUSE.set(requester)  # each call has its own task
+        UNCONFIRMED.set(UnconfirmedSecret(fence))
         applied = await self._ports.registry.propose(command)
         if row:
             self._wanted.setdefault(row, False)

@@ -24,9 +24,11 @@ from mys3d.node.gateways.line import Answer, Bulk, Line
 from mys3d.policy.delivery import Origin
 from mys3d.ports import SPENT, Buffer, Bytes, Clock, T, WrappingKey
 from mys3d.ports.requesters import requester_of
+from mys3d.ports.secret_fences import propose_fenced
 from mys3d.registry import keys, queries
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command
+from mys3d.registry.keyring import SecretFence
 from mys3d.registry.outcomes import Applied
 from mys3d.registry.transaction import Reader
 
@@ -72,13 +74,16 @@ class RemoteRegistry:
             self._barrier, self._wanted = None, {}
 
     async def propose(self, command: Command) -> Applied:
+        return await propose_fenced(self._propose, command)
+
+    async def _propose(self, command: Command, fence: SecretFence | None) -> Applied:
         spent, began = SPENT.get(), perf_counter()
         event, row = spent.event, b""
         if (
             event is not None and event.bucket_row is not None and event.bucket_row.heeded
         ):  # the response may say when it expires
             row = keys.live(event.bucket_row.id, event.key)
-        answer = self._line.call(NodeSide.propose, command, row, requester_of(self._rows, command, self._node))
+        answer = self._line.call(NodeSide.propose, command, row, requester_of(self._rows, command, self._node), fence)
         self._count_request()
         try:
             return await answer
