@@ -19,7 +19,9 @@ from mys3d.model.access import Credential
 from mys3d.model.names import AccessKey, Instant
 from mys3d.policy.decide import ANONYMOUS
 from mys3d.policy.facts import Principal
+from mys3d.ports.secret_fences import UNCONFIRMED, UnconfirmedSecret
 from mys3d.registry import queries
+from mys3d.registry.keyring import SecretFence
 from mys3d.registry.snapshot_buckets import real_bucket
 from mys3d.s3 import dates, location, sigv2, sigv4, uri
 from mys3d.s3.chunked import ChunkSigner
@@ -126,11 +128,25 @@ async def verify_caller(
     """
     if token is not None:
         return await _verify_session(services, access_key, verify, token)
-    view = services.ports.registry.view()
-    credential = queries.credential(view, AccessKey(access_key))
-    if credential is None:
-        credential = await _credential_later(services, AccessKey(access_key))
-        view = services.ports.registry.view()
+    registry, name = services.ports.registry, AccessKey(access_key)
+    credential = queries.credential(registry.view(), name)
+    try:
+        return _verify_key(services, name, credential, verify)
+    except S3Error as error:
+        if error.code not in ("InvalidAccessKeyId", "SignatureDoesNotMatch"):
+            raise
+        await registry.barrier()  # the key may have been created, rotated or enabled through another node
+        current = queries.credential(registry.view(), name)
+        if current is None and queries.cluster(registry.view()) is None:  # clients that came too early try again
+            raise Unavailable("this cluster has no keys yet: its first node is starting") from None
+        if current == credential:
+            raise
+    return _verify_key(services, name, current, verify)
+
+
+def _verify_key(
+    services: Services, access_key: AccessKey, credential: Credential | None, verify: Callable[[str], None]
+) -> Principal:
     secrets: tuple[str, ...] = (_DUMMY_SECRET,)
     now = services.ports.clock.now()
     if credential is not None:
@@ -151,8 +167,27 @@ async def verify_caller(
     if credential.is_disabled:
         raise S3Error("InvalidAccessKeyId", "The access key is disabled.", AWSAccessKeyId=access_key)
     services.key_uses.note(credential, now)
-    found = principal_of(view, credential)
-    return replace(found, has_former_secret=True) if is_former else found
+    caller = principal_of(services.ports.registry.view(), credential)
+    return replace(caller, has_former_secret=is_former, verified_at=now)
+
+
+def confirm_at_commit(services: Services, caller: Principal) -> bool:
+    """Have the commands of this request confirm the caller's secret. False: the caller needs a read barrier instead.
+
+    Only root's own access key qualifies: nothing but a new secret can take its permissions. Raises Unavailable.
+    """
+    if not caller.is_root or caller.via is not None or not caller.sealed:
+        return False
+    name, vault = caller.access_key, services.vault
+    secret = vault.accepted(name, caller.sealed, caller.verified_at)[-1 if caller.has_former_secret else 0]
+
+    def verify_again() -> None:
+        key = queries.credential(services.ports.registry.view(), name)
+        if key is None or secret not in vault.accepted(name, key.sealed_secret, caller.verified_at):
+            raise Unavailable(f"the secret of access key {name} was replaced meanwhile")
+
+    UNCONFIRMED.set(UnconfirmedSecret(SecretFence.of(name, caller.sealed), verify_again))
+    return True
 
 
 async def verify_claim(services: Services, request: Request, claim: sigv4.Claim) -> tuple[Principal, str]:
@@ -176,7 +211,7 @@ async def _verify_session(services: Services, access_key: str, verify: Callable[
     registry, vault, now = services.ports.registry, services.vault, services.ports.clock.now()
     if sessions.generation_of(token) > vault.generation:
         await registry.barrier()
-    session = sessions.unseal(vault, access_key, token, now)
+    session, generation = sessions.unseal(vault, access_key, token, now), vault.generation
     try:
         verify(session.secret)
     except S3Error as error:
@@ -187,7 +222,9 @@ async def _verify_session(services: Services, access_key: str, verify: Callable[
         await registry.barrier()
         if not sessions.is_alive(registry.view(), vault, session, now):
             raise S3Error("ExpiredToken")
-    return sessions.principal_of(AccessKey(access_key), session)
+    key = queries.credential(registry.view(), session.key) if session.key else None
+    caller = sessions.principal_of(AccessKey(access_key), session)
+    return replace(caller, sealed=b"" if key is None else key.sealed_secret, verified_at=now, key_generation=generation)
 
 
 def _verify_one(secrets: tuple[str, ...], verify: Callable[[str], None]) -> bool:
@@ -200,14 +237,3 @@ def _verify_one(secrets: tuple[str, ...], verify: Callable[[str], None]) -> bool
             raise
         verify(secrets[1])
         return True
-
-
-async def _credential_later(services: Services, access_key: AccessKey) -> Credential | None:
-    """A key that is not known here may have been made through another node: only after a barrier is its absence
-    certain. Raises Unavailable."""
-    await services.ports.registry.barrier()
-    view = services.ports.registry.view()
-    found = queries.credential(view, access_key)
-    if found is None and queries.cluster(view) is None:  # clients that came too early try again
-        raise Unavailable("this cluster has no keys yet: its first node is starting")
-    return found

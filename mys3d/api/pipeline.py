@@ -13,6 +13,7 @@ from mys3d import limits
 from mys3d.api.restrictions import Granted, Unspecified, restrictions_of
 from mys3d.api.services import Services
 from mys3d.auth.decisions import decide_now
+from mys3d.auth.identities import check_credential
 from mys3d.auth.sessions import is_valid
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.declarations import Declaration, Impact, without_secrets
@@ -20,6 +21,7 @@ from mys3d.policy.decide import Resource
 from mys3d.policy.facts import Context
 from mys3d.ports import Event
 from mys3d.ports.requesters import CAUSE
+from mys3d.ports.secret_fences import UNCONFIRMED
 
 Answer = TypeVar("Answer")
 _READ: Final = Impact.READ  # looked up for each request, which costs less here
@@ -77,6 +79,7 @@ async def serve(exchange: Exchange[Answer]) -> Answer:
     """Answer one request. Raises only cancellation, and what `refuse` raises."""
     event, answer = exchange.event, None
     outer = CAUSE.set(event)  # a page of the console makes several requests in one task
+    outer_secret = UNCONFIRMED.set(None)
     try:
         await exchange.authenticate()
         declared = exchange.declaration
@@ -87,16 +90,34 @@ async def serve(exchange: Exchange[Answer]) -> Answer:
         if fields is not None:
             event.fields = {name: _cut(value) for name, value in without_secrets(declared.secrets, fields).items()}
         is_direct = exchange.decides_on_rows and declared.impact is not _GRANT
-        answer = await (exchange.run() if is_direct else _run_authorised(exchange))
+        try:
+            result = await (exchange.run() if is_direct else _run_authorised(exchange))
+        except (S3Error, Rejected):
+            await _confirm_secret(exchange)
+            raise
+        await _confirm_secret(exchange)
+        answer = result
     except Exception as error:  # noqa: BLE001 (one of the four places: a request never takes the node down)
         answer = exchange.refuse(error)
     except BaseException:  # the client left, or the node stops
         event.message = "it was cancelled, and may have taken effect before"
         raise
     finally:
+        UNCONFIRMED.reset(outer_secret)
         CAUSE.reset(outer)
         exchange.finish(answer)
     return answer
+
+
+async def _confirm_secret(exchange: Exchange[Answer]) -> None:
+    """Confirm the secret of a write that left this to its commit, and then proposed nothing. Raises Unavailable."""
+    secret = UNCONFIRMED.get()
+    if secret is None or secret.was_proposed:
+        return
+    assert exchange.services is not None
+    assert secret.verify_again is not None
+    await exchange.services.ports.registry.barrier()
+    secret.verify_again()
 
 
 async def _run_authorised(exchange: Exchange[Answer]) -> Answer:
@@ -135,6 +156,7 @@ async def _authorise(exchange: Exchange[Answer]) -> None:
         if event.caller.via is None:
             raise S3Error("InvalidAccessKeyId", AWSAccessKeyId=event.caller.access_key)
         raise S3Error("ExpiredToken", "This session has ended.")
+    check_credential(ports.registry.view(), event.caller)
     demand = exchange.demand()
     if demand is not None:
         verdict = await decide_now(

@@ -103,7 +103,7 @@ def identified_briefly(
     reader: Reader, principal: Principal, work_max: float = limits.decision_lookup_work_max
 ) -> Principal | None:
     """As `identified`. None: it has more policies than are read without a pause."""
-    _check_secret(reader, principal)
+    check_credential(reader, principal)
     if not principal.user or (principal.is_root and principal.via is None):
         return principal
     rights = queries.rights(reader, principal.member or of_user(principal.user))
@@ -126,7 +126,7 @@ def identifying(view: Callable[[], Reader], principal: Principal) -> Steps[Princ
     noting = _Lookup(view(), -1)
     _identified(noting, principal, queries.rights(view(), holder))
     before = yield from _reading(view, noting.names)
-    _check_secret(view(), principal)
+    check_credential(view(), principal)
     lookup = _Lookup(view(), -1, before)
     caller = _identified(lookup, principal, queries.rights(view(), holder))
     if not lookup.is_whole or before != (yield from _reading(view, noting.names)):
@@ -144,11 +144,19 @@ def _reading(view: Callable[[], Reader], names: Iterable[str]) -> Steps[dict[str
     return policies
 
 
-def _check_secret(reader: Reader, principal: Principal) -> None:
-    if principal.sealed:
-        credential = queries.credential(reader, principal.access_key)
-        if credential is not None and credential.sealed_secret != principal.sealed:
-            raise Unavailable(f"the secret of access key {principal.access_key} was replaced or sealed again meanwhile")
+def check_credential(reader: Reader, principal: Principal) -> None:
+    """Raise Unavailable when a caller was verified against rows that have changed since, as on a node that lagged."""
+    session = principal.via
+    if principal.key_generation is not None and principal.key_generation < queries.key_generation(reader):
+        raise Unavailable("the cluster key that sealed the session token was rotated meanwhile")
+    name = principal.access_key if session is None else session.key
+    credential = queries.credential(reader, name) if principal.sealed else None
+    if credential is None:
+        return
+    if credential.sealed_secret != principal.sealed:
+        raise Unavailable(f"the secret of access key {name} was replaced or sealed again meanwhile")
+    if credential.expires_at is not None and credential.expires_at <= principal.verified_at:
+        raise Unavailable(f"access key {name} had expired, which this node did not know yet")
 
 
 def _identified(lookup: _Lookup, principal: Principal, rights: Rights | None) -> Principal:

@@ -331,7 +331,6 @@ async def list_buckets(call: Call, request: ListBuckets) -> Response:
     if request.bucket_region:
         location.check_region(request.bucket_region, call.services.region)
     after = tokens.read(request.continuation_token)
-    await call.services.ports.registry.barrier()
     sees_all = call.caller.account == ROOT_ACCOUNT or await _is_given_all(call)
     most = limit if verdict.is_allowed else limits.buckets_max
     chosen, is_truncated = await call.services.ports.registry.scan(

@@ -19,6 +19,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.api.authenticate import confirm_at_commit
 from mys3d.api.services import Services
 from mys3d.auth.decisions import decide_now, policy_of
 from mys3d.auth.identities import identified_briefly
@@ -318,7 +319,7 @@ async def bucket_for_write(call: Call, name: str) -> Bucket:
 
     A bucket that is known here may be gone: the command is refused then. One that is not known may have been created
     through another node a moment ago, and a right may have been revoked: only after a barrier is either certain.
-    Root alone has rights that no one takes.
+    Root alone has rights that no one takes, and the commit confirms its secret.
     """
     if call.allowed is not None and call.allowed[0].name == name:
         return call.allowed[0]
@@ -328,7 +329,7 @@ async def bucket_for_write(call: Call, name: str) -> Bucket:
 async def _for_write(call: Call, name: str, find: Callable[[Call, str], Awaitable[Bucket]]) -> Bucket:
     with suppress(S3Error):
         found = await find(call, name)
-        if call.caller.is_root:
+        if confirm_at_commit(call.services, call.caller):
             return found
     await call.services.ports.registry.barrier()
     return await find(call, name)

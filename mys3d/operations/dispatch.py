@@ -15,7 +15,7 @@ from typing import Final, NoReturn, Self
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.api.authenticate import Signer, authenticate
+from mys3d.api.authenticate import Signer, authenticate, confirm_at_commit
 from mys3d.api.pipeline import serve
 from mys3d.api.restrictions import Granted
 from mys3d.api.services import Services
@@ -276,7 +276,8 @@ async def _authorise_without_bucket(call: Call, name: str) -> None:
 
     Raises S3Error AccessDenied, Unavailable.
     """
-    if not call.caller.is_root and call.caller != ANONYMOUS:
+    is_fenced = call.action == "s3:CreateBucket" and confirm_at_commit(call.services, call.caller)
+    if not is_fenced and call.caller != ANONYMOUS:
         await call.services.ports.registry.barrier()  # a right may have been taken back through another node
     if not is_decided_by_document(call) and call.event.operation != "ListBuckets":  # that one decides itself
         await call.check(Resource(name=name))

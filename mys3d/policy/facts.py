@@ -45,6 +45,8 @@ class Principal(msgspec.Struct, frozen=True):
     via: Session | None = None  # the temporary credentials that signed the request; None: a lasting access key did
     has_former_secret: bool = False  # signed with the secret that its access key had before
     sealed: bytes = b""  # the secrets that were accepted, as the row of its access key had them; empty: none was asked
+    verified_at: Instant = Instant(0)  # when `sealed` was read; for a session, of the access key that asked for it
+    key_generation: int | None = None  # of the cluster key that opened its session token; None: none did
 
     @property
     def account(self) -> str:

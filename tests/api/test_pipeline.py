@@ -230,6 +230,6 @@ async def test_every_api_tries_again_after_a_change_at_the_same_time(world: Worl
             raise failures.pop()
         return await real()
 
-    barriers = [False] if case.api == "minio" else []  # its first one comes before the body is read
+    barriers = [False] if case.api == "minio" or name == "rights" else []  # before the body, or for the sign-in
     monkeypatch.setattr(registry, "barrier", racing)
     assert (await case.send(world.node, world.callers["unrestricted"]), failures) == (200, [])

@@ -12,8 +12,9 @@ from mys3d import limits
 from mys3d.duties.delivery import deliver
 from mys3d.model.changes import Stream
 from mys3d.ports import requesters
-from mys3d.registry import commands, outbox, queries
+from mys3d.registry import commands, members, outbox, queries
 from mys3d.registry.commands import PutTarget, decode_proposal
+from mys3d.registry.levels import LEVEL
 from mys3d.s3.events import message_of
 from tests.operations import conftest as stores
 from tests.operations.test_posting import made, request_of
@@ -77,12 +78,14 @@ async def test_root_a_form_without_a_signature_and_the_store_itself_have_names(s
     assert requesters.CAUSE.get() is None
 
 
-async def test_the_log_entry_of_a_bucket_without_events_is_that_of_release_0_2(store: Any) -> None:
+async def test_the_log_entry_of_a_bucket_without_events_is_that_of_release_0_2(store: Any, monkeypatch: Any) -> None:
+    monkeypatch.setattr(members, "SECRET_FENCES", LEVEL + 1)
     await store("PUT", "/plain")
     for path in ("/plain/a", "/photos/a"):
         await store("PUT", path)
     plain, named = (each.payload for each in store.services.ports.registry.cluster.log[-2:])
     assert (plain[0], decode_proposal(plain).requester) == (0x95, None)  # five fields
+    assert named[0] == 0x96  # six, as in release 0.12
     assert decode_proposal(named).requester is not None
 
 

@@ -8,6 +8,7 @@ What is unknown costs what a wrong secret does.
 
 import hmac
 from base64 import urlsafe_b64decode, urlsafe_b64encode
+from contextlib import suppress
 from typing import Final
 
 from blake3 import blake3
@@ -19,7 +20,7 @@ from mys3d.admin.access import new_secret
 from mys3d.auth import sessions
 from mys3d.auth.identities import principal_of
 from mys3d.auth.vault import NONCE_BYTES
-from mys3d.errors import S3Error
+from mys3d.errors import S3Error, Unavailable
 from mys3d.iam.passwords import Login, begin_by_password
 from mys3d.model.access import Credential
 from mys3d.model.names import AccessKey, Instant
@@ -38,11 +39,13 @@ async def begin_by_key(parts: Parts, access_key: str, secret: str) -> str | None
 
     Who is known here gets in without a majority of the voters: the console says then what is wrong.
     """
-    ticket = _begin_by_key(parts, access_key, secret)
-    if ticket is None:  # another node may know the key
+    try:
         await parts.services.ports.registry.barrier()
-        ticket = _begin_by_key(parts, access_key, secret)
-    return ticket
+    except Unavailable:
+        if ticket := _begin_by_key(parts, access_key, secret):
+            return ticket
+        raise
+    return _begin_by_key(parts, access_key, secret)
 
 
 def _begin_by_key(parts: Parts, access_key: str, secret: str) -> str | None:
@@ -113,6 +116,13 @@ def _is_sealed(parts: Parts, text: str, seal: str) -> bool:
     except (InvalidTag, ValueError):
         return False
     return True
+
+
+async def confirmed_visitor(parts: Parts, ticket: str, remote: str, scheme: str) -> Visitor | None:
+    """As `visitor_of`, by everything acknowledged so far. Without a majority, by what this node knows."""
+    with suppress(Unavailable):  # the console has to explain the outage
+        await parts.services.ports.registry.barrier()
+    return visitor_of(parts, ticket, remote, scheme)
 
 
 def visitor_of(parts: Parts, ticket: str, remote: str, scheme: str) -> Visitor | None:

@@ -317,7 +317,7 @@ async def _visit(parts: Parts) -> Visit:
     )
     ticket = cookies.get(visit.cookie)
     if ticket:
-        visit.who = entry.visitor_of(parts, ticket, remote, request.scheme)
+        visit.who = await entry.confirmed_visitor(parts, ticket, remote, request.scheme)
     return visit
 
 

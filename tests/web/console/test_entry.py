@@ -3,9 +3,13 @@
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
+import pytest
+
 from mys3d import limits
 from mys3d.admin.access import change_key, create_key, create_user
 from mys3d.admin.calls import ChangeKey, CreateKey, CreateUser, KeyState
+from mys3d.registry import queries
+from mys3d.registry.commands import Replacement, ReplaceSecrets
 from mys3d.web.console import entry
 
 
@@ -48,3 +52,22 @@ async def test_whoever_has_a_link_to_an_object_is_not_signed_in(stranger: Any) -
     assert entry.visitor_of(parts, f"{access_key}.{token}", "", "http") is None
     assert entry.visitor_of(parts, f"{access_key}.{token}.", "", "http") is None
     assert entry.visitor_of(parts, f"{access_key}.{token}.{token}", "", "http") is None
+
+
+@pytest.mark.parametrize("is_signed_in", [False, True])
+async def test_a_secret_that_was_replaced_elsewhere_opens_no_page(
+    stranger: Any, monkeypatch: pytest.MonkeyPatch, is_signed_in: bool
+) -> None:
+    registry, vault = stranger.parts.services.ports.registry, stranger.parts.services.vault
+    barrier, name = registry.barrier, queries.root_credential(registry.view()).access_key
+
+    async def catch_up() -> None:
+        monkeypatch.setattr(registry, "barrier", barrier)
+        sealed = vault.seal(name, "another secret", bytes(12))
+        await registry.propose(ReplaceSecrets(vault.generation, (Replacement(name, b"", sealed),)))
+
+    if is_signed_in:
+        assert (await stranger.sign_in()).status == 303
+    monkeypatch.setattr(registry, "barrier", catch_up)
+    answer = await (stranger.get("buckets") if is_signed_in else stranger.sign_in())
+    assert answer.status == (303 if is_signed_in else 403)
