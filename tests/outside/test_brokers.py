@@ -4,19 +4,22 @@ import asyncio
 import gc
 import os
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, aclosing
 from importlib import import_module
 from itertools import islice
 from pathlib import Path
 
 import pytest
 
+from mys3d.brokers.publisher import BrokerPublisher
+from mys3d.errors import Unavailable
 from mys3d.model.events import Message
 from mys3d.model.targets import Kind
 from tests.clients.cache import conda, debian
 from tests.outside.brokers import HOST, MESSAGES, TWICE, Site, refused
 from tests.outside.stores import REDIS
 
+MOSQUITTO = "mosquitto=2.0.20"
 # paho and kafka-python leave the socket of a failed handshake to the garbage collector.
 pytestmark = [pytest.mark.campaign, pytest.mark.filterwarnings("ignore:unclosed <ssl.SSLSocket")]
 
@@ -63,7 +66,7 @@ def test_nats(site: Site) -> None:
 
 
 def test_mqtt(site: Site) -> None:
-    programs = conda("mosquitto=2.0.20")
+    programs = conda(MOSQUITTO)
     site.run(f"{programs}/mosquitto_passwd -c -b passwords ann hush")
     site.write("acl", "user ann", "topic events")
     listeners = (f"listener {site.plain} {HOST}", f"listener {site.tls} {HOST}", "certfile cert.pem", "keyfile key.pem")
@@ -83,6 +86,30 @@ def test_mqtt(site: Site) -> None:
     reader.disconnect()
     assert found == TWICE
     refused(site.target(Kind.MQTT, {"topic": "closed"}))
+
+
+def command_of(site: Site, kind: Kind) -> str:
+    """Starts a broker without TLS."""
+    if kind is Kind.NATS:
+        return f"{debian('nats-server')} -a {HOST} -p {site.plain} --user ann --pass hush"
+    if kind is Kind.REDIS:
+        site.write("conf", f"bind {HOST}", f"port {site.plain}", "user ann on >hush ~* +@all")
+        return f"{conda(REDIS)}/redis-server conf"
+    site.write("conf", "user root", "allow_anonymous true", f"listener {site.plain} {HOST}")
+    return f"{conda(MOSQUITTO).parent}/sbin/mosquitto -c conf"
+
+
+@pytest.mark.parametrize(("kind", "option"), [(Kind.REDIS, "key"), (Kind.NATS, "subject"), (Kind.MQTT, "topic")])
+async def test_a_publisher_resumes_after_its_broker_is_killed(site: Site, kind: Kind, option: str) -> None:
+    command, target = command_of(site, kind), site.target(kind, {option: "events"})
+    async with aclosing(BrokerPublisher()) as publisher:
+        for _ in range(2):
+            kill = site.run(command, site.plain)
+            await publisher.publish(target, "hush", MESSAGES)
+            kill()
+            for _ in ("on the broken connection", "on a new one"):
+                with pytest.raises(Unavailable):
+                    await publisher.publish(target, "hush", MESSAGES[:1])
 
 
 @pytest.mark.filterwarnings("ignore:(read|open)_text is deprecated")  # inside the library, with Python 3.11

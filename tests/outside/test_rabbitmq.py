@@ -68,6 +68,14 @@ class Rabbit:
         with self.channel() as channel:
             channel.queue_declare(queue, durable=True, arguments={"x-queue-type": kind, **full})
 
+    def has_saved(self, queue: str) -> bool:
+        """RabbitMQ writes the name of a new quorum queue to disk about a second after it has confirmed the queue.
+
+        If it is killed before that, the queue returns without its messages and without a leader, and serves no client.
+        """
+        (names,) = self.site.path.glob("*/quorum/*/names.dets")
+        return queue.encode() in names.read_bytes()
+
     def drain(self, queue: str) -> list[bytes]:
         with self.channel() as channel:
             return list(iter(lambda: channel.basic_get(queue, auto_ack=True)[2], None))
@@ -191,6 +199,7 @@ def test_a_connection_that_was_idle_beyond_the_heartbeat_of_the_broker_still_del
 
 def test_a_broker_that_is_killed_loses_nothing_and_a_backlog_is_sent_in_order(node: DevCluster, rabbit: Rabbit) -> None:
     rabbit.declare("killed")
+    eventually(lambda: rabbit.has_saved("killed"), PATIENCE_SECONDS, "the broker has saved the queue")
     route, later = Route(node, rabbit, "killed"), [f"later{number}" for number in range(2_000)]
     route.upload(KEYS)
     eventually(lambda: route.waiting() is None, PATIENCE_SECONDS, "the first events are confirmed")
