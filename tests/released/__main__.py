@@ -1,7 +1,8 @@
 """`make released-data`: data directories of released software, with all that it answered.        Floor: tests.
 
 Law: nothing of an archive is written by the software that is here. It holds the directory twice: as it is after
-SIGKILL, when the journal has to be replayed, and after a stop in good order. From 0.2 on it also holds a backup.
+SIGKILL, when the journal has to be replayed, and after a stop in good order. From 0.2 on it also holds a backup,
+and from 0.12 on the directories of `setups`, which only root can write.
 Without arguments only missing archives are made; `python -m tests.released 0.2` makes that one again.
 """
 
@@ -14,12 +15,13 @@ import tempfile
 from pathlib import Path
 from typing import Any, Final
 
-from tests.released.answers import answers
+from tests.released import setups, shapes
+from tests.released.answers import answers, lost
 from tests.released.contents import Keys, broken_off, fill, generated_key
-from tests.released.data import BACKUP, EXPECTED, KILLED, STOPPED, archive_of
+from tests.released.data import BACKUP, EXPECTED, KILLED, STOPPED, archive_of, shapes_file_of
 from tests.released.features import fill_features
-from tests.released.promises import PROMISES, delivered
-from tests.released.software import FIRST, RELEASES, Node, Release, Software, released
+from tests.released.promises import delivered, promises_of
+from tests.released.software import FIRST, RELEASES, THIRD, Node, Release, Software, released
 
 _NOBODY: Final = (1 << 22) + 1  # a process id above the highest that Linux gives
 _VOLUME: Final = "blobs/00000001.volume"
@@ -53,7 +55,8 @@ def make(release: Release, place: Path) -> None:
         _copy(place, KILLED)
         node.start(software, MYS3D_LOG_KEEP_ENTRIES="10")  # of this one, rows and journal do not tell the same
         node.wait_until_ready()
-        assert answers(node, keys, has_features) == document["answers"], "the release answers otherwise after SIGKILL"
+        changes = list(lost(document["answers"], answers(node, keys, has_features)))
+        assert not changes, f"the release answers otherwise after SIGKILL: {changes}"
         node.stop()
     finally:
         node.kill()
@@ -62,7 +65,15 @@ def make(release: Release, place: Path) -> None:
     _forget_process(place / KILLED / "node.json")
     _shrink(place / KILLED / _VOLUME, (place / STOPPED / _VOLUME).stat().st_size)
     (place / EXPECTED).write_text(json.dumps(document, indent=1, sort_keys=True, ensure_ascii=False) + "\n")
-    _pack(place, archive_of(release), [KILLED, STOPPED, EXPECTED, *([BACKUP] if has_features else [])])
+    names = [KILLED, STOPPED, EXPECTED, *([BACKUP] if has_features else [])]
+    if release.level >= THIRD.level:
+        setups.write_coded(software, place)
+        setups.write_witnessed(software, place)
+        names += [setups.CODED, setups.CODED_BACKUP, setups.WITNESSED]
+    if release == RELEASES[-1]:
+        text = subprocess.check_output([sys.executable, shapes.__file__], env=software.environment())
+        shapes_file_of(release).write_bytes(text)
+    _pack(place, archive_of(release), names)
 
 
 def _copy(place: Path, name: str) -> Path:
@@ -76,7 +87,7 @@ def _try_promises(software: Software, data: Path, keys: Keys) -> list[Any]:
     try:
         node.start(software)
         node.wait_until_ready()
-        for promise in PROMISES:
+        for promise in promises_of(software.release):
             promise(node, keys)
         return delivered(node)
     finally:

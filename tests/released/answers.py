@@ -131,7 +131,8 @@ def lost(before: Any, now: Any, where: str = "") -> Iterator[str]:
     """What was told before and is told otherwise now, or not at all. That more is told is no loss."""
     if isinstance(before, dict) and isinstance(now, dict):
         for name, value in before.items():
-            yield from lost(value, now.get(name), f"{where}/{name}")
+            if name != "used_at":  # nodes record the use of a key in the background, also between two questions
+                yield from lost(value, now.get(name), f"{where}/{name}")
     elif isinstance(before, list) and isinstance(now, list) and (len(before) == len(now) or where.endswith(_SETTINGS)):
         for at, pair in enumerate(zip(before, now, strict=not where.endswith(_SETTINGS))):
             yield from lost(*pair, f"{where}/{at}")

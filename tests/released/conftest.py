@@ -10,12 +10,16 @@ from tests.campaigns.cluster import Place
 from tests.campaigns.conftest import seed, told_to_end  # noqa: F401 # fixtures
 from tests.free_ports import free_port_run
 from tests.released.rolling import Rolling
-from tests.released.software import FIRST, SECOND, Missing, Software, released
+from tests.released.software import RELEASES, Missing, Software, released
 
 SPARE = 6  # nodes that may join
 
 
-@pytest.fixture(scope="session", params=[pytest.param(FIRST, marks=pytest.mark.slow), SECOND], ids=str)
+@pytest.fixture(
+    scope="session",
+    params=[*(pytest.param(each, marks=pytest.mark.slow) for each in RELEASES[:-1]), RELEASES[-1]],
+    ids=str,
+)
 def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Software:
     """The software of each release; `make test` runs only the last one.
 

@@ -17,6 +17,11 @@ def archive_of(release: Release) -> Path:
     return Path(__file__).with_name(f"{release.commit}.tar.gz")
 
 
+def shapes_file_of(release: Release) -> Path:
+    """What `shapes` printed for the release. Only the last one has such a file."""
+    return Path(__file__).with_name(f"{release.commit}.commands.json")
+
+
 def unpacked(release: Release, folder: Path) -> dict[str, Any]:
     """Unpack all directories into `folder`; return the keys of the users and the answers."""
     with tarfile.open(archive_of(release)) as archive:

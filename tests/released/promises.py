@@ -13,7 +13,7 @@ from tests.released import features
 from tests.released.answers import answer
 from tests.released.contents import Keys
 from tests.released.features import BY_DEFAULT, ENCRYPTED, GUARDED, IN_TRASH, LIMITED, LOCKED, WITH_TRASH
-from tests.released.software import Node, eventually
+from tests.released.software import SECOND, Node, Release, eventually
 
 DENIED: Final = [403, "AccessDenied"]
 
@@ -117,6 +117,12 @@ PROMISES: Final[tuple[Callable[[Node, Keys], None], ...]] = (
     the_trash_gives_back,
     a_quota_holds,
 )
+
+
+def promises_of(release: Release | None) -> tuple[Callable[[Node, Keys], None], ...]:
+    """Only a policy that release 0.2 stored allows tags with `s3:PutObject` alone."""
+    lenient = a_user_who_may_only_put_objects_uploads_them_with_tags
+    return tuple(promise for promise in PROMISES if release == SECOND or promise is not lenient)
 
 
 def delivered(node: Node) -> list[Any]:

@@ -7,7 +7,7 @@ import subprocess
 from dataclasses import dataclass, field
 
 from tests.campaigns.cluster import HEAL_SECONDS, Cluster, Place
-from tests.released.software import FIRST, TODAY, Software
+from tests.released.software import FIRST, TODAY, Node, Software
 
 
 @dataclass
@@ -95,3 +95,9 @@ class Rolling(Cluster):
         """The layout that holds; -1 while another one is on its way, or nobody answers."""
         status = self.status()
         return -1 if status is None or status["layout"]["in_transition"] else int(status["layout"]["epoch"])
+
+
+def at(cluster: Rolling, name: str) -> Node:
+    """A running node, to be asked."""
+    node = cluster.nodes[name]
+    return Node(name, node.place.data, node.place.port, node.software)

@@ -39,14 +39,16 @@ class Missing(Exception):
 class Release:
     name: str
     commit: str
+    level: int
 
     def __str__(self) -> str:
         return self.name
 
 
-FIRST: Final = Release("0.1", "62468d6")
-SECOND: Final = Release("0.2", "2e4f6b1")
-RELEASES: Final = (FIRST, SECOND)
+FIRST: Final = Release("0.1", "62468d6", 1)
+SECOND: Final = Release("0.2", "2e4f6b1", 2)
+THIRD: Final = Release("0.12", "2ceb1c58", 3)
+RELEASES: Final = (FIRST, SECOND, THIRD)
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,6 +124,7 @@ class Node:
     port: int = field(default_factory=lambda: free_port_run(1))
     software: Software = TODAY
     process: subprocess.Popen[bytes] | None = None
+    disks: tuple[Path, ...] = ()  # for `mys3d server`; the first is `data`
 
     @property
     def s3(self) -> str:
@@ -135,12 +138,18 @@ class Node:
     def is_running(self) -> bool:
         return self.process is not None and self.process.poll() is None
 
-    def start(self, software: Software, *, token: str | None = None, **settings: str) -> None:
+    def start(self, software: Software, *options: str, token: str | None = None, **settings: str) -> None:
         """Start the process; `token`: join a cluster with it."""
         assert not self.is_running, f"{self.name} runs already"
-        words = ["start"] if token is None else ["join", token]
-        words += ["--data", str(self.data), "--name", self.name, "--zone", self.name, "--port", str(self.port)]
-        words += ["--bind", "127.0.0.1", "--advertise", "127.0.0.1", "--until-stdin-closes"]
+        flags = {"name": self.name, "zone": self.name, "port": str(self.port)}
+        flags |= {"bind": "127.0.0.1", "advertise": "127.0.0.1"}
+        if self.disks:
+            words = ["server", *map(str, self.disks)]
+            settings |= {f"MYS3D_{flag.upper()}": value for flag, value in flags.items()}
+        else:
+            words = [*(["start"] if token is None else ["join", token]), "--data", str(self.data)]
+            words += [word for flag, value in flags.items() for word in (f"--{flag}", value)]
+        words += [*options, "--until-stdin-closes"]
         self.software = software
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(

@@ -12,8 +12,8 @@ from tests.released.answers import answer, answers, clients_of, lost, of_cluster
 from tests.released.contents import OPEN_KEY, PART, UPLOADS, Keys, finish
 from tests.released.data import BACKUP, KILLED, STOPPED, unpacked
 from tests.released.features import ENCRYPTED, GUARDED, UNTIL
-from tests.released.promises import DENIED, PROMISES, delivered
-from tests.released.software import FIRST, SECOND, TODAY, Node, Release, Software, eventually
+from tests.released.promises import DENIED, PROMISES, delivered, promises_of
+from tests.released.software import FIRST, SECOND, THIRD, TODAY, Node, Release, Software, eventually
 
 
 @dataclass
@@ -79,6 +79,21 @@ def of_second(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
     yield from open_directory(SECOND, request.param, tmp_path_factory.mktemp("second"))
 
 
+@pytest.fixture(
+    scope="module", params=[KILLED, *(pytest.param(each, marks=pytest.mark.slow) for each in (STOPPED, BACKUP))]
+)
+def of_third(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Opened]:
+    yield from open_directory(THIRD, request.param, tmp_path_factory.mktemp("third"))
+
+
+def test_todays_software_answers_and_acts_as_release_0_12_did(of_third: Opened) -> None:
+    check_answers(of_third)
+    for promise in promises_of(THIRD):
+        promise(of_third.node, of_third.keys)
+    assert list(lost(of_third.document["events"], delivered(of_third.node))) == []
+    finish_the_upload_and_restart(of_third, lambda: of_third.node.ask("rotate"))
+
+
 def test_todays_software_answers_as_release_0_1_did(of_first: Opened) -> None:
     check_answers(of_first)
 
@@ -98,8 +113,9 @@ def test_an_upload_of_release_0_1_is_finished_and_all_stays_under_new_keys(of_fi
 
 
 @pytest.mark.slow
-def test_a_backup_of_release_0_2_is_verified(tmp_path: Path) -> None:
-    unpacked(SECOND, tmp_path)
+@pytest.mark.parametrize("writer", [SECOND, THIRD], ids=str)
+def test_a_backup_of_a_release_is_verified(writer: Release, tmp_path: Path) -> None:
+    unpacked(writer, tmp_path)
     words = TODAY.words("backup", "verify", str(tmp_path / BACKUP), "--read-data")
     assert ": complete\n" in subprocess.check_output(words, env=TODAY.environment(), text=True, timeout=120)
 

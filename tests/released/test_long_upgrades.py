@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 from email.header import decode_header, make_header
+from pathlib import Path
 from random import Random
 from typing import Any
 
@@ -11,12 +12,13 @@ import pytest
 from tests.campaigns.checks import Verdict, judge, sweep
 from tests.campaigns.cluster import KEYS, SHORT_LOG
 from tests.campaigns.workload import Plan, Workload
+from tests.released import setups
 from tests.released.answers import answers, lost
 from tests.released.contents import fill
 from tests.released.features import fill_features
-from tests.released.promises import PROMISES
-from tests.released.rolling import Rolling
-from tests.released.software import FIRST, TODAY, Node, Software
+from tests.released.promises import promises_of
+from tests.released.rolling import Rolling, at
+from tests.released.software import FIRST, THIRD, TODAY, Software, eventually
 
 pytestmark = pytest.mark.campaign
 Form = Callable[..., Rolling]
@@ -108,25 +110,47 @@ def test_what_one_age_stores_the_other_one_answers(form: Form) -> None:
     cluster.wait_until_upgraded()
     for name in cluster.names:
         assert list(lost(expected, ask(name))) == [], f"{name} answers otherwise"
-    for promise in PROMISES if has_features else ():
+    for promise in promises_of(cluster.release.release) if has_features else ():
         promise(at(cluster, "n1"), keys)
     assert cluster.crashes + cluster.complaints() == []
 
 
-def comparable(answer: Any, is_metadata: bool = False) -> Any:
-    """Metadata as its text: 0.1 and 0.2 send text beyond ASCII in the B form of RFC 2047, later ones in the Q form.
+@pytest.mark.parametrize("release", [THIRD], indirect=True, ids=str)
+def test_erasure_coding_is_switched_on_while_versions_are_mixed(form: Form) -> None:
+    cluster, root_key = form(), {"access_key": KEYS.access_key, "secret_key": KEYS.secret_key}
+    cluster.upgrade("n2")
+    cluster.join(TODAY, cluster.say(TODAY, "n2", "token").strip())
+    setups.fill_history(at(cluster, "n1"), root_key)
+    cluster.say(TODAY, "n2", "settings", "erasure_coding_after_ms=0")
+    cluster.say(TODAY, "n2", "survive", "1", "--erasure-coding", "--yes")
+    eventually(lambda: setups.is_coded(at(cluster, "n2")), 180, "the objects are coded", 1)
+    for upgraded in cluster.old:
+        for name in cluster.names:
+            setups.check_history(at(cluster, name), root_key)
+        cluster.upgrade(upgraded)
+    cluster.wait_until_upgraded()
+    setups.check_history(at(cluster, "n1"), root_key)
+    assert cluster.crashes + cluster.complaints() == []
 
-    The last use of a key is left out: the nodes record it in the background, also between two questions.
-    """
+
+@pytest.mark.parametrize("release", [THIRD], indirect=True, ids=str)
+def test_two_machines_and_a_witness_are_upgraded_node_by_node(release: Software, tmp_path: Path) -> None:
+    with setups.witnessed_cluster(release, tmp_path) as nodes:
+        for node in nodes:
+            node.stop()
+            setups.check_history(next(each for each in nodes if each is not node), setups.ROOT_KEY)
+            node.start(TODAY)
+            node.wait_until_ready()
+            setups.wait_until_healthy(node, 3)
+            node.client(**setups.ROOT_KEY).put_object(Bucket=setups.PLAIN, Key="added", Body=setups.NOW["added"])
+        eventually(lambda: nodes[0].status()["to_upgrade"] == [], 60, "all are upgraded")
+        assert "nothing is wrong" in nodes[0].say("doctor")
+
+
+def comparable(answer: Any, is_metadata: bool = False) -> Any:
+    """Metadata as its text: 0.1 and 0.2 send text beyond ASCII in the B form of RFC 2047, later ones in the Q form."""
     if isinstance(answer, dict):
-        fields = {name: each for name, each in answer.items() if name != "used_at"}
-        return {name: comparable(each, is_metadata or name == "Metadata") for name, each in fields.items()}
+        return {name: comparable(each, is_metadata or name == "Metadata") for name, each in answer.items()}
     if isinstance(answer, list):
         return [comparable(each) for each in answer]
     return str(make_header(decode_header(answer))) if is_metadata else answer
-
-
-def at(cluster: Rolling, name: str) -> Node:
-    """A running node, to be asked."""
-    node = cluster.nodes[name]
-    return Node(name, node.place.data, node.place.port, node.software)

@@ -1,4 +1,4 @@
-"""While a member runs release 0.2, today's rules write the same bytes as its rules, and no snapshot can be taken."""
+"""While a member runs an earlier release, today's rules write the same bytes as its rules."""
 
 import json
 import subprocess
@@ -13,7 +13,7 @@ from mys3d.registry import commands, entries, keys, levels
 from mys3d.registry.outcomes import Outcome
 from tests.backup.registries import ANN
 from tests.registry import conftest as make
-from tests.released.software import SECOND, Software
+from tests.released.software import SECOND, THIRD, Software
 
 REPLAY = """
 import json, sys
@@ -38,10 +38,10 @@ class Recording(make.Machine):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", [SECOND], indirect=True, ids=str)
+@pytest.mark.parametrize("release", [SECOND, THIRD], indirect=True, ids=str)
 def test_buckets_and_counters_keep_the_bytes_of_the_release(release: Software) -> None:
     machine = Recording()
-    machine.done(replace(make.initialise("n1"), level=2))
+    machine.done(replace(make.initialise("n1"), level=release.release.level))
     machine.done(commands.CreateUser(ANN, "ann", ""))
     machine.done(commands.LimitUser(ANN, Quota(10**9, None)))
     for name in ("plain", "versioned", "deleted"):
@@ -54,9 +54,10 @@ def test_buckets_and_counters_keep_the_bytes_of_the_release(release: Software) -
         if name != "plain":
             machine.done(make.delete(bucket, "key"))
     machine.done(commands.DeleteBucket(bucket, "deleted"))
-    while machine.index <= 2 * entries.GROUP_ENTRIES:  # outcomes do not share expiry lists yet
+    while machine.index <= 2 * entries.GROUP_ENTRIES:  # from 0.12 on, outcomes share expiry lists
         machine.do(make.delete(bucket, "key"))
-    assert "upgrade" in levels.obstacle(machine.rows, commands.CreateSnapshot(bucket, "monday"))
+    waits = "upgrade" in levels.obstacle(machine.rows, commands.CreateSnapshot(bucket, "monday"))
+    assert waits == (release.release == SECOND)
 
     program = [sys.executable, "-c", REPLAY]
     done = subprocess.run(

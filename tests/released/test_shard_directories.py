@@ -8,7 +8,7 @@ import trio
 from mys3d.blobs.identity import cluster_of
 from mys3d.blobs.store import BlobStore, Folder
 from tests.blobs.sharded import shard_of
-from tests.released.software import FIRST, Node, Software, eventually
+from tests.released.software import FIRST, SECOND, Node, Software, eventually
 
 
 async def add_shard(folder: Path) -> None:
@@ -21,6 +21,7 @@ def files_in(folder: Path) -> dict[Path, tuple[int, bytes]]:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("release", [FIRST, SECOND], indirect=True, ids=str)
 def test_a_release_leaves_a_directory_with_shards_alone(release: Software, tmp_path: Path) -> None:
     node = Node("n1", tmp_path / "n1")
     folder = node.data / "blobs"

@@ -9,8 +9,9 @@ from tests.campaigns.cluster import BUCKET, KEYS
 from tests.campaigns.workload import Plan, Workload
 from tests.released.answers import answer
 from tests.released.features import PUT_ONLY
-from tests.released.rolling import Rolling
-from tests.released.software import FIRST, TODAY, eventually
+from tests.released.rolling import Rolling, at
+from tests.released.setups import check_history, fill_history
+from tests.released.software import FIRST, SECOND, TODAY, eventually
 from tests.system.conftest import s3_client
 
 LOOKED_AT = b"more than the log carries " * 1000
@@ -27,6 +28,8 @@ def test_a_cluster_is_upgraded_node_by_node_and_nothing_is_lost(form: Callable[[
             if len(cluster.new) == 1:
                 both_ages_work_together(cluster)
                 (features_of_0_2_wait if cluster.release.release == FIRST else features_of_0_2_work)(cluster)
+                is_older = cluster.release.release in (FIRST, SECOND)
+                (features_of_0_12_wait if is_older else features_of_0_12_work)(cluster)
         cluster.wait_until_upgraded()
         cluster.say(TODAY, "n1", "user", "limit", "ann", "read-only")  # which 0.1 does not know
         cluster.join(TODAY, cluster.say(TODAY, "n1", "token").strip())
@@ -47,6 +50,20 @@ def both_ages_work_together(cluster: Rolling) -> None:
     assert f"Still to be upgraded: {', '.join(sorted(cluster.old))}" in cluster.say(TODAY, new, "status")
 
 
+def features_of_0_12_wait(cluster: Rolling) -> None:
+    refused = cluster.run(TODAY, cluster.new[0], "snapshot", "create", BUCKET, "early")
+    assert refused.returncode and all(name in refused.stderr for name in cluster.old), refused
+
+
+def features_of_0_12_work(cluster: Rolling) -> None:
+    root_key = {"access_key": KEYS.access_key, "secret_key": KEYS.secret_key}
+    fill_history(at(cluster, cluster.new[0]), root_key)
+    check_history(at(cluster, cluster.old[0]), root_key)
+    destination = str(cluster.places[0].data.with_name("backups"))
+    cluster.say(TODAY, cluster.new[0], "backup", destination, "--metadata")
+    cluster.say(cluster.release, cluster.old[0], "backup", destination, "--metadata", "--keep", "1")
+
+
 def features_of_0_2_work(cluster: Rolling) -> None:
     """Nothing that 0.2 can do waits for the end of its upgrade."""
     new, old = (cluster.nodes[names[0]].place for names in (cluster.new, cluster.old))
@@ -54,8 +71,6 @@ def features_of_0_2_work(cluster: Rolling) -> None:
     ask_any(new.data, "POST", "/policy-put", {"policy": "put-only", "text": PUT_ONLY})
     ask_any(new.data, "POST", "/rights", {"user": "ann", "attach": ["read-write", "put-only"]})
     key = ask_any(new.data, "POST", "/key-create", {"user": "ann", "only": "read-only"})
-    refused = cluster.run(TODAY, cluster.new[0], "snapshot", "create", BUCKET, "early")
-    assert refused.returncode and all(name in refused.stderr for name in cluster.old), refused
     assert set(states_of_copies(cluster).values()) == {"good"}
     for place in (new, old):
         limited = s3_client(f"http://127.0.0.1:{place.port}", key["access_key"], key["secret_key"])

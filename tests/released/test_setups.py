@@ -1,0 +1,76 @@
+"""Four erasure-coded disks, their backup, and two machines with a witness, as release 0.12 left them.
+
+The directories are unpacked to other paths than they had, so each test also moves its nodes.
+"""
+
+import shutil
+import subprocess
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from tests.released import setups
+from tests.released.data import unpacked
+from tests.released.setups import COMPRESSED, NOW, PLAIN, ROOT_KEY, SNAPSHOT, THEN, check_history, objects_of
+from tests.released.software import THIRD, TODAY, Node
+from tests.released.test_data import restore
+
+Start = Callable[..., None]
+
+
+@pytest.fixture
+def start(tmp_path: Path) -> Iterator[Start]:
+    def launch(node: Node, *options: str) -> None:
+        ending.callback(node.kill)
+        node.start(TODAY, *options, MYS3D_STATE=str(tmp_path / "state"))
+
+    unpacked(THIRD, tmp_path)
+    with ExitStack() as ending:
+        yield launch
+
+
+@pytest.mark.parametrize("lost_count", [0, pytest.param(1, marks=pytest.mark.slow)])
+def test_coded_disks_serve_their_objects_and_snapshots(start: Start, tmp_path: Path, lost_count: int) -> None:
+    """Here they share a file system, so the node also begins to convert the shards back to copies."""
+    node = setups.coded_node(tmp_path)
+    for disk in node.disks[1 : 1 + lost_count]:
+        shutil.rmtree(disk)
+    start(node)
+    node.wait_until_ready()
+    check_history(node, ROOT_KEY)
+
+
+@pytest.mark.slow
+def test_coded_disks_are_exported(tmp_path: Path) -> None:
+    unpacked(THIRD, tmp_path)
+    words = TODAY.words("export", *map(str, setups.coded_node(tmp_path).disks), str(tmp_path / "files"))
+    subprocess.run(words, env=TODAY.environment(), timeout=120, check=True)
+    for bucket in (PLAIN, COMPRESSED):
+        assert {path.name: path.read_bytes() for path in (tmp_path / "files" / bucket).iterdir()} == NOW
+
+
+@pytest.mark.slow
+def test_the_backup_of_coded_disks_is_restored_and_then_a_snapshot(start: Start, tmp_path: Path) -> None:
+    node = Node("n1", tmp_path / "restored")
+    restore(tmp_path / setups.CODED_BACKUP, node.data, ROOT_KEY)
+    start(node)
+    node.wait_until_ready()
+    check_history(node, ROOT_KEY)
+    node.say("snapshot", "restore", COMPRESSED, SNAPSHOT, "--yes")
+    assert objects_of(node.client(**ROOT_KEY), COMPRESSED) == THEN
+
+
+@pytest.mark.slow
+def test_a_witness_still_lets_one_of_two_machines_serve(start: Start, tmp_path: Path) -> None:
+    first, second, witness = nodes = setups.witnessed_nodes(tmp_path)
+    start(first)
+    for node in (second, witness):
+        start(node, "--peer", f"127.0.0.1:{first.port + 2}")
+    for node in nodes:
+        node.wait_until_ready()
+    setups.wait_until_healthy(first, 3)
+    first.kill()
+    check_history(second, ROOT_KEY)
+    assert not list(witness.data.rglob("*.volume"))
