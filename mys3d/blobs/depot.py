@@ -25,7 +25,7 @@ from mys3d.blobs.directory import Directory, NewBlob
 from mys3d.blobs.freshness import Verified
 from mys3d.blobs.index import QUARANTINED, IndexLost, NoRoom, Place
 from mys3d.blobs.reader import Part, Reader
-from mys3d.blobs.record import Key, is_shard, record_bytes
+from mys3d.blobs.record import Key, RecordHeader, is_shard, record_bytes
 from mys3d.blobs.space import Space
 from mys3d.blobs.verify import Bad, Step, verify_step
 from mys3d.blobs.volume import DiskCalls
@@ -33,7 +33,7 @@ from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
-from mys3d.model.shards import DirectoryId, Shard, ShardAt
+from mys3d.model.shards import DirectoryId, Shard, ShardAt, fingerprint_of
 from mys3d.ports import Bytes, DirectoryUsage
 
 Args = TypeVarTuple("Args")
@@ -282,16 +282,38 @@ class Depot:
 
     async def read_shard(self, key: Key, seconds: float) -> Shard | None:
         """As `read`, for a whole shard with the digests of its pieces."""
+        if (found := await self._read_with_header(key, limits.blob_bytes_max, seconds)) is None:
+            return None
+        _, header, data = found
+        self._verified_shards.add(key, self._world.monotonic())
+        return Shard(header.digest, record.number_in(key), data, header.sub_digests)
+
+    async def fingerprint(self, key: Key, seconds: float) -> tuple[Place, Digest] | None:
+        """Where a shard lies, and its fingerprint. None: it is not held, or its header is damaged."""
+        with contextlib.suppress(Damaged):  # it is quarantined and reported
+            if (found := await self._read_with_header(key, 0, seconds)) is not None:
+                return found[0], fingerprint_of(found[1].sub_digests)
+        return None
+
+    async def quarantine_wrong(self, key: Key, fingerprint: Digest, seconds: float) -> None:
+        """As `ShardHolder.quarantine`. The mark is flushed, since no read of the record would set it again."""
+        found = await self.fingerprint(key, seconds)
+        if found is None or found[1] != fingerprint:
+            return
+        with self._in_use():
+            self.quarantine(Bad(key, found[0], Damaged(record.digest_in(key), found="a shard of other bytes")))
+            if self.directory.index.find(key) is not None:
+                raise Unavailable(self.offline or f"a shard in {self.directory.folder} could not be quarantined")
+        await self._in_thread(self.directory.flush_index, seconds=seconds)
+
+    async def _read_with_header(self, key: Key, stop: int, seconds: float) -> tuple[Place, RecordHeader, Bytes] | None:
         place = None if self._is_closed else self.directory.index.find(key)
         while place is not None:
-            read = partial(self._reader.read_with_header, key, place, 0, place.length)
+            read = partial(self._reader.read_with_header, key, place, 0, min(stop, place.length))
             try:
-                header, data = await self._in_thread(self._timed, read, is_read=True, seconds=seconds)
+                return place, *await self._in_thread(self._timed, read, is_read=True, seconds=seconds)
             except Damaged as error:
                 place = self._place_after(Bad(key, place, error))
-            else:
-                self._verified_shards.add(key, self._world.monotonic())
-                return Shard(header.digest, record.number_in(key), data, header.sub_digests)
         return None
 
     async def fill_unverified(self, parts: Sequence[Part], seconds: float) -> None:

@@ -204,6 +204,10 @@ class Directory:
             return False
         return True
 
+    def flush_index(self) -> None:
+        """Make the rows outlast a crash, unless the disk has no room for that. Raises IndexLost."""
+        self._flush_without(())
+
     def _has_room_to_flush(self) -> bool:
         """After a failed flush RocksDB takes no writes until there is room, so no further blob could be forgotten."""
         return self._measure().free_bytes >= limits.index_buffer_bytes

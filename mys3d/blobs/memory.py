@@ -102,8 +102,8 @@ class MemoryBlobs:
             if digest_of(whole) != digest:
                 self._quarantine(digest)
                 damaged.append(BlobRef(digest, len(whole)))
-        shards_count, shards_size, rotten = self.shards.verify_all()
-        return Verification(None, count + shards_count, size + shards_size, tuple(damaged), rotten)
+        shards, shards_size, rotten = self.shards.verify_all()
+        return Verification(None, count + len(shards), size + shards_size, tuple(damaged), rotten, shards)
 
     async def examine(self, digest: Digest) -> Copy:
         if not self.holds(digest):

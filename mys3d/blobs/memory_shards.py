@@ -16,7 +16,7 @@ from mys3d.errors import Damaged, Unavailable
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import HIGHEST, LOWEST, Digest, digest_of, partition_of, piece_digests
 from mys3d.model.names import GcEpoch, Partition
-from mys3d.model.shards import DirectoryId, FoundShard, Shard, ShardAt, shard_bytes
+from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt, fingerprint_of, shard_bytes
 from mys3d.ports import DirectoryUsage
 from mys3d.ports.shards import Placed, StoredShard
 
@@ -141,6 +141,19 @@ class MemoryShards:
             found.append(FoundShard(at, state, self.directories[at.directory].path))
         return tuple(found)
 
+    async def fingerprints(self, digest: Digest) -> tuple[Fingerprinted, ...]:
+        await trio.lowlevel.checkpoint()
+        return tuple(self._fingerprinted(each.at) for each in self.records_of(digest))
+
+    async def quarantine(self, wrong: Fingerprinted) -> None:
+        await trio.lowlevel.checkpoint()
+        if self.holds(wrong.at) and self._fingerprinted(wrong.at) == wrong:
+            self.lose(wrong.at)
+            self._notify(wrong.at.digest)
+
+    def _fingerprinted(self, at: ShardAt) -> Fingerprinted:
+        return Fingerprinted(at, fingerprint_of(self.directories[at.directory].shards[at.digest, at.number].pieces))
+
     def holds(self, at: ShardAt) -> bool:
         directory = self.directories.get(at.directory)
         return directory is not None and not directory.offline and (at.digest, at.number) in directory.shards
@@ -163,11 +176,11 @@ class MemoryShards:
     def subscribe_losses(self, listener: Callable[[Digest | None], None]) -> None:
         self._listeners.append(listener)
 
-    def verify_all(self) -> tuple[int, int, tuple[ShardAt, ...]]:
-        """The last step of a scrub: how many shards were read, their bytes, and the damaged ones."""
+    def verify_all(self) -> tuple[tuple[ShardAt, ...], int, tuple[ShardAt, ...]]:
+        """The last step of a scrub: the shards that were read, their bytes, and the damaged ones."""
         held = self._records(lambda _: True)
         damaged = tuple(each.at for each in held if self._verified(each.at) is None)
-        return len(held), sum(each.length for each in held), damaged
+        return tuple(each.at for each in held), sum(each.length for each in held), damaged
 
     def _records(self, is_wanted: Callable[[Digest], bool]) -> list[StoredShard]:
         found = [

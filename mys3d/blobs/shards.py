@@ -26,7 +26,7 @@ from mys3d.errors import Damaged, Unavailable
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest, digest_of
 from mys3d.model.names import GcEpoch, Partition
-from mys3d.model.shards import DirectoryId, FoundShard, Shard, ShardAt, shard_bytes
+from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt, shard_bytes
 from mys3d.ports import Bytes
 from mys3d.ports.shards import Placed, StoredShard
 
@@ -170,6 +170,34 @@ class StoreShards:
                     found.append(FoundShard(depot.shard_at(key), state, str(depot.directory.folder)))
         order = {digest: position for position, digest in enumerate(digests)}
         return tuple(sorted(found, key=lambda each: (order[each.at.digest], each.at.number, each.at.directory)))
+
+    async def fingerprints(self, digest: Digest) -> tuple[Fingerprinted, ...]:
+        """A directory that is out of service and cannot be read is left out: it serves nothing."""
+        await trio.lowlevel.checkpoint()
+        records = []
+        for depot in self._depots.each:
+            try:
+                for key, _ in await depot.shards_of([digest]):
+                    if (found := await depot.fingerprint(key, _patience_seconds(depot))) is not None:
+                        records.append(Fingerprinted(depot.shard_at(key), found[1]))
+            except IndexLost as error:
+                depot.directory.lose_index(error)
+                raise
+            except Unavailable:
+                if depot.offline is None:
+                    raise
+        return tuple(records)
+
+    async def quarantine(self, wrong: Fingerprinted) -> None:
+        await trio.lowlevel.checkpoint()
+        if (found := _record_at(wrong.at, {depot.name: depot for depot in self._depots.each})) is None:
+            return
+        depot, key = found
+        try:
+            await depot.quarantine_wrong(key, wrong.fingerprint, _patience_seconds(depot))
+        except IndexLost as error:
+            depot.directory.lose_index(error)
+            raise
 
     def holds(self, at: ShardAt) -> bool:
         found = _record_at(at, self._serving())

@@ -283,7 +283,8 @@ class BlobStore:
             else:
                 cursor = cursor_of(depots[position + 1].id, 0, 0) if position + 1 < len(depots) else None
             shards = tuple(depot.shard_at(bad.key) for bad in step.bad if is_shard(bad.key))
-            return Verification(cursor, step.blobs_count, step.bytes_count, damaged_of(step.bad), shards)
+            read = tuple(map(depot.shard_at, step.shards))
+            return Verification(cursor, step.blobs_count, step.bytes_count, damaged_of(step.bad), shards, read)
         return Verification(None, 0, 0, ())
 
     async def examine(self, digest: Digest) -> Copy:

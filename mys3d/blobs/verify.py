@@ -43,6 +43,7 @@ class Step:
     blobs_count: int = 0
     bytes_count: int = 0
     bad: list[Bad] = field(default_factory=list)
+    shards: list[Key] = field(default_factory=list)  # all that were read
     next_volume: int = 0
     next_offset: int | None = None
 
@@ -122,6 +123,8 @@ def _verify_blob(reader: Reader, key: Key, place: Place, step: Step, fd: int) ->
         os.posix_fadvise(fd, place.offset, size, os.POSIX_FADV_DONTNEED)
     step.blobs_count += 1
     step.bytes_count += size
+    if record.is_shard(key):
+        step.shards.append(key)
     try:
         reader.read_waiting(key, place, 0, place.length)
     except Damaged as error:

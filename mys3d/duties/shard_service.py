@@ -12,7 +12,7 @@ from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
-from mys3d.model.shards import Form, FoundShard, Shard, ShardAt
+from mys3d.model.shards import Fingerprinted, Form, FoundShard, Shard, ShardAt
 from mys3d.ports import Bytes, Ports
 from mys3d.ports.shards import Placed
 from mys3d.registry import references
@@ -47,3 +47,9 @@ class ShardService:
 
     async def find(self, digests: Sequence[Digest], *, examines: bool = False) -> tuple[FoundShard, ...]:
         return await self._ports.shards.find(digests, examines=examines)
+
+    async def fingerprints(self, digest: Digest) -> tuple[Fingerprinted, ...]:
+        return await self._ports.shards.fingerprints(digest)
+
+    async def quarantine(self, wrong: Fingerprinted) -> None:
+        await self._ports.shards.quarantine(wrong)

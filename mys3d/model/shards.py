@@ -15,7 +15,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.model.copies import CopyState
-from mys3d.model.digest import Digest
+from mys3d.model.digest import Digest, digest_of
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId, Partition
 
@@ -60,6 +60,18 @@ class FoundShard(msgspec.Struct, frozen=True, omit_defaults=True):
     at: ShardAt
     state: CopyState  # GOOD, DAMAGED, or UNREADABLE (also in a directory that is out of service)
     path: str = ""  # of the directory
+
+
+class Fingerprinted(msgspec.Struct, frozen=True, array_like=True):
+    """A record of a shard, and what identifies the bytes that it can serve."""
+
+    at: ShardAt
+    fingerprint: Digest
+
+
+def fingerprint_of(pieces: Iterable[bytes]) -> Digest:
+    """The digest of the digests of a shard's pieces. They are in its header, so its data need not be read."""
+    return digest_of(b"".join(pieces))
 
 
 class ShardPlace(msgspec.Struct, frozen=True, array_like=True):

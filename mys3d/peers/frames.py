@@ -50,6 +50,8 @@ class Kind(enum.IntEnum):
     FETCH_SHARD = 57
     HAVE_SHARDS = 58
     FIND_SHARDS = 59
+    FINGERPRINTS = 60
+    QUARANTINE = 61
 
 
 class Frame(NamedTuple):

@@ -6,7 +6,7 @@ from typing import Final, Protocol, TypeVar
 from mys3d import limits
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
-from mys3d.model.shards import FoundShard, Shard, ShardAt
+from mys3d.model.shards import Fingerprinted, FoundShard, Shard, ShardAt
 from mys3d.ports.shards import Placed, ShardHolder
 
 T = TypeVar("T")
@@ -51,3 +51,9 @@ class CalledShards:
     async def find(self, digests: Sequence[Digest], *, examines: bool = False) -> tuple[FoundShard, ...]:
         seconds = limits.xray_call_seconds if examines else limits.have_deadline_seconds
         return await self._call(seconds, lambda holder: holder.find(digests, examines=examines), 0)
+
+    async def fingerprints(self, digest: Digest) -> tuple[Fingerprinted, ...]:
+        return await self._call(limits.have_deadline_seconds, lambda holder: holder.fingerprints(digest), 0)
+
+    async def quarantine(self, wrong: Fingerprinted) -> None:
+        await self._call(limits.have_deadline_seconds, lambda holder: holder.quarantine(wrong), 0)

@@ -13,7 +13,7 @@ from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.model.digest import DIGEST_BYTES, Digest
 from mys3d.model.names import GcEpoch, NodeId
-from mys3d.model.shards import DirectoryId, FoundShard, Shard, ShardAt, shard_bytes
+from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt, shard_bytes
 from mys3d.peers import messages
 from mys3d.peers.frames import Kind
 from mys3d.peers.link import PeerLink
@@ -94,6 +94,17 @@ class RemoteShards:
         seconds = limits.xray_call_seconds if examines else limits.have_deadline_seconds
         return await self._link(self._node).bulk.call(Kind.FIND_SHARDS, seconds, _parse_found, request)
 
+    async def fingerprints(self, digest: Digest) -> tuple[Fingerprinted, ...]:
+        lane = self._link(self._node).control
+        found = await lane.call(Kind.FINGERPRINTS, limits.have_deadline_seconds, _parse_fingerprints, digest)
+        if any(each.at.digest != digest for each in found):
+            raise Unavailable(f"node {self._node} sent the fingerprints of another blob than {digest.hex()}")
+        return found
+
+    async def quarantine(self, wrong: Fingerprinted) -> None:
+        lane = self._link(self._node).control
+        await lane.call(Kind.QUARANTINE, limits.have_deadline_seconds, len, messages.encode(wrong))
+
 
 def _with_heads(shards: Sequence[Placed], touch: GcEpoch) -> list[Buffer]:
     heads = (_Head(ShardAt(each.digest, each.number, place), len(each.data), each.pieces) for place, each in shards)
@@ -122,6 +133,13 @@ def _parse_shards(payload: Buffer) -> tuple[list[Placed], GcEpoch]:
 
 def _parse_found(payload: Buffer) -> tuple[FoundShard, ...]:
     return messages.decode(payload, tuple[FoundShard, ...])
+
+
+def _parse_fingerprints(payload: Buffer) -> tuple[Fingerprinted, ...]:
+    found = messages.decode(payload, tuple[Fingerprinted, ...])
+    for each in found:
+        _check(each.at.digest, each.at.number)
+    return found
 
 
 def _check(digest: Digest, number: int = 0) -> None:
@@ -162,11 +180,26 @@ async def _serve_find(holder: ShardHolder, payload: Buffer) -> Answer:
     return Kind.REPLY, messages.encode(await holder.find(asked.digests, examines=asked.examines)), b""
 
 
+async def _serve_fingerprints(holder: ShardHolder, payload: Buffer) -> Answer:
+    digest = Digest(bytes(payload))
+    _check(digest)
+    return Kind.REPLY, messages.encode(await holder.fingerprints(digest)), b""
+
+
+async def _serve_quarantine(holder: ShardHolder, payload: Buffer) -> Answer:
+    wrong = messages.decode(payload, Fingerprinted)
+    _check(wrong.at.digest, wrong.at.number)
+    await holder.quarantine(wrong)
+    return Kind.REPLY, b"", b""
+
+
 # Each raises ValueError for a malformed payload, and what the holder raises.
 SERVERS: Final[dict[int, Callable[[ShardHolder, Buffer], Awaitable[Answer]]]] = {
     Kind.PUSH_SHARDS: _serve_push,
     Kind.FETCH_SHARD: _serve_fetch,
     Kind.HAVE_SHARDS: _serve_have,
     Kind.FIND_SHARDS: _serve_find,
+    Kind.FINGERPRINTS: _serve_fingerprints,
+    Kind.QUARANTINE: _serve_quarantine,
 }
 ANSWER_BYTES_MAX: Final = _SHARD_BYTES_MAX

@@ -170,6 +170,7 @@ class Verification:
     bytes_count: int
     damaged: tuple[BlobRef, ...]  # quarantined: not held any more
     damaged_shards: tuple[ShardAt, ...] = ()  # likewise
+    shards: tuple[ShardAt, ...] = ()  # all that were read
 
 
 class ObjectBlobs(Protocol):

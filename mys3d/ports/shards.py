@@ -14,8 +14,8 @@ import trio
 from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.model.digest import HIGHEST, LOWEST, Digest
-from mys3d.model.names import GcEpoch, Partition
-from mys3d.model.shards import DirectoryId, FoundShard, Shard, ShardAt
+from mys3d.model.names import GcEpoch, NodeId, Partition
+from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt
 
 Placed = tuple[DirectoryId, Shard]
 
@@ -62,6 +62,16 @@ class ShardHolder(Protocol):
         """All records of shards of up to `limits.form_blobs_max` blobs, in any directory. Nothing is touched.
 
         `examines`: read each again from its disk, past the cache. Otherwise GOOD means only that it is held."""
+        ...
+
+    async def fingerprints(self, digest: Digest) -> tuple[Fingerprinted, ...]:
+        """Of each record of this blob that `read` could use. Only headers are read."""
+        ...
+
+    async def quarantine(self, wrong: Fingerprinted) -> None:
+        """Treat a record as damaged, if it has this fingerprint: it may have been rebuilt since it was judged.
+
+        Raises Unavailable if it can still be read, because its directory is full or out of service."""
         ...
 
 
@@ -117,6 +127,12 @@ class NoShards:
     async def find(self, digests: Sequence[Digest], *, examines: bool = False) -> tuple[FoundShard, ...]:
         return ()
 
+    async def fingerprints(self, digest: Digest) -> tuple[Fingerprinted, ...]:
+        return ()
+
+    async def quarantine(self, wrong: Fingerprinted) -> None:
+        return
+
     async def join(self, digest: Digest, room: memoryview) -> bool:
         return False
 
@@ -159,6 +175,12 @@ class CodingStatus:
     bytes_missing: int = 0
     bytes_coming: int = 0  # estimated, of the slots that it gains in moving partitions
     repair_obstacle: str = ""  # why the last attempt failed; empty: it did not
+
+    # From `ports.suspects`. It refers to what this node has found, on any node.
+    suspects_count: int = 0
+    undecodable_count: int = 0  # of those
+    wrong_holders: tuple[NodeId, ...] = ()  # that may have the wrong shards of the others
+    wrong: dict[DirectoryId, bytes] = field(default_factory=dict)  # as `lacking`, for shards that are proven wrong
 
     # Kept by the conversion. It refers to the partitions that this node converts.
     bytes_to_convert: int = 0  # of blobs that do not have the form of the goal, including those that are too young

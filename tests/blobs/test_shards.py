@@ -1,17 +1,19 @@
 """One contract for the shards in memory and on disks."""
 
 import gc
+import shutil
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 
 import pytest
 
+from mys3d.blobs.index import NoRoom
 from mys3d.blobs.memory import MemoryBlobs
 from mys3d.erasure.shards import encode
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import partition_of
-from mys3d.model.shards import DirectoryId, Shard, ShardAt
+from mys3d.model.shards import DirectoryId, Fingerprinted, Shard, ShardAt, fingerprint_of
 from mys3d.ports import Blobs
 from mys3d.ports.shards import Shards, StoredShard
 from tests.blobs.sharded import at, rot_shard, shard_of
@@ -154,3 +156,44 @@ async def test_a_put_keeps_no_view_of_its_shards_until_the_next_garbage_collecti
         buffer.clear()  # refused while a view exists
     finally:
         gc.enable()
+
+
+async def test_only_the_record_with_the_judged_fingerprint_is_quarantined(it):
+    losses, wrong = [], Shard(ONE.digest, 0, TWO.data, TWO.pieces)
+    await it.shards.put([(it.a, wrong), (it.b, ONE)], 1)
+    it.shards.subscribe_losses(losses.append)
+    judged = Fingerprinted(at(ONE, it.a), fingerprint_of(wrong.pieces))
+    right = Fingerprinted(at(ONE, it.b), fingerprint_of(ONE.pieces))
+    assert set(await it.shards.fingerprints(ONE.digest)) == {judged, right}
+    await it.shards.quarantine(judged)
+    assert (await it.shards.fingerprints(ONE.digest), losses) == ((right,), [ONE.digest])
+    await it.shards.put([(it.a, ONE)], 1)
+    await it.shards.quarantine(judged)
+    assert it.shards.holds(judged.at)
+
+
+async def test_a_quarantine_that_cannot_be_recorded_is_refused(machine, monkeypatch):
+    def refuse(*_):
+        raise NoRoom("the disk is full")
+
+    async with machine.started("ab") as blobs:
+        depot = blobs.depots[0]
+        await blobs.shards.put([(depot.name, ONE)], 1)
+        (judged,) = await blobs.shards.fingerprints(ONE.digest)
+        monkeypatch.setattr(depot.directory.index, "quarantine", refuse)
+        with pytest.raises(Unavailable, match="could not be quarantined"):
+            await blobs.shards.quarantine(judged)
+        depot.directory.take_offline("its disk has failed")
+        with pytest.raises(Unavailable, match="its disk has failed"):
+            await blobs.shards.quarantine(judged)
+
+
+async def test_a_rebuilt_index_prefers_the_shard_that_replaced_a_wrong_one(machine):
+    async with machine.started("a") as blobs:
+        (depot,) = blobs.depots
+        await blobs.shards.put([(depot.name, Shard(ONE.digest, 0, TWO.data, TWO.pieces))], 1)
+        await blobs.shards.quarantine(*await blobs.shards.fingerprints(ONE.digest))
+        await blobs.shards.put([(depot.name, ONE)], 1)
+    shutil.rmtree(depot.directory.folder / "index")
+    async with machine.started("a") as blobs:
+        assert await blobs.shards.read_whole(ONE.digest, 0) == ONE

@@ -81,6 +81,7 @@ def test_kinds_keep_their_numbers_on_the_wire():
         "SCRUB": 40, "AUDIT": 41, "EXAMINE": 42, "ASK": 43, "SEGMENT": 44, "RECEIPT": 45,
         "SNAPSHOT": 48, "PIECE": 49, "PIECED": 50,
         "PUSH_SHARDS": 56, "FETCH_SHARD": 57, "HAVE_SHARDS": 58, "FIND_SHARDS": 59,
+        "FINGERPRINTS": 60, "QUARANTINE": 61,
     }  # fmt: skip
 
 

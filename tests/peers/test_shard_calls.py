@@ -6,7 +6,7 @@ from mys3d import limits
 from mys3d.erasure.shards import encode
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.copies import CopyState
-from mys3d.model.shards import Shard, ShardAt
+from mys3d.model.shards import Shard, ShardAt, fingerprint_of
 from mys3d.peers import shard_calls
 from tests.coding import content, directory_id
 from tests.peers.test_contract import pair  # noqa: F401 # a fixture
@@ -35,6 +35,16 @@ async def test_shards_are_stored_confirmed_found_and_read(pair, room):  # noqa: 
         await remote.read(BLOB.digest, 1, 0, 1)
     with pytest.raises(Unavailable, match="not in service"):
         await remote.put([(directory_id(2), SHARDS[0])], 3)
+
+
+async def test_a_shard_is_quarantined_by_its_fingerprint(pair, room):  # noqa: F811 # the fixture
+    held, remote = pair.services[room.B].shards, pair.one.shards_of(room.B)
+    held.add(HERE)
+    await held.put([(HERE, shard) for shard in SHARDS[:2]], 3)
+    first, second = await remote.fingerprints(BLOB.digest)
+    assert first.fingerprint == fingerprint_of(SHARDS[0].pieces)
+    await remote.quarantine(first)
+    assert await remote.fingerprints(BLOB.digest) == (second,)
 
 
 def payload(shard):
