@@ -54,6 +54,23 @@ BLOCKED_RETRIED: Final = replace(
     remedy="The last attempt failed: {why}. It is retried. If this lasts, look at the log of {subject}.",
 )
 REBUILDING: Final = replace(COMING, name="shards-rebuilding", text="About {count} shards were on {places}.")
+WRONG: Final = Template(
+    "shards-wrong",
+    Kind.SHARDS_WRONG,
+    _DEGRADED,
+    "Blobs in which {subject} has found a wrong shard that is not quarantined yet: {count}.",
+    "Other nodes may serve wrong bytes of their objects.",
+    "It is retried. If this lasts, make sure that these nodes run, are upgraded, and have no full or failed disk: "
+    "{nodes}.",
+)
+UNDECODABLE: Final = replace(
+    WRONG,
+    name="shards-undecodable",
+    text="Blobs that {subject} cannot decode, because too many of their shards are wrong: {count}.",
+    risk="Their objects cannot be read there, and other nodes may serve wrong bytes of them.",
+    remedy="Bring back all nodes and disks. If this lasts, delete the objects that cannot be read, and restore them "
+    "after the garbage collection.",
+)
 AWAY: Final = Template(
     "shards-away",
     Kind.SHARDS_AWAY,
@@ -140,6 +157,7 @@ def coding_problems(reports: Reports) -> Iterator[Problem]:
             "", _since(reports, health.needed), percent=percent, places=_named(reports, health.needed)
         )
     yield from _lacking(reports)
+    yield from _wrong(reports)
     yield from (_away(reports, node) for node in sorted({place.node for place in health.away}))
     for name in sorted(reports.named([node]) for node in health.unchecked):
         yield UNCHECKED.problem(name, node=name)
@@ -163,6 +181,16 @@ def _lacking(reports: Reports) -> Iterator[Problem]:
         count = sum(each.shards_missing for each in coming.values())
         missing_bytes = sum(each.bytes_missing for each in coming.values())
         yield COMING.problem(count=count, size=size(missing_bytes), nodes=reports.named(coming))
+
+
+def _wrong(reports: Reports) -> Iterator[Problem]:
+    for node, answer in reports.answers.items():
+        name, coding = reports.named([node]), answer.coding
+        if coding.undecodable_count:
+            yield UNDECODABLE.problem(name, node=name, count=coding.undecodable_count)
+        elif coding.suspects_count:
+            nodes = reports.named(coding.wrong_holders or reports.shards.nodes)
+            yield WRONG.problem(name, node=name, count=coding.suspects_count, nodes=nodes)
 
 
 def _away(reports: Reports, node: NodeId) -> Problem:

@@ -32,6 +32,7 @@ from mys3d.model.shards import (
     places_of,
 )
 from mys3d.ports import NodeStatus
+from mys3d.registry.coding_plans import bits_of
 from mys3d.shard_placement import goal_of
 
 GoalName = Literal["shards", "copies", "none"]
@@ -103,7 +104,7 @@ def shard_health(plan: CodingPlan, answers: Mapping[NodeId, NodeStatus], up: Nod
     places = _slots_counts(plan.base)
     nodes = frozenset(place.node for place in places)
     serving = frozenset(
-        (node, each.id, disk_name(each), answer.coding.lacking.get(each.id, b"") if has_shards else b"")
+        (node, each.id, disk_name(each), _incomplete(each.id, answer, answers) if has_shards else b"")
         for node, answer in answers.items()
         for each in answer.disk.directories
         if each.id and not each.offline
@@ -135,6 +136,13 @@ def shard_health(plan: CodingPlan, answers: Mapping[NodeId, NodeStatus], up: Nod
         unreadable_count,
         needed,
     )
+
+
+def _incomplete(directory: DirectoryId, holder: NodeStatus, answers: Mapping[NodeId, NodeStatus]) -> bytes:
+    """A bit for each partition of which a directory lacks a shard, or has one that any node knows to be wrong."""
+    lacking = holder.coding.lacking.get(directory, b"")
+    wrong = [each.coding.wrong[directory] for each in answers.values() if directory in each.coding.wrong]
+    return bits_of({each for bits in (lacking, *wrong) for each in partitions_of(bits)}) if wrong else lacking
 
 
 def keeps_promise(

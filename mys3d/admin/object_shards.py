@@ -7,9 +7,12 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 import msgspec
+import structlog
 
 from mys3d import limits
+from mys3d.duties.wrong_shards import check_shards
 from mys3d.engine.shard_holders import holder_of
+from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, partition_of
@@ -18,6 +21,8 @@ from mys3d.model.shards import DirectoryId, FoundShard, Slots
 from mys3d.ports import DirectoryUsage, Ports
 from mys3d.ports.asking import ask_all, statuses
 from mys3d.registry import members, queries
+
+log = structlog.get_logger("mys3d.admin")
 
 
 class NodeShard(msgspec.Struct, frozen=True):
@@ -54,6 +59,19 @@ class FoundShards:
 
     def learn_paths(self, directories: Iterable[DirectoryUsage]) -> None:
         self._paths.update((each.id, each.path) for each in directories)
+
+    async def compare(self, ports: Ports, blob: BlobRef) -> None:
+        """Check the shards that match their own digests against the blob. Without a result, none counts as good."""
+        found = self._found.get(blob.digest, [])
+        good = [each.at for _, each in found if each.state is CopyState.GOOD]
+        if len({at.number for at in good}) < limits.data_shards_count:
+            return
+        try:
+            states = dict.fromkeys(await check_shards(ports, blob), CopyState.DAMAGED)
+        except Unavailable as error:
+            log.warning("shards.not_checked", blob=blob.digest.hex(), why=str(error))
+            states = dict.fromkeys(good, CopyState.UNREADABLE)
+        found[:] = [(member, FoundShard(each.at, states.get(each.at, each.state), each.path)) for member, each in found]
 
     def of(self, digest: Digest, *, is_coded: bool) -> tuple[NodeShard, ...]:
         """The shards that exist, and those that should, by number."""

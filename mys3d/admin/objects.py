@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from functools import partial
 
 import msgspec
+import trio
 
 from mys3d import limits
 from mys3d.admin import calls
@@ -78,6 +79,12 @@ async def xray(ports: Ports, missing: MissingCopies, request: calls.Xray) -> Xra
     pairs = list(zip(blobs, found, strict=True))
     has_plan = queries.coding_plan(ports.registry.view()) is not None
     shards = await examine_shards(ports, [blob for (_, blob), copies in pairs if has_plan or not _has_good(copies)])
+    deadline = trio.current_time() + limits.xray_compare_seconds
+    for position, (start, blob) in enumerate(blobs):
+        if position and trio.current_time() > deadline:  # the links are slow: the next call continues here
+            pairs, next_start = pairs[:position], start
+            break
+        await shards.compare(ports, blob)
     return Xrayed(
         request.bucket,
         request.key,

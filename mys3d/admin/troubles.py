@@ -32,6 +32,7 @@ class Trouble(enum.StrEnum):
     MISSING = "copies are missing, and are made again"
     CHECKING = "copies are being checked"
     SHARDS_MISSING = "shards are missing, and are rebuilt"
+    SHARDS_WRONG = "wrong shards were found, and are not quarantined yet"
     SHARDS_AWAY = "shards are on a disk or node that is out of reach"
     SURVIVE_UNMET = "erasure-coded objects survive fewer failures than they should"
     SHARDS_CHECKING = "shards are being checked"

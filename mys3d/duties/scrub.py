@@ -3,10 +3,14 @@
 Law: a round reads every blob that was held from its beginning to its end, across restarts. A damaged copy is removed
 and queued for repair before the round continues. The scrub never uses more than half of a disk's time, and an automatic
 round stays below its rate. A round begins every 14 days, and whenever an operator starts one. Shards are read and
-counted like copies; their repair hears of damage from the store.
+counted like copies; their repair hears of damage from the store. Each coded blob is also compared with all its shards,
+by one node and in addition to the rate. Blobs in which a read has met a wrong shard are checked even during a pause.
 """
 
-from collections.abc import Awaitable, Callable
+import dataclasses
+import math
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from typing import Final
 
 import msgspec
@@ -15,14 +19,16 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.duty import Duty
+from mys3d.duties.wrong_shards import blob_to_check, check_next_suspect, check_shards, seconds_to_next_suspect
 from mys3d.engine.scheme import is_lacking
+from mys3d.engine.shard_holders import confirmed
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import Instant
 from mys3d.model.scrub import ScrubAction, ScrubNote, ScrubReport, ScrubState
-from mys3d.model.shards import Form, ShardAt
+from mys3d.model.shards import Form, ShardAt, Slot
 from mys3d.ports import Ports, Verification
 from mys3d.registry import queries
 
@@ -47,11 +53,18 @@ class Scrub:
         self._note = ScrubNote()
         self._rest_until = 0.0  # trio time of the next step
         self._saved_at = 0.0
+        self._asked_at = -math.inf
+        self._held_elsewhere: set[ShardAt] = set()  # open shards that other nodes have confirmed
         self.duty: Final = Duty(ports, "scrub", self._look, self._rest_seconds)
+        self._suspects: Final = ports.downloads.suspects
+        self._suspects.on_added = lambda _blob, _nodes: self.duty.wake()
+        ports.shards.subscribe_losses(self._suspects.note_loss)
 
     async def remember(self) -> None:
         """Read the note saved before the restart. Call this before `report`."""
         self._note = _parse(await self._load())
+        for blob, nodes in self._note.suspects:
+            self._suspects.add(blob, nodes)
         now = self._ports.clock.now()
         if not 0 < self._note.began_at <= now:  # a new node, or a clock that was set back: a round is due in a cycle
             self._note = replace(self._note, began_at=now)
@@ -59,10 +72,16 @@ class Scrub:
 
     def _rest_seconds(self) -> float:
         """Until the next step or round; not for long while a damaged copy is to be replaced."""
-        seconds = self._seconds_to_wait()
+        seconds = min(self._seconds_to_wait(), seconds_to_next_suspect(self._ports))
         return min(seconds, limits.scrub_look_seconds) if self._open_count() else seconds
 
     async def _look(self) -> None:
+        await check_next_suspect(self._ports)
+        suspects = tuple((blob, tuple(each.holders)) for blob, each in self._suspects.blobs.items())
+        if suspects != self._note.suspects:
+            await self._keep(replace(self._note, suspects=suspects))
+        with suppress(Unavailable):  # the rows cannot be read now, so the shards stay open
+            await self._ask_for_open_shards()
         self._settle()
         if self._seconds_to_wait() > 0:
             return
@@ -134,6 +153,8 @@ class Scrub:
         cursor, started = self._note.cursor, trio.current_time()
         found = await self._ports.blobs.verify(cursor, limits.scrub_step_bytes)
         VERIFIED.add(found.bytes_count)
+        wrong = await self._wrong_shards(found.shards)
+        found = dataclasses.replace(found, damaged_shards=(*found.damaged_shards, *wrong))
         damaged_count = len(found.damaged) + len(found.damaged_shards)
         DAMAGED.add(damaged_count)
         if self._note.cursor != cursor or not self._note.is_running:
@@ -152,6 +173,17 @@ class Scrub:
             await self._finish()
         elif damaged_count or now - self._saved_at >= limits.scrub_checkpoint_seconds:
             await self._keep(self._note)
+
+    async def _wrong_shards(self, read: Sequence[ShardAt]) -> list[ShardAt]:
+        """A blob that cannot be read now does not hold up the round. It is a suspect if a wrong shard is the cause."""
+        wrong: list[ShardAt] = []
+        for at in read:
+            try:
+                if (blob := blob_to_check(self._ports, at)) is not None and blob not in self._suspects.blobs:
+                    wrong += await check_shards(self._ports, blob)
+            except Unavailable as error:
+                log.warning("shards.not_checked", blob=at.digest.hex(), why=str(error))
+        return wrong
 
     async def _finish(self) -> None:
         note = self._note
@@ -176,9 +208,13 @@ class Scrub:
             return
         healed = sum(self._ports.blobs.holds(blob.digest) for blob in self._note.open)
         left = tuple(blob for blob in self._note.open if self._is_open(blob))
-        healed += sum(map(self._ports.shards.holds, self._note.open_shards))
-        shards = tuple(filter(self._is_shard_open, self._note.open_shards))
+        suspected = {blob.digest for blob in self._suspects.blobs}  # a shard of these may be held, and wrong
+        held = self._held_elsewhere.union(filter(self._ports.shards.holds, self._note.open_shards))
+        lacking = [at for at in self._note.open_shards if at not in held or at.digest in suspected]
+        healed += len(self._note.open_shards) - len(lacking)
+        shards = tuple(filter(self._is_wanted, lacking))
         self._note = replace(self._note, open=left, open_shards=shards, healed_count=self._note.healed_count + healed)
+        self._held_elsewhere.clear()
 
     def _is_open(self, blob: BlobRef) -> bool:
         try:
@@ -186,17 +222,31 @@ class Scrub:
         except Unavailable:  # this node does not know its cluster yet, or its rows cannot be read now
             return True
 
-    def _is_shard_open(self, at: ShardAt) -> bool:
-        """True while it is lacking in a place where the plan wants it."""
-        if self._ports.shards.holds(at):
-            return False
+    async def _ask_for_open_shards(self) -> None:
+        """Learn which of the wrong shards that this node found on others have been rebuilt. Raises Unavailable."""
+        ports, suspected = self._ports, {blob.digest for blob in self._suspects.blobs}
+        if not self._note.open_shards or trio.current_time() < self._asked_at + limits.scrub_look_seconds:
+            return
+        wanted = [
+            (at.digest, slot)
+            for at in self._note.open_shards
+            if at.digest not in suspected and (slot := self._slot_of(at)) and slot.place.node != ports.node
+        ]
+        self._held_elsewhere = await confirmed(ports, wanted, queries.gc_epoch(ports.registry.view()))
+        self._asked_at = trio.current_time()
+
+    def _is_wanted(self, at: ShardAt) -> bool:
         try:
-            view = self._ports.registry.view()
-            plan, form = queries.coding_plan(view), queries.form_of(view, at.digest)
+            return self._slot_of(at) is not None
         except Unavailable:  # the rows cannot be read now
             return True
+
+    def _slot_of(self, at: ShardAt) -> Slot | None:
+        """None: the plan does not want this shard there. Raises Unavailable."""
+        view = self._ports.registry.view()
+        plan, form = queries.coding_plan(view), queries.form_of(view, at.digest)
         slots = plan.wanted(partition_of(at.digest)) if plan is not None and form is Form.SHARDS else ()
-        return any(slot.of(at.digest) == at for slot in slots)
+        return next((slot for slot in slots if slot.of(at.digest) == at), None)
 
     async def _keep(self, note: ScrubNote) -> None:
         """Take a new note and save it. If it cannot be saved, a restart repeats a part of the round."""

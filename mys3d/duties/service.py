@@ -16,6 +16,7 @@ from mys3d.duties.duty import is_witness
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.shard_service import ShardService
+from mys3d.duties.wrong_shards import with_suspects
 from mys3d.engine.hashing import names
 from mys3d.engine.holdings import held_at
 from mys3d.engine.replicate import disks_min
@@ -137,6 +138,6 @@ def own_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> NodeStatus
         copies=replace(ports.copies),
         mirrors=ports.mirrors(),
         single_copies=queries.single_copies(ports.registry.view()),
-        coding=replace(ports.coding, lacking=dict(ports.coding.lacking)),
+        coding=with_suspects(ports, replace(ports.coding, lacking=dict(ports.coding.lacking))),
         coded_unfound_count=max(0, len(unfound) - (missing.blobs_missing - missing.copies_coming)),
     )

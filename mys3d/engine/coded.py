@@ -3,11 +3,11 @@
 A range comes from the data shards that it touches, which their holders verify. If one of them is missing, damaged or
 slow, the blob is decoded from any eight shards and compared with its digest. Bytes that were requested before are
 used for that, so a blob crosses the network once. A whole blob whose data shards are all here is joined from them in
-threads, and compared with its digest.
+threads, and compared with its digest. A blob that is known to have a wrong shard is always decoded.
 """
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from dataclasses import dataclass, field
 from itertools import combinations
@@ -17,13 +17,14 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.engine.coding import decode, encode
+from mys3d.engine.coding import decode
 from mys3d.engine.scheme import Capacity, slow_bytes_per_second
 from mys3d.engine.shard_sources import ShardSources, Source
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.ports import Bytes, GatewayPorts, ObjectPorts
+from mys3d.ports.suspects import Suspect
 
 DEGRADED: Final = Counter(
     "mys3d_degraded_reads_total", "Blobs that a request decoded because a data shard was missing, damaged or slow."
@@ -83,8 +84,10 @@ class CodedBlob:
         return self._can_join
 
     def must_decode(self, start: int, stop: int) -> bool:
-        """True when a data shard with some of these bytes is known to be missing or slow."""
-        return self._is_decoding() or None in map(self._sources.direct, self._numbers(start, stop))
+        """True when a data shard with some of these bytes is known to be missing or slow, or may be wrong."""
+        if self._is_decoding() or self.blob in self._ports.downloads.suspects.blobs:
+            return True
+        return None in map(self._sources.direct, self._numbers(start, stop))
 
     def shard_stop(self, position: int) -> int:
         """Where the data shard with this byte ends."""
@@ -209,20 +212,16 @@ class CodedBlob:
                     except Damaged:
                         await trio.lowlevel.checkpoint()
                         continue
-                    await self._log_wrong(data, shards)
+                    self._suspect(sorted(shards.keys() - {*some, new}))
                     return data
+        self._suspect(sorted(shards)).is_undecodable = True
         log.error("shards.undecodable", blob=self.blob.digest.hex(), numbers=sorted(shards))
         raise Unavailable(f"blob {self.blob.digest.hex()}: no eight of the shards {sorted(shards)} match its digest")
 
-    async def _log_wrong(self, data: bytes, shards: dict[int, Bytes]) -> None:
-        try:
-            right = await encode(self.blob, data, sorted(shards))
-        except Damaged as error:  # the decoded blob was verified, so it can still be served
-            log.error("shards.unencodable", blob=self.blob.digest.hex(), why=str(error))
-            return
-        for number in (each.number for each in right if bytes(each.data) != bytes(shards[each.number])):
-            nodes = [source.node for source in self._sources.left.get(number, ())]
-            log.error("shard.wrong", blob=self.blob.digest.hex(), number=number, nodes=nodes)
+    def _suspect(self, numbers: Iterable[int]) -> Suspect:
+        """One of these shards is wrong. The node finds out which, while the read goes on (duties/wrong_shards.py)."""
+        nodes = (source.node for number in numbers for source in self._sources.left.get(number, ()))
+        return self._ports.downloads.suspects.add(self.blob, nodes)
 
     async def _gather(self, shards: dict[int, Bytes], count: int) -> None:
         """Add whole shards until there are `count`, or no member has another one."""

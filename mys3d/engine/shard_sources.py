@@ -55,6 +55,8 @@ async def read_at_hand(ports: ObjectPorts, blob: BlobRef, start: int, stop: int)
 
     None: they did not come at once. `ShardSources` then finds out why, at a cost that is too high for every piece.
     """
+    if blob in ports.downloads.suspects.blobs:
+        return None
     size, began = shard_bytes(blob.length), trio.current_time()
     number, begin = divmod(start, size)
     end = min(begin + stop - start, size)

@@ -114,6 +114,15 @@ class BlobSource:
         kind = NoGoodCopy if all(have_all_answered for have_all_answered, _ in self._errors) else Unavailable
         raise kind("; ".join(dict.fromkeys(why for _, why in self._errors)))
 
+    async def read_after_mismatch(self) -> Bytes:
+        """Return the verified blob, after its ranges did not add up to its digest. Raises Unavailable.
+
+        Only a whole copy shows which holder sent other bytes. A decoding may choose other shards and never meet the
+        wrong one, so the blob is reported first."""
+        if self.coded is not None:
+            self._ports.downloads.suspects.add(self.blob)
+        return await self.read(0, self.blob.length)
+
     async def _read_new_copy(self, start: int, stop: int) -> Bytes | None:
         """The shards may be gone because the blob has copies again, and one of them is here."""
         with suppress(Damaged):
@@ -159,5 +168,4 @@ async def rebuild(
     whole, pieces[:] = pieces[:], []
     if len(whole) == 1 or await names(blob.digest, whole):
         return whole
-    # A holder sent other bytes: only a whole blob shows which one.
-    return [await (await source_of(ports, blob, is_background=True)).read(0, blob.length)]
+    return [await (await source_of(ports, blob, is_background=True)).read_after_mismatch()]

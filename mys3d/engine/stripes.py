@@ -135,4 +135,4 @@ class StripedFetch:
         blob = self._remote.blob
         if len(pieces) == 1 or await names(blob.digest, pieces):  # a single stripe was verified when it arrived
             return pieces
-        return [await self._remote.read(0, blob.length)]  # only a whole blob shows which holder sent other bytes
+        return [await self._remote.read_after_mismatch()]

@@ -46,6 +46,9 @@ wrong_shards_max: Final = 2  # Shards with valid checksums and wrong bytes that 
 
 # Repair
 
+suspect_blobs_max: Final = 1000  # Blobs with a wrong shard that a node remembers until the shard is quarantined.
+suspect_retry_seconds_min: Final = 5.0  # The first wait before such a blob is checked again. Each further one doubles.
+suspect_retry_seconds_max: Final = 600.0  # The longest of these waits.
 rescan_seconds_max: Final = 600.0  # The longest wait before a partition is scanned again for blobs that failed.
 shard_lookups_blobs: Final = 8  # Blobs whose shards repair looks up or verifies before other tasks get their turn.
 shard_status_seconds: Final = 0.5  # How often the progress of the repair of shards is summed up for the status.
@@ -88,3 +91,4 @@ tolerances_kept_max: Final = 32  # Results of each pass over the places of all s
 # Offline tools
 
 xray_listed_blobs_max: Final = 4  # Up to so many coded blobs, `mys3d xray` lists the shards of intact blobs too.
+xray_compare_seconds: Final = 5.0  # After this time, one call of `mys3d xray` decodes no further blob.

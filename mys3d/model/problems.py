@@ -41,6 +41,7 @@ class Kind(enum.StrEnum):
     COPIES_UNCHECKED = "copies-unchecked"
     SHARDS_UNREADABLE = "shards-unreadable"
     SHARDS_MISSING = "shards-missing"
+    SHARDS_WRONG = "shards-wrong"
     SHARDS_AWAY = "shards-away"
     SHARDS_UNCHECKED = "shards-unchecked"
     SURVIVE_UNMET = "survive-unmet"

@@ -5,7 +5,7 @@ import enum
 import msgspec
 
 from mys3d.model.body import BlobRef
-from mys3d.model.names import Instant
+from mys3d.model.names import Instant, NodeId
 from mys3d.model.shards import ShardAt
 
 
@@ -56,3 +56,4 @@ class ScrubNote(msgspec.Struct, frozen=True):
     healed_count: int = 0
     open: tuple[BlobRef, ...] = ()  # damaged copies that are not settled yet
     open_shards: tuple[ShardAt, ...] = ()  # likewise
+    suspects: tuple[tuple[BlobRef, tuple[NodeId, ...]], ...] = ()  # with the nodes that may have a wrong shard

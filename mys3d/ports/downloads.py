@@ -15,6 +15,7 @@ import trio
 
 from mys3d import limits
 from mys3d.buffers import Buffers
+from mys3d.ports.suspects import Suspects
 
 
 class _Watch(NamedTuple):
@@ -97,6 +98,7 @@ class Downloads:
         # Each holds eight shards and a blob.
         self.decodings: Final = trio.Semaphore(max(1, capacity // (2 * limits.blob_bytes_max)))
         self.nursery: trio.Nursery | None = None  # of the tasks that fetch ahead
+        self.suspects: Final = Suspects()
         self.ahead_bytes = 0
         self.refused_at = -math.inf  # when a download last found no room
         self._disk_seconds = 0.0  # that a read of a local shard took lately, on average

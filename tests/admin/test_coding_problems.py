@@ -9,6 +9,7 @@ from mys3d.admin.troubles import Trouble
 from mys3d.model.problems import by_urgency
 from mys3d.model.shards import Goal
 from mys3d.ports.shards import NO_ROOM, REBALANCING, ROOM_COMING, SILENT
+from mys3d.registry.coding_plans import bits_of
 from tests.coding import rotating
 from tests.reports import coded, disk, moving_to
 
@@ -104,3 +105,14 @@ def test_each_wait_of_the_conversion_has_its_remedy_and_one_that_has_ended_is_no
 
 def test_the_advice_to_recover_says_that_coded_data_needs_the_other_disks():
     assert "disks of the other nodes" in found(coded(3, 4, 12, 1, down=[2, 3]))["no-majority-coded"].risk
+
+
+def test_a_wrong_shard_degrades_the_cluster_and_counts_as_missing_on_its_holder():
+    bits = {"n2d1": bits_of([0])}
+    state = coded(3, 4, 12, 1, coding={"n1": {"suspects_count": 1, "wrong_holders": ("n2",), "wrong": bits}})
+    assert troubles(state) == (Trouble.SHARDS_WRONG,)
+    assert found(state)["shards-wrong"].remedy.endswith(": n2.")
+    lacking = coded(3, 4, 12, 1, coding={"n2": {"lacking": bits}})
+    assert state.shards.spreads == lacking.shards.spreads != coded(3, 4, 12, 1).shards.spreads
+    undecodable = coded(3, 4, 12, 1, coding={"n1": {"suspects_count": 1, "undecodable_count": 1}})
+    assert found(undecodable).keys() == {"shards-undecodable"}

@@ -4,7 +4,6 @@ from itertools import combinations
 
 import pytest
 import trio
-from structlog.testing import capture_logs
 
 from mys3d import limits
 from mys3d.engine.coded import DEGRADED, read_coded
@@ -128,11 +127,10 @@ async def test_shards_with_valid_checksums_and_wrong_bytes_are_left_out_and_name
     coded = await coded_on(make_grid, (1,) * 3)
     for number in wrong:
         coded.falsify(number)
-    with capture_logs() as logs:
-        assert await coded.read() == coded.data
-    named = {each["number"] for each in logs if each["event"] == "shard.wrong"}
-    assert wrong[0] in named
-    assert named <= set(wrong)
+    assert await coded.read() == coded.data
+    named = coded.grid[0].ports.downloads.suspects.blobs[coded.blob].holders.keys()
+    assert coded.slots[wrong[0]].place.node in named
+    assert named <= {coded.slots[number].place.node for number in wrong}
 
 
 async def test_too_many_wrong_shards_give_an_error(make_grid, autojump_clock):

@@ -16,7 +16,14 @@ _REDUNDANT_FROM: Final = 3  # nodes; with fewer, every restart interrupts reques
 
 # The health check `cluster` names these until a person acts. Whether they forbid a stop is for the check `stop` to say.
 _LASTING: Final = frozenset(
-    {Trouble.FULL, Trouble.DISK_OUT, Trouble.FEW_DISKS, Trouble.SHARDS_AWAY, Trouble.SURVIVE_UNMET}
+    {
+        Trouble.FULL,
+        Trouble.DISK_OUT,
+        Trouble.FEW_DISKS,
+        Trouble.SHARDS_AWAY,
+        Trouble.SHARDS_WRONG,
+        Trouble.SURVIVE_UNMET,
+    }
 )
 _INTERRUPTIONS: Final = frozenset(
     {Trouble.VOTE_NEEDED, Trouble.SPACE_NEEDED, Trouble.WRITES_PAUSE, Trouble.ONLY_COPY, Trouble.SHARDS_NEEDED}

@@ -73,6 +73,7 @@ class Desk(NodeSide, Lookups):
         self._relay: Final = relay
         self._wanted: dict[bytes, bool] = {}  # rows for the next frame, as `barrier` takes them
         self._in_flight = 0.0
+        self._told_changes_count = 0  # of the suspects
         line.before_frame = self._add_update
 
     def close(self) -> None:
@@ -80,6 +81,10 @@ class Desk(NodeSide, Lookups):
         self._set_in_flight(0)
 
     def _add_update(self) -> None:
+        suspects = self._ports.downloads.suspects
+        if suspects.changes_count != self._told_changes_count:
+            self._told_changes_count = suspects.changes_count
+            self.line.tell(GatewaySide.distrust, list(suspects.blobs))
         wanted, self._wanted = self._wanted, {}
         update, locations = self.feed.update(wanted), {}
         for key, row in update.rows.items():
@@ -195,6 +200,9 @@ class Desk(NodeSide, Lookups):
 
     def want(self, blob: BlobRef) -> None:
         want_copy(self._ports, blob)
+
+    def suspect(self, blob: BlobRef, nodes: tuple[NodeId, ...]) -> None:
+        self._ports.downloads.suspects.add(blob, nodes)
 
     def report_corruption(self, why: str) -> None:
         self._ports.registry.report_corruption(RowDamaged(why))

@@ -21,6 +21,7 @@ from mys3d.auth.vault import Vault
 from mys3d.blobs.outside import Location
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
+from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.node.gateways import machine, remote
 from mys3d.node.gateways.calls import Coded, GatewaySide, Lookups, NodeSide, Orders, Report, Setup, Update
@@ -86,6 +87,8 @@ class Gateway(GatewaySide):
             delegate=self._blobs,
             downloads=Downloads(limits.gateway_read_ahead_bytes),
         )
+        self._suspects: Final = ports.downloads.suspects
+        self._suspects.on_added = lambda blob, nodes: line.tell(NodeSide.suspect, blob, nodes)
         vault = Vault(ports.entropy.token(32))  # opens nothing until the first update
         services = services_of(setup.settings, ports, BufferBudget(limits.gateway_budget_bytes), vault)
         self._services: Final = replace(services, access_logs=remote.RemoteAccessLogs(line))
@@ -128,6 +131,10 @@ class Gateway(GatewaySide):
         self._blobs.learn(locations)
         if update.keys is not None:
             self._services.vault.use(*update.keys)
+
+    def distrust(self, blobs: list[BlobRef]) -> None:
+        self._suspects.replace(blobs)
+        self._blobs.forget_coded()
 
     def obey(self, orders: Orders) -> None:
         self._front.surplus = orders.surplus

@@ -111,6 +111,7 @@ class RemoteBlobs:
         self._line: Final = line
         self._locations: Final[dict[Digest, Location]] = {}  # may be outdated: a record proves which blob it is
         self._coded: Final[dict[Digest, Coded]] = {}  # may be outdated too; forgotten when a shard is not where it was
+        self._forgotten_count = 0
 
     def learn(self, locations: Mapping[Digest, Location | Coded]) -> None:
         if len(self._locations) + len(self._coded) * limits.data_shards_count >= limits.gateway_places_max:
@@ -125,7 +126,8 @@ class RemoteBlobs:
                 self._coded.pop(digest, None)
 
     def forget_coded(self) -> None:
-        """The plan has changed, so blobs may get copies again."""
+        """The plan has changed, so blobs may get copies again, or a shard was quarantined."""
+        self._forgotten_count += 1
         self._coded.clear()
 
     async def read(self, digest: Digest, start: int, stop: int) -> Bytes | None:
@@ -148,7 +150,10 @@ class RemoteBlobs:
         location = self._locations.get(digest)
         if location is not None or digest in self._coded:
             return location
+        forgotten_count = self._forgotten_count
         found = await self._line.call(NodeSide.locate, digest)
+        if isinstance(found, Coded) and forgotten_count != self._forgotten_count:
+            found = Coded({})  # the answer may be older than a quarantine, so the node reads these shards
         self.learn({} if found is None else {digest: found})
         return None if isinstance(found, Coded) else found
 

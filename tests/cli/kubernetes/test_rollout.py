@@ -106,4 +106,5 @@ def test_shards_hold_a_rollout_back_while_they_are_repaired_or_needed():
     assert deleted(nodes("ooo"), answers(cluster=(Trouble.SHARDS_CHECKING,))) is None
     assert deleted(nodes("ooo"), answers(stop=(Trouble.SHARDS_NEEDED,))) is None
     assert deleted(nodes("ooo"), answers(cluster=(Trouble.DISK_OUT, Trouble.SHARDS_AWAY))) == 2
+    assert deleted(nodes("ooo"), answers(cluster=(Trouble.SHARDS_WRONG,))) == 2, "the upgrade may be the remedy"
     assert deleted(nodes("oo"), answers(stop=(Trouble.VOTE_NEEDED, Trouble.SHARDS_NEEDED))) == 1
