@@ -1,14 +1,14 @@
 """Whether the disks of a node protect it as `survive` says.        Floor: admin (pure). Called by: problems.
 
 Law: protection below the setting degrades the cluster. Advice to raise the setting is a warning, since such a node
-works as it always has. The comparison of the disks after a start is no problem until it finds one, or takes long.
+works as it always has. Unchecked copies do not count: a node cannot tell after a start whether it had
+reached the setting before.
 """
 
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from mys3d import limits
 from mys3d.admin.disks import data_of, elsewhere
 from mys3d.admin.plans import setup_of
 from mys3d.admin.redundancy import mirrored_count, staying_disks
@@ -143,7 +143,7 @@ def _of_blobs(reports: Reports, answer: NodeStatus, name: str) -> Iterator[Probl
         yield (COPYING_BLOCKED if copies.is_stuck else COPYING).problem(
             name, 0, node=name, why=copies.obstacle, **values
         )
-    elif copies.least_count < attainable and answer.up_seconds >= limits.disk_check_quiet_seconds:
+    elif copies.least_count < attainable:
         yield COMPARING.problem(name, node=name, copies=attainable)
     elif copies.bytes_moving and copies.is_stuck:
         yield MOVING_BLOCKED.problem(name, node=name, size=size(copies.bytes_moving), why=copies.obstacle)

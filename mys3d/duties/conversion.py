@@ -73,6 +73,7 @@ class Conversion:
         self._note: ConversionNote | None = None  # None: this node has not caught up since its start
         self._followed: tuple[Goal, Layout | None, tuple[NodeId, ...]] = (Goal.NONE, None, ())
         self._is_watching = False  # another home may come or go
+        self._is_urgent = False  # a node has blobs that are protected only once they are coded
         self._bytes_most = 0  # that the running round had to convert
         pace = limits.conversion_pace_seconds
         self.duty: Final = Duty(ports, "conversion", self._look, self._rest_seconds, pace_seconds=pace)
@@ -123,7 +124,8 @@ class Conversion:
         members = () if layout is None else [each.id for each in queries.members(view) if not each.is_witness]
         reached = tuple(node for node in members if is_within_reach(ports, node))
         self._is_watching = len(members) > 1
-        self._backlog.age_seconds = queries.settings(view).erasure_coding_after_ms / 1000 if goal is Goal.SHARDS else 0
+        waits = goal is Goal.SHARDS and not self._is_urgent
+        self._backlog.age_seconds = queries.settings(view).erasure_coding_after_ms / 1000 if waits else 0
         if (goal, layout, reached) != self._followed:
             self._followed = (goal, layout, reached)
             own = frozenset() if layout is None else _first_homes(ports.node, layout, reached)
@@ -132,13 +134,29 @@ class Conversion:
     def _rest_seconds(self) -> float:
         backlog = self._backlog
         rest = min([backlog.next_ripe_at(), *map(backlog.due_at, backlog.owed)]) - self._ports.clock.monotonic()
-        return min(rest, limits.conversion_look_seconds if self._is_watching else NEVER)
+        return min(rest, limits.conversion_look_seconds if self._is_watching or self._may_be_urgent() else NEVER)
+
+    def _may_be_urgent(self) -> bool:
+        """Only where nodes keep copies on several of their disks, that is on one or two machines."""
+        backlog = self._backlog
+        return (
+            backlog.goal is Goal.SHARDS and bool(backlog.young or backlog.owed) and self._ports.copies.wanted_count > 1
+        )
+
+    async def _is_awaited(self) -> bool:
+        """Of two machines, this one also converts blobs that lack copies on the other. Raises Unavailable."""
+        load = self._converter.load
+        await load.refresh()
+        return self._ports.coding.awaits_conversion or any(
+            each.coding.awaits_conversion for each in load.others.values()
+        )
 
     async def _look(self) -> None:
         if self._note is None:
             await self._start()
         try:
             while True:
+                self._is_urgent = self._may_be_urgent() and await self._is_awaited()
                 self._follow()
                 with suppress(Interrupted):  # the goal or the homes have changed
                     if not await self._step():

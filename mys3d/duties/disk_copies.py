@@ -220,7 +220,7 @@ class DiskCopying:
         lacking = [each for each in await self._compare(partitions) if each.lacking_count]
         fewest = min((each.disks_count for each in lacking), default=0)
         blobs = [each.blob for each in lacking if each.disks_count == fewest]
-        is_left_to_coding = self._is_left_to_coding()
+        is_left_to_coding = self._ports.coding.awaits_conversion = self._is_left_to_coding()
         copied = [blob for blob in blobs if not (is_left_to_coding and blob.length >= limits.coded_bytes_min)]
         await self._work(self._ports.disks.copy, copied, limits.disk_copy_rest_factor)
         overtaken = self._stale.intersection(partitions)  # what is left there may be new, and is no failure
@@ -234,7 +234,7 @@ class DiskCopying:
 
     def _is_left_to_coding(self) -> bool:
         """True while large blobs are being coded, and their lacking copies would take the room that the shards need, as
-        after a restore."""
+        after a restore. The conversion then takes blobs of any age."""
         plan = queries.coding_plan(self._ports.registry.view())
         if plan is None or plan.goal is not Goal.SHARDS:
             return False
@@ -375,6 +375,7 @@ class DiskCopying:
         report.blobs_lacking = sum(known.blobs_lacking for known in every)
         report.bytes_lacking = sum(known.bytes_lacking for known in every)
         report.bytes_moving = sum(known.bytes_moving for known in every)
+        self._ports.coding.awaits_conversion &= report.blobs_lacking > 0
         left_bytes = report.bytes_lacking + report.bytes_moving
         self._bytes_most = max(self._bytes_most, left_bytes) if left_bytes else 0
         self._obstacle = self._obstacle if left_bytes else ""

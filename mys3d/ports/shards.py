@@ -187,5 +187,8 @@ class CodingStatus:
     is_counting: bool = False  # `bytes_to_convert` is incomplete
     conversion_obstacle: str = ""  # why it waits; empty: it does not
 
+    # Kept by the copying between disks.
+    awaits_conversion: bool = False  # large blobs are on too few disks here, and stay so until they are coded
+
     # Kept by the planner, on the leader.
     planning_obstacle: str = ""  # why the plan that the hardware calls for cannot be made; empty: it is in force

@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from mys3d import limits
 from mys3d.admin.problems import problems_of, troubles_of
 from mys3d.admin.troubles import Trouble
 from mys3d.ports import Mirror, Mirrors
@@ -13,7 +12,7 @@ from tests.reports import directory, disk, machine, one, reports, survive, two
 
 SHARED = {"disk": disk(directory(path="/a", disk="d1"), directory(path="/b", disk="d1"))}
 FILLING = {"mirrors": Mirrors(2, (Mirror("/d1", ("d1",), True), Mirror("/d2/blobs/mirror", ("d2",), False)))}
-LATER = {"up_seconds": int(limits.disk_check_quiet_seconds)}
+STARTED = {"up_seconds": 1}
 
 
 def holding(count, percent):
@@ -48,9 +47,9 @@ def found(state):
             [Trouble.MISSING],
         ),
         (one(1, machine(2, 1, 2, blobs_lacking=3, obstacle="few disks")), ["disk-copies-coming"], [Trouble.MISSING]),
-        (one(1, machine(2, 1, 2, is_checking=True)), [], []),
-        (one(1, machine(2, 1, 2, is_checking=True) | LATER), ["disks-unchecked"], [Trouble.CHECKING]),
-        (one(1, machine(2, 2, is_checking=True) | LATER), [], []),
+        (one(2, machine(4, 2, 3) | STARTED), ["disks-unchecked"], [Trouble.CHECKING]),
+        (one(1, machine(2, 1, 2, is_checking=True) | STARTED), ["disks-unchecked"], [Trouble.CHECKING]),
+        (one(1, machine(2, 2, is_checking=True) | STARTED), [], []),
         (one(1, machine(3, 2, bytes_moving=5)), [], []),
         (one(1, machine(3, 2, bytes_moving=5, obstacle="no room", is_stuck=True)), ["disk-moves-blocked"], []),
         (one(1, machine(2, 2, full=[2])), ["no-room-for-copies", "disk-full-of-few"], [Trouble.FEW_TAKERS]),

@@ -200,3 +200,23 @@ async def test_a_nearly_full_machine_is_converted_in_steps(make_grid, autojump_c
             await registry.propose(BumpGcEpoch(queries.gc_epoch(registry.view()) + 1))
     await trio.sleep(10.0)
     assert 0 < counts[0] < 24 and queries.coded_totals(registry.view()).blobs_count == 24 and not plan_of(grid).moving
+
+
+@pytest.mark.parametrize("disks", [(4,), (4, 4)])
+async def test_blobs_whose_copies_are_withheld_are_coded_whatever_their_age(make_grid, autojump_clock, nursery, disks):
+    grid, _ = await coded_grid(make_grid, *disks, blobs_count=0, shards_count=16)
+    for node in grid.nodes:
+        node.ports.copies.wanted_count = 2
+    blobs = await put(grid, 1, 2)
+    await start_conversion(grid, nursery)
+    await trio.sleep(10.0)
+    blobs += await put(grid, 3, 4)
+    await trio.sleep(10.0)
+    assert forms(grid, *blobs) == {Form.COPIES}
+    grid[0].ports.coding.awaits_conversion = True
+    await trio.sleep(20.0)
+    assert forms(grid, *blobs) == {Form.SHARDS}
+    grid[0].ports.coding.awaits_conversion = False
+    later = await put(grid, 5)
+    await trio.sleep(20.0)
+    assert forms(grid, *later) == {Form.COPIES}

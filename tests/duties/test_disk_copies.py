@@ -302,8 +302,10 @@ async def test_copies_that_would_take_the_room_for_shards_are_not_made(make_grid
         async with running(grid, machine) as ports:
             await until(lambda: counts(machine) == {3} and ports.copies.blobs_lacking == len(large))
             assert all(sum(bool(each.find(blob.digest)) for each in blobs.depots) == 1 for blob, _ in large)
+            assert ports.coding.awaits_conversion
             room[0] *= 10
             await until(lambda: ports.copies == DiskCopies(3, 3))
+            assert not ports.coding.awaits_conversion
 
 
 async def test_a_removal_waits_for_shards_and_says_so(make_grid: MakeGrid, machine: Machine) -> None:
