@@ -21,7 +21,7 @@ from tests.coding import LENGTH, absent_shards, content, delete, put_coded, star
 from tests.engine.coded_grid import coded_on
 from tests.grid import Paper
 
-pytestmark = pytest.mark.usefixtures("without_threads", "autojump_clock")
+pytestmark = pytest.mark.usefixtures("without_threads")
 SHARD = shard_bytes(LENGTH)
 LEVEL_NEEDED = "mys3d.registry.members.WRONG_SHARDS"
 
@@ -60,7 +60,7 @@ def first_on(coded, node):
 @pytest.mark.parametrize("finder", ["download", "backup", "repair"])
 @pytest.mark.parametrize("is_local", [True, False])
 async def test_a_wrong_shard_that_a_read_meets_is_rebuilt_even_while_the_scrub_is_paused(
-    coded, nursery, finder, is_local
+    coded, autojump_clock, nursery, finder, is_local
 ):
     grid = coded.grid
     number = first_on(coded, 0 if is_local else 1)
@@ -79,7 +79,7 @@ async def test_a_wrong_shard_that_a_read_meets_is_rebuilt_even_while_the_scrub_i
 
 
 @pytest.mark.parametrize("holder", [0, 1])
-async def test_ranges_are_right_from_the_moment_of_the_finding(coded, holder):
+async def test_ranges_are_right_from_the_moment_of_the_finding(coded, autojump_clock, holder):
     coded.falsify(number := first_on(coded, holder))
     await coded.read()
     assert coded.store(number).holds(coded.at(number))
@@ -87,7 +87,9 @@ async def test_ranges_are_right_from_the_moment_of_the_finding(coded, holder):
 
 
 @pytest.mark.parametrize("wrong", [(), (0,), (9, 10, 11)])
-async def test_a_round_of_the_scrub_decodes_a_blob_once_and_finds_data_and_parity(coded, nursery, wrong):
+async def test_a_round_of_the_scrub_decodes_a_blob_once_and_finds_data_and_parity(
+    coded, autojump_clock, nursery, wrong
+):
     for number in wrong:
         coded.falsify(number)
     scrubs, reads = [await start_scrub(node, nursery) for node in coded.grid.nodes], coded.record_reads()
@@ -103,7 +105,7 @@ async def test_a_round_of_the_scrub_decodes_a_blob_once_and_finds_data_and_parit
     assert sum(scrub.report().healed_count for scrub in scrubs) == len(wrong)
 
 
-async def test_another_node_checks_the_blobs_of_one_that_is_down(coded):
+async def test_another_node_checks_the_blobs_of_one_that_is_down(coded, autojump_clock):
     def checking():
         return [coded.holder(n) for n in range(12) if blob_to_check(coded.grid[coded.holder(n)].ports, coded.at(n))]
 
@@ -113,7 +115,7 @@ async def test_another_node_checks_the_blobs_of_one_that_is_down(coded):
 
 
 async def test_a_wrong_shard_on_older_software_is_avoided_across_restarts_until_the_upgrade(
-    coded, nursery, monkeypatch
+    coded, autojump_clock, nursery, monkeypatch
 ):
     grid, paper, number = coded.grid, Paper(), first_on(coded, 1)
     coded.falsify(number)
@@ -139,7 +141,7 @@ async def test_a_wrong_shard_on_older_software_is_avoided_across_restarts_until_
     assert (absent_shards(grid, coded.blob), status_of(coded).suspects_count) == ([coded.at(number)], 0)
 
 
-async def test_a_blob_that_cannot_be_decoded_keeps_its_shards_and_serves_no_range(coded, nursery):
+async def test_a_blob_that_cannot_be_decoded_keeps_its_shards_and_serves_no_range(coded, autojump_clock, nursery):
     grid = coded.grid
     for number in range(5):
         coded.falsify(number)
@@ -154,7 +156,7 @@ async def test_a_blob_that_cannot_be_decoded_keeps_its_shards_and_serves_no_rang
     assert status_of(coded).suspects_count == 0
 
 
-async def test_a_shard_that_changed_on_its_way_to_the_reader_stays(coded, nursery, monkeypatch):
+async def test_a_shard_that_changed_on_its_way_to_the_reader_stays(coded, autojump_clock, nursery, monkeypatch):
     store = coded.store(number := first_on(coded, 1))
     read = store.read
 
@@ -168,7 +170,7 @@ async def test_a_shard_that_changed_on_its_way_to_the_reader_stays(coded, nurser
     assert (absent_shards(coded.grid, coded.blob), status_of(coded).suspects_count) == ([], 0)
 
 
-async def test_a_fault_in_the_memory_of_the_checking_node_quarantines_nothing(coded, monkeypatch):
+async def test_a_fault_in_the_memory_of_the_checking_node_quarantines_nothing(coded, autojump_clock, monkeypatch):
     right = encode(coded.blob, coded.data, range(12))
     results = [right, [structs.replace(right[0], pieces=right[1].pieces), *right[1:]]]
 
@@ -181,7 +183,7 @@ async def test_a_fault_in_the_memory_of_the_checking_node_quarantines_nothing(co
     assert await is_right(coded)
 
 
-async def test_an_xray_shows_and_quarantines_wrong_shards(coded, nursery):
+async def test_an_xray_shows_and_quarantines_wrong_shards(coded, autojump_clock, nursery):
     node = coded.grid[0]
     await start_scrub(node, nursery)
     coded.falsify(1)
@@ -191,7 +193,7 @@ async def test_an_xray_shows_and_quarantines_wrong_shards(coded, nursery):
     assert (told.spare_shards_count, absent_shards(coded.grid, coded.blob)) == (2, [coded.at(1), coded.at(11)])
 
 
-async def test_an_xray_that_runs_out_of_time_leaves_blobs_to_its_next_call(coded, monkeypatch):
+async def test_an_xray_that_runs_out_of_time_leaves_blobs_to_its_next_call(coded, autojump_clock, monkeypatch):
     node = coded.grid[0]
     first, _ = await put_coded(coded.grid, "two", content(2)[1], content(3)[1])
     monkeypatch.setattr(limits, "xray_compare_seconds", -1)
