@@ -45,7 +45,9 @@ async def check_shards(ports: Ports, blob: BlobRef) -> list[ShardAt]:
     nodes = [member.id for member in everyone if not is_given_up(ports, member.id)]
     near = [node for node in nodes if is_within_reach(ports, node)]
     # This comes first: reading the blob may start another check, which would remove what this one should report.
-    records, _ = await ask_all(near, lambda node: _fingerprints(ports, node, blob.digest))
+    records, errors = await ask_all(near, lambda node: _fingerprints(ports, node, blob.digest))
+    for node, why in errors.items():
+        log.warning("shards.not_checked", blob=blob.digest.hex(), node=node, why=why)
     wrong = await _wrong_among(blob, await read_in_background(ports, blob), records)
     if not wrong and blob not in suspects.blobs:
         return []
