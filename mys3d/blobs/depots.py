@@ -174,7 +174,7 @@ class Depots:
         """Return it with the name of its disk. Waits for the disk. Raises Unavailable, OSError."""
         world, disk = self.world, self.hardware.disk_of(path)
         files_max = max(limits.volumes_open_min, self.hardware.volumes_open_max // max(1, len(self.folders)))
-        needs_marker = devices.spans_namespaces(disk) and not is_there(path)
+        needs_marker = devices.spans_namespaces(disk) and self.is_new_node() and not is_there(path)
         directory = Directory(path, world.cluster_id, world.calls, world.space, expected, files_max)
         if needs_marker:
             try:
@@ -187,6 +187,10 @@ class Depots:
     def _depot(self, opened: tuple[Directory, str]) -> Depot:
         directory, disk = opened
         return Depot(directory, self.folders[directory.folder].capacity_bytes, self.world, disk)
+
+    def is_new_node(self) -> bool:
+        """True until the directories of the first start have been opened."""
+        return not self.roster.directories()
 
     async def close(self) -> None:
         for depot in self.each:

@@ -1,7 +1,8 @@
 """Name the disk that a directory for blobs counts as when copies and shards are placed.
 
-Invariant: an upgrade never merges two disks of a node, because the node would then keep fewer copies. Only a directory
-that was created with the marker file counts as the whole NVMe drive; an older one counts as its namespace.
+Invariant: neither an upgrade nor a further namespace merges two disks of a node, because it would then keep fewer
+copies. Only the directories of a new node get the marker file and count as the whole NVMe drive; any other one counts
+as its namespace.
 Source: docs/decisions/0102-drives-are-known-or-declared.md.
 """
 
@@ -15,12 +16,12 @@ from mys3d.durable import write_aside
 MARKER: Final = ".whole-drive"
 
 
-def disk_of_directory(folder: Path, declared: devices.Declared) -> str:
+def disk_of_directory(folder: Path, declared: devices.Declared, *, is_new_node: bool = True) -> str:
     """Name the disk of an existing directory, or of one that would be created there. Raises OSError."""
     disk = devices.declared_disk_of(folder, declared)
     whole = devices.with_all_namespaces(disk)
-    is_older = whole != disk and identity.is_there(folder) and not (folder / MARKER).exists()
-    return disk if is_older else whole
+    is_whole = whole == disk or ((folder / MARKER).exists() if identity.is_there(folder) else is_new_node)
+    return whole if is_whole else disk
 
 
 def mark(folder: Path) -> None:

@@ -9,7 +9,6 @@ import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import Self
@@ -79,7 +78,7 @@ class BlobStore:
         hardware = Hardware(
             calls if direct_writes else replace(calls, direct_block_bytes=lambda _: 0),
             space,
-            disk_of or partial(disk_of_directory, declared=drives),
+            disk_of or (lambda path: disk_of_directory(path, drives, is_new_node=self._depots.is_new_node())),
             other_node_at,
             monotonic,
             volumes_open_max,

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from mys3d import devices
+from mys3d import devices, durable
 from mys3d.blobs.drives import MARKER
 from mys3d.blobs.store import BlobStore, Folder
 
@@ -41,3 +41,25 @@ async def test_directories_of_an_earlier_release_keep_their_copies_until_they_ar
 
 async def test_namespaces_can_be_declared_as_separate_drives(tmp_path: Path) -> None:
     assert [await copies_count(tmp_path, names) for names in ("", "ab")] == [1, 2]
+
+
+@pytest.mark.parametrize("is_running", [False, True])
+@pytest.mark.parametrize(("is_older", "count"), [(True, 2), (False, 1)])
+async def test_a_further_namespace_does_not_change_the_number_of_copies(
+    tmp_path: Path, is_running: bool, is_older: bool, count: int
+) -> None:
+    def store(*names: str) -> BlobStore:
+        folders = [Folder(tmp_path / name) for name in names]
+        return BlobStore(folders, b"c" * 16, copies_count=2, roster=durable.Folder(tmp_path))
+
+    (devices.SYSTEM / "class" / "block" / "nvme0n3").mkdir()
+    async with store(*NAMESPACES):
+        for name in NAMESPACES if is_older else ():
+            (tmp_path / name / MARKER).unlink()
+    if is_running:
+        async with store(*NAMESPACES) as blobs:
+            await blobs.disks.add(str(tmp_path / "nvme0n3"), insists=not is_older)
+            assert blobs.usage().copies_count == count
+    for _ in range(2):
+        async with store("nvme0n3", *NAMESPACES) as blobs:
+            assert blobs.usage().copies_count == count
