@@ -1,14 +1,14 @@
 """Whether the disks of a node protect it as `survive` says.        Floor: admin (pure). Called by: problems.
 
 Law: protection below the setting degrades the cluster. Advice to raise the setting is a warning, since such a node
-works as it always has. Unchecked copies do not count: a node cannot tell after a start whether it had
-reached the setting before.
+works as it always has. Unchecked copies count only shortly after the restart of a node that had reached the setting.
 """
 
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
+from mys3d import limits
 from mys3d.admin.disks import data_of, elsewhere
 from mys3d.admin.plans import setup_of
 from mys3d.admin.redundancy import mirrored_count, staying_disks
@@ -138,12 +138,14 @@ def _unprotected(reports: Reports, answer: NodeStatus, name: str, count: int) ->
 
 def _of_blobs(reports: Reports, answer: NodeStatus, name: str) -> Iterator[Problem]:
     copies, attainable = answer.copies, min(reports.disk_copies_count, len(staying_disks(answer)))
+    was_reached = copies.is_rechecking and copies.wanted_count >= attainable
+    is_quiet = was_reached and answer.up_seconds < limits.disk_check_quiet_seconds
     if copies.blobs_lacking:
         values = {"copies": attainable, "count": copies.blobs_lacking, "size": size(copies.bytes_lacking)}
         yield (COPYING_BLOCKED if copies.is_stuck else COPYING).problem(
             name, 0, node=name, why=copies.obstacle, **values
         )
-    elif copies.least_count < attainable:
+    elif copies.least_count < attainable and not is_quiet:
         yield COMPARING.problem(name, node=name, copies=attainable)
     elif copies.bytes_moving and copies.is_stuck:
         yield MOVING_BLOCKED.problem(name, node=name, size=size(copies.bytes_moving), why=copies.obstacle)

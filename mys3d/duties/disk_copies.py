@@ -18,12 +18,14 @@ from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty, is_witness, on_commands
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.repair import MissingCopies
+from mys3d.duties.scrub import Scrub
 from mys3d.engine.scheme import present_layout
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef, batches
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch, LogIndex, NodeId, Partition
+from mys3d.model.scrub import CompleteCopies
 from mys3d.model.shards import DirectoryId, Goal
 from mys3d.placement import copies_per_node, has_shards, mirrors_per_node, replicas_of
 from mys3d.ports import DirectoryUsage, Misplaced, Ports
@@ -54,9 +56,11 @@ class _Known:
 class DiskCopying:
     """Compares the disks when something has changed, and works off the differences."""
 
-    def __init__(self, ports: Ports, missing: MissingCopies) -> None:
+    def __init__(self, ports: Ports, missing: MissingCopies, scrub: Scrub) -> None:
         self._ports: Final = ports
         self._missing: Final = missing
+        self._scrub: Final = scrub
+        self._is_first_check = True  # since the start, and it has met no loss and no lacking copy
         self._known: Final = {Partition(number): _Known() for number in range(limits.partitions_count)}
         self._stale: Final = set(self._known)  # to be compared
         self._mirrors_count = 0  # as the disks were told; 0: not by this duty
@@ -119,6 +123,7 @@ class DiskCopying:
                 known.is_untidy, known.may_tidy = True, False
                 self._retry_later()
             return
+        self._is_first_check &= not lost_count
         if partition is None:
             self._possible_count = self._ports.blobs.usage().copies_count
             self._retry_seconds, self._obstacle = limits.disk_retry_seconds_min, ""
@@ -176,6 +181,7 @@ class DiskCopying:
             self._known.update({partition: _Known() for partition in self._known})
             self._stale.clear()
         while True:
+            await self._save_result()
             lacking = {p: each.least_count for p, each in self._known.items() if each.blobs_lacking and each.may_copy}
             if self._stale:
                 await self._paced(self._compare, self._some(self._stale), limits.disk_copy_rest_factor)
@@ -184,6 +190,21 @@ class DiskCopying:
                 await self._copy(self._some([p for p, count in lacking.items() if count == fewest]))
             else:
                 return
+
+    async def _save_result(self) -> None:
+        """Let the next start know whether the setting was reached."""
+        self._report()
+        report = self._ports.copies
+        if not report.is_rechecking:
+            self._is_first_check = False
+            is_complete = report.least_count >= report.wanted_count > 1
+            await self._scrub.keep_complete_copies(self._goal() if is_complete else None)
+
+    def _goal(self) -> CompleteCopies:
+        """The names of the disks are left out, because a reboot may change them."""
+        serving = self._serving()
+        disks, ids = {each.disk for each in serving}, sorted(each.id for each in serving)
+        return CompleteCopies(self._ports.disks.copies_count, len(disks), tuple(ids))
 
     def _some(self, partitions: Collection[Partition]) -> list[Partition]:
         """As many of them as one comparison takes."""
@@ -376,6 +397,9 @@ class DiskCopying:
         report.bytes_lacking = sum(known.bytes_lacking for known in every)
         report.bytes_moving = sum(known.bytes_moving for known in every)
         self._ports.coding.awaits_conversion &= report.blobs_lacking > 0
+        self._is_first_check &= not report.blobs_lacking
+        is_first = self._is_first_check and report.is_checking
+        report.is_rechecking = is_first and self._scrub.complete_copies == self._goal()
         left_bytes = report.bytes_lacking + report.bytes_moving
         self._bytes_most = max(self._bytes_most, left_bytes) if left_bytes else 0
         self._obstacle = self._obstacle if left_bytes else ""

@@ -27,7 +27,7 @@ from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import Instant
-from mys3d.model.scrub import ScrubAction, ScrubNote, ScrubReport, ScrubState
+from mys3d.model.scrub import CompleteCopies, ScrubAction, ScrubNote, ScrubReport, ScrubState
 from mys3d.model.shards import Form, ShardAt, Slot
 from mys3d.ports import Ports, Verification
 from mys3d.registry import queries
@@ -53,6 +53,7 @@ class Scrub:
         self._note = ScrubNote()
         self._rest_until = 0.0  # trio time of the next step
         self._saved_at = 0.0
+        self._saving: Final = trio.Lock()  # so that an older note never replaces a newer one
         self._asked_at = -math.inf
         self._held_elsewhere: set[ShardAt] = set()  # open shards that other nodes have confirmed
         self.duty: Final = Duty(ports, "scrub", self._look, self._rest_seconds)
@@ -69,6 +70,15 @@ class Scrub:
         if not 0 < self._note.began_at <= now:  # a new node, or a clock that was set back: a round is due in a cycle
             self._note = replace(self._note, began_at=now)
         self._saved_at = trio.current_time()
+
+    @property
+    def complete_copies(self) -> CompleteCopies | None:
+        """The result of comparing the disks, which is saved with the other findings about the stored data."""
+        return self._note.complete_copies
+
+    async def keep_complete_copies(self, found: CompleteCopies | None) -> None:
+        if found != self._note.complete_copies:
+            await self._keep(replace(self._note, complete_copies=found))
 
     def _rest_seconds(self) -> float:
         """Until the next step or round; not for long while a damaged copy is to be replaced."""
@@ -253,7 +263,8 @@ class Scrub:
         self._note = note
         self._saved_at = trio.current_time()
         try:
-            await self._save(msgspec.json.format(msgspec.json.encode(note)))
+            async with self._saving:
+                await self._save(msgspec.json.format(msgspec.json.encode(self._note)))
         except Unavailable as error:
             log.warning("scrub.note_not_saved", why=str(error))
 

@@ -220,6 +220,7 @@ status_deadline_seconds: Final = 2.0  # A peer that has not sent its status by t
 status_grace_seconds: Final = 1.0
 status_lag_seconds: Final = 2.0  # A node that takes longer to apply what was committed lags; a slow disk needs 1.2 s.
 status_again_seconds: Final = 0.1  # The interval between status requests to a node that may lag.
+disk_check_quiet_seconds: Final = 600.0  # A fully protected node stays healthy so long while it rechecks its disks.
 links_listed_max: Final = 20  # Broken connections between nodes that one status lists.
 node_warnings_max: Final = 100  # Warnings in the status of one node.
 problem_value_length_max: Final = 500  # Characters of a name or an error in the text of a problem.

@@ -40,6 +40,14 @@ class ScrubReport(msgspec.Struct, frozen=True):
     open_count: int  # of them, neither healed nor found to be unneeded
 
 
+class CompleteCopies(msgspec.Struct, frozen=True):
+    """The setting and the disks with which a node has found every blob on enough of its disks."""
+
+    copies_count: int
+    disks_count: int
+    directories: tuple[str, ...]  # their ids, sorted
+
+
 class ScrubNote(msgspec.Struct, frozen=True):
     """What a node remembers across restarts: DATA/scrub.json. New fields come with a default."""
 
@@ -57,3 +65,4 @@ class ScrubNote(msgspec.Struct, frozen=True):
     open: tuple[BlobRef, ...] = ()  # damaged copies that are not settled yet
     open_shards: tuple[ShardAt, ...] = ()  # likewise
     suspects: tuple[tuple[BlobRef, tuple[NodeId, ...]], ...] = ()  # with the nodes that may have a wrong shard
+    complete_copies: CompleteCopies | None = None  # None: copies may be lacking, or only one is wanted

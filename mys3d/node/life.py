@@ -257,7 +257,7 @@ class Node:
             *self.missing.duties,
             self.carried.duty,
             self.placing.duty,
-            DiskCopying(self.ports, self.missing).duty,
+            DiskCopying(self.ports, self.missing, self.scrub).duty,
             Conversion(self.ports, note.load, note.save).duty,
             self.scrub.duty,
             full_nodes(self.ports),

@@ -99,7 +99,7 @@ def operating(make_grid, tmp_path):
         async with disks.started(names, failures + 1), trio.open_nursery() as nursery:
             await disks.fill(COUNT)
             operator = Operator(grid, disks)
-            await nursery.start(run_duties, [DiskCopying(operator.ports, grid[0].missing).duty])
+            await nursery.start(run_duties, [DiskCopying(operator.ports, grid[0].missing, grid[0].scrub).duty])
             yield operator, disks
             nursery.cancel_scope.cancel()
 

@@ -5,14 +5,17 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
+from mys3d import limits
 from mys3d.admin.problems import problems_of, troubles_of
 from mys3d.admin.troubles import Trouble
-from mys3d.ports import Mirror, Mirrors
+from mys3d.ports import DiskCopies, Mirror, Mirrors
 from tests.reports import directory, disk, machine, one, reports, survive, two
 
 SHARED = {"disk": disk(directory(path="/a", disk="d1"), directory(path="/b", disk="d1"))}
 FILLING = {"mirrors": Mirrors(2, (Mirror("/d1", ("d1",), True), Mirror("/d2/blobs/mirror", ("d2",), False)))}
 STARTED = {"up_seconds": 1}
+LATER = {"up_seconds": int(limits.disk_check_quiet_seconds)}
+RECHECKING = {"copies": DiskCopies(2, 1, is_checking=True, is_rechecking=True)}
 
 
 def holding(count, percent):
@@ -50,6 +53,9 @@ def found(state):
         (one(2, machine(4, 2, 3) | STARTED), ["disks-unchecked"], [Trouble.CHECKING]),
         (one(1, machine(2, 1, 2, is_checking=True) | STARTED), ["disks-unchecked"], [Trouble.CHECKING]),
         (one(1, machine(2, 2, is_checking=True) | STARTED), [], []),
+        (one(1, machine(2, 2) | RECHECKING | STARTED), [], []),
+        (one(1, machine(2, 2) | RECHECKING | LATER), ["disks-unchecked"], [Trouble.CHECKING]),
+        (one(2, machine(4, 2, 3) | RECHECKING | STARTED), ["disks-unchecked"], [Trouble.CHECKING]),
         (one(1, machine(3, 2, bytes_moving=5)), [], []),
         (one(1, machine(3, 2, bytes_moving=5, obstacle="no room", is_stuck=True)), ["disk-moves-blocked"], []),
         (one(1, machine(2, 2, full=[2])), ["no-room-for-copies", "disk-full-of-few"], [Trouble.FEW_TAKERS]),

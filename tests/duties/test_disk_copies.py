@@ -52,7 +52,7 @@ async def running(grid: Grid, machine: Machine, mirrors: Callable[[], Mirrors] =
     for node in grid.nodes:
         node.missing.reconciling = False
     async with trio.open_nursery() as nursery:
-        await nursery.start(run_duties, [DiskCopying(ports, grid[0].missing).duty])
+        await nursery.start(run_duties, [DiskCopying(ports, grid[0].missing, grid[0].scrub).duty])
         yield ports
         nursery.cancel_scope.cancel()
 
@@ -76,6 +76,33 @@ async def test_the_setting_counts_for_the_next_put_and_old_blobs_follow(make_gri
         await survive(grid, 1)
         await until(lambda: counts(machine) == {2} and ports.copies == DiskCopies(2, 2))
         await until(lambda: ports.duties["disk-copies"].share is None)
+
+
+@pytest.mark.parametrize("change", ["none", "raised", "lost", "other disks"])
+async def test_a_restart_relies_only_on_a_setting_that_was_reached(
+    change: str, make_grid: MakeGrid, machine: Machine
+) -> None:
+    grid = await make_grid(1)
+    await survive(grid, 1)
+    async with machine.started("abc"), running(grid, machine) as ports:
+        await machine.fill(COUNT)
+        await until(lambda: grid[0].scrub.complete_copies is not None)
+        machine.full = {"a", "b", "c"}
+        if change == "raised":
+            await survive(grid, 2)
+        elif change == "lost":
+            machine.rot(machine.preferred(0)[0], 0)
+            await machine.read(0)
+        await until(lambda: ports.copies.is_stuck == (change in ("raised", "lost")))
+    machine.full = set()
+    async with machine.started("abd" if change == "other disks" else "abc", ports.copies.wanted_count) as blobs:
+        ports = replace(ports, blobs=blobs, disks=blobs.disks, copies=DiskCopies())
+        await grid[0].scrub.remember()
+        DiskCopying(ports, grid[0].missing, grid[0].scrub)
+        assert (ports.copies.least_count, ports.copies.is_rechecking) == (1, change == "none")
+        take_offline(blobs.disks, machine.path("a"), "for the test")
+        blobs.usage()
+        assert not ports.copies.is_rechecking
 
 
 async def test_a_loss_lowers_the_count_at_once_until_the_copies_are_back(make_grid: MakeGrid, machine: Machine) -> None:
@@ -180,7 +207,7 @@ async def test_the_last_machine_has_its_copies_before_it_reports_its_partitions(
         await machine.put(0)
         ports = replace(grid[0].ports, blobs=blobs, disks=blobs.disks)
         missing = MissingCopies(ports)
-        DiskCopying(ports, missing)  # it does not run, and still follows the layout
+        DiskCopying(ports, missing, grid[0].scrub)  # it does not run, and still follows the layout
         await registry.propose(UpdateMember(grid.ids[1], intent=Intent.DRAIN))
         await registry.propose(begin(queries.layout(registry.view()), queries.members(registry.view())[:1]))
         assert len(machine.holders(0)) == 1
@@ -201,7 +228,7 @@ async def test_one_disk_costs_no_work(make_grid: MakeGrid, autojump_clock: MockC
     grid = await make_grid(1)
     ports = grid[0].ports
     async with trio.open_nursery() as nursery:
-        await nursery.start(run_duties, [DiskCopying(ports, grid[0].missing).duty])
+        await nursery.start(run_duties, [DiskCopying(ports, grid[0].missing, grid[0].scrub).duty])
         await survive(grid, 1)
         await trio.sleep(1)
         ports.duties["disk-copies"].looked_at = 0
@@ -328,7 +355,7 @@ async def test_a_failed_directory_stays_open_while_its_shards_may_be_needed(
         plan = await coding.set_plan(grid, coding.rotating(places, 10), 1)
         ports = replace(grid[0].ports, blobs=blobs, disks=blobs.disks, coding=CodingStatus(plan.number))
         grid[0].missing.reconciling = False
-        copying = DiskCopying(ports, grid[0].missing)
+        copying = DiskCopying(ports, grid[0].missing, grid[0].scrub)
 
         async def open_count() -> int:
             await copying._release_failed()
