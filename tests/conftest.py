@@ -39,7 +39,7 @@ PROCESSES = (
     "tests/testing/",
 )  # whose tests start clusters, some of them shared
 BROWSER = "tests/browser/"  # whose tests share one browser
-LONG = ("tests/simulation/", "tests/manual/")  # whose files must not be left for the end, when other workers are idle
+LONG = ("tests/simulation/", "tests/manual/", "tests/test_patterns.py")  # at the end, they would leave workers idle
 SLOW = "slow and not campaign"  # what `make test-slow` selects
 WORKERS_MIN = 2  # also on one core: clusters wait much
 WORKERS_MAX = 8  # each collects all tests, which takes seconds, and the longest file decides

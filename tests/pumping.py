@@ -66,7 +66,10 @@ def is_linear(use: Use, grown: Callable[[int], Text]) -> bool:
         text = grown(length)
         began = time.perf_counter()  # a tenth of the price of CPU time, and never less
         use(text)
-        if time.perf_counter() - began > QUIET_SECONDS and seconds(use, text, 3) > QUIET_SECONDS:
+        at_most = time.perf_counter() - began
+        if at_most <= QUIET_SECONDS or at_most <= GROWTH_MAX * seconds(use, grown(length // 4), 10):
+            continue  # further runs of this text could only find a shorter time
+        if seconds(use, text, 3) > QUIET_SECONDS:
             return any(growth(use, grown, length) <= GROWTH_MAX for _ in range(ATTEMPTS))
     return True
 
