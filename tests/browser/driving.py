@@ -16,7 +16,7 @@ from selenium.webdriver.support.select import Select
 from tests.browser.mapping import ADDRESS, map_ports
 from tests.system.conftest import DevCluster
 
-WAIT_SECONDS = 20.0
+WAIT_SECONDS = 60.0  # other workers run their clusters on the same cores
 # No page can observe these, and they cost CPU time, as an emulated GPU does. The back/forward cache has to stay on:
 # a test checks that the back button does not show a secret again.
 UNUSED_FEATURES = (

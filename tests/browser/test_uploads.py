@@ -83,7 +83,10 @@ def test_a_folder_arrives_while_a_node_is_dead(
     person.find("[data-all='resume']").click()
     person.until(lambda: arrived(person) > before + 20, "files arrive without a node")
     start("n2")
-    person.until(lambda: f"All files are uploaded: {FILES}" in state(person), "all files have arrived")
+    complete = f"All files are uploaded: {FILES}"
+    for count in range(20, FILES, 20):  # the deadline is for progress, whatever the speed of the machine
+        person.until(lambda count=count: arrived(person) >= count or complete in state(person), f"{count} files arrive")
+    person.until(lambda: complete in state(person), "all files have arrived")
     person.until(lambda: "trip/" in person.find("#objects").text, "the list shows the folder")
     listed = person.cluster.client().list_objects_v2(Bucket=bucket)["Contents"]
     assert {each["Key"]: each["ETag"].strip('"') for each in listed} == {
