@@ -315,8 +315,13 @@ class Keeper:
 
 
 def _bounded(one: MirrorList) -> MirrorList:
-    """While a mirror too many is still listed, its loss must not stop the node."""
-    return replace(one, survive=max(one.survive, len(one.mirrors) - 1))
+    """The loss of a surplus mirror should not stop the node, as when `survive` has just been lowered.
+
+    Each further failure that a list tolerates is one more disk that a start without the note needs, so only spare
+    disks are spent on this.
+    """
+    spare_count = len(one.disks) - one.survive - 1
+    return replace(one, survive=max(one.survive, min(len(one.mirrors) - 1, spare_count)))
 
 
 def _ids(one: MirrorList, paths: Sequence[Path]) -> tuple[str, ...]:

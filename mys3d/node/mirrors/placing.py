@@ -58,6 +58,14 @@ def chosen(sites: Sequence[Site], current: Sequence[Path], home: Path, count: in
     return [site.path for site in found[:count]]
 
 
+def tolerated_in_cluster(survive: int, disks_count: int) -> int:
+    """How many disks of a cluster's node may fail at once while it continues on an intact mirror.
+
+    Other machines have its data, so it outlasts two failures wherever it can still start without one disk and the note.
+    """
+    return max(survive, min(2, disks_count - 2))
+
+
 class Placing:
     """The duty. It changes nothing before `begin`: until then the registry may lag behind the log."""
 
@@ -176,8 +184,8 @@ class Placing:
         await self._end_pauses([site.path for site in sites])
         disks = await self._listable([site.path for site in sites])
         copies_count = copies_per_node(replicas, survive)
-        if with_shards and replicas == limits.replicas_max:  # it must start without one disk, and others cover for more
-            survive = min(survive, max(1, (len(disks) - 1) // 2))
+        if replicas > 1:
+            survive = tolerated_in_cluster(survive, len(disks))
         await trio.to_thread.run_sync(partial(keeper.describe, disks, survive, copies_count, uses_home=self._uses_home))
         self._is_home_replaced = False
         return sites

@@ -13,6 +13,7 @@ from mys3d.durable import write_aside
 from mys3d.node import founding, rejoining
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import files
+from mys3d.node.mirrors.placing import tolerated_in_cluster
 from mys3d.node.world import MachineClock, MachineEntropy
 
 
@@ -156,3 +157,24 @@ def test_a_disk_that_failed_since_it_was_looked_at_is_not_listed_as_new(make_box
     keeper.write("scrub.json", b"{}")
     keeper.describe(box.places, 2, 3, uses_home=True)
     assert list(box.disks[0].iterdir()) == []
+
+
+def test_a_surplus_mirror_does_not_make_a_start_without_the_note_need_every_disk(make_box) -> None:
+    box = make_box(4)
+    box.with_lists(2)
+    keeper = box.keeper()
+    keeper.record(tuple(map(keeper.place_of, box.places)), {})
+    box.unplug(2), box.lose_note()
+    assert box.keeper().current == (box.places[0], *box.places[2:])
+
+
+@pytest.mark.parametrize(("count", "survive"), [(3, 2), (4, 1), (4, 2), (6, 1)])
+def test_a_node_of_a_cluster_outlasts_two_disks_on_its_other_mirror(make_box, count, survive) -> None:
+    box = make_box(count)
+    box.with_lists(1)
+    keeper = box.keeper()
+    keeper.describe(box.places, tolerated_in_cluster(survive, count), 1, uses_home=True)
+    box.unplug(1, 3)
+    keeper.record((keeper.place_of(box.places[1]),), {keeper.place_of(box.places[0]): "it failed"})
+    box.lose_note()
+    assert keeper.current == box.keeper().current == (box.places[1],)
