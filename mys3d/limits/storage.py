@@ -379,3 +379,7 @@ mirror_placing_seconds: Final = 2.0  # The interval between checks for a disk th
 mirror_again_seconds_max: Final = 600.0
 mirror_first_seconds: Final = 5.0  # A node waits this long for its mirrors before it reports that it is ready.
 mirror_forks_max: Final = 8  # Forced starts after which a disk from before them is still recognised.
+lineage_runs_max: Final = 256  # Starts of a node after which a disk that was away is still recognised as its own.
+lineage_runs_sent: Final = 64  # The starts that a node lists in its greeting to a peer, which has at most 4 KiB.
+# While a node changes, it stamps its disks and tells its peers this often. A younger snapshot may pass for current.
+lineage_step_seconds: Final = 10.0
