@@ -43,6 +43,7 @@ class Kind(enum.IntEnum):
     ASK = 43
     SEGMENT = 44
     RECEIPT = 45
+    MARK = 46
     SNAPSHOT = 48
     PIECE = 49
     PIECED = 50

@@ -15,6 +15,7 @@ import trio
 
 from mys3d import limits
 from mys3d.buffers import Buffers
+from mys3d.errors import Reason
 from mys3d.model.names import NodeId
 from mys3d.peers import channel, frames, messages, pki
 from mys3d.peers.bulk import seals_of
@@ -23,6 +24,7 @@ from mys3d.peers.connection import Connection, Pipe
 from mys3d.peers.flow import Flow
 from mys3d.peers.frames import Frame, Kind
 from mys3d.peers.identity import Identity
+from mys3d.peers.marks import RUNS_ELSEWHERE, Refutation
 from mys3d.peers.messages import Hello, Refused, Welcome
 from mys3d.peers.records import RecordChannel, directions_of
 from mys3d.peers.trust import Trust
@@ -139,15 +141,21 @@ async def dial(
     try:
         trust.check(node, stream.certificate)
         connection = Connection(stream, GREETING_BYTES_MAX)
-        hello = Hello(messages.FORMAT, me.cluster_id, me.node, me.incarnation, lane, secret, me.address)
+        provenance = trust.marks.provenance_for(node)
+        hello = Hello(messages.FORMAT, me.cluster_id, me.node, me.incarnation, lane, secret, me.address, provenance)
         await stream.send(frames.encode(Kind.HELLO, 0, messages.encode(hello)))
         frame = await one_frame(connection)
         if frame.kind == Kind.REFUSED:
             refused = messages.decode(frame.payload, Refused)
+            if refused.reason == RUNS_ELSEWHERE:
+                trust.marks.refute(Refutation(node, refused.message))
+            if refused.reason == Reason.NO_SUCH_MEMBER and trust.marks.is_copy(node, refused.provenance or None):
+                raise TurnedAway(f"node {node} is an old copy of that member, from before this node joined")
             raise TurnedAway(f"node {node} refuses: {refused.message}", refused.reason)
         check_format(expect(frame, Kind.WELCOME).payload)
         welcome = messages.decode(frame.payload, Welcome)
         _check(welcome, me, node)
+        trust.marks.check(node, welcome.provenance)
         if lane == messages.PLAIN:
             connection = await dialled(stream, secret, welcome.secret)
         elif welcome.secret:

@@ -14,6 +14,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Reason
+from mys3d.model.lineage import Mark
 from mys3d.model.names import NodeId
 from mys3d.peers import handshake, messages
 from mys3d.peers.bulk import Bulk
@@ -73,6 +74,9 @@ class PeerLink:
         self.places: Final = places
         self.is_disowned = False  # at the last attempt the peer said that this node is not a member
         self.has_chains = False  # according to the peer's last greeting
+        self.process: bytes | None = None  # likewise; None: its release has no marks
+        self.announced: Mark | None = None  # the last of our marks that it has received on this connection
+        self._marks: Final = trust.marks
         self._node: Final = node
         self._listener: Final = listener
         self._scope: Final = trio.CancelScope()
@@ -93,6 +97,7 @@ class PeerLink:
                 places.give_up(place)
                 raise
             self.has_chains = welcome.has_chains
+            self.process, self.announced = None if welcome.provenance is None else welcome.provenance.process, None
             return connection
 
         async def dial_bulk() -> Connection:
@@ -151,6 +156,7 @@ class PeerLink:
     def _on_control(self, is_up: bool) -> None:
         if is_up:
             self.bulk.nudge()
+            self._marks.news.set()
             self._listener.on_connected(self._node)
             return
         self.bulk.hang_up()

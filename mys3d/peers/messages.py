@@ -15,6 +15,7 @@ from mys3d.model.audit import Answer
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy
 from mys3d.model.digest import DIGEST_BYTES, Digest, digest_of
+from mys3d.model.lineage import Lineage, Mark
 from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions
 from mys3d.model.names import GcEpoch, LogIndex, NodeId
 from mys3d.model.scrub import ScrubReport
@@ -33,6 +34,14 @@ SEGMENT_HEAD: Final = struct.Struct(">H")  # bytes of the Segment that follows; 
 _REQUEST: Final = struct.Struct(">I")
 
 
+class Provenance(msgspec.Struct, frozen=True):
+    """The part of a greeting by which a copy of a member is recognised."""
+
+    process: bytes  # random, and the same until the sender stops
+    lineage: Lineage  # abridged
+    seen: Mark | None  # the last mark that the receiver has announced to the sender
+
+
 class Hello(msgspec.Struct, frozen=True, omit_defaults=True):
     """The first frame on a connection of a member."""
 
@@ -43,6 +52,7 @@ class Hello(msgspec.Struct, frozen=True, omit_defaults=True):
     lane: str
     secret: bytes = b""  # of a bulk or plain lane: its keys are derived from this and the secret in Welcome
     address: str = ""  # where this node listens for peers; earlier releases do not send it
+    provenance: Provenance | None = None  # releases up to 0.12 send none, and do not accept MARK
 
 
 class Welcome(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -55,6 +65,7 @@ class Welcome(msgspec.Struct, frozen=True, omit_defaults=True):
     has_plain: bool = False  # it accepts a plain lane; earlier releases have none
     secret: bytes = b""  # see Hello; earlier releases send none on a bulk lane, which then stays in TLS
     has_chains: bool = False  # it accepts SEGMENT and RECEIPT; 0.1 and 0.2 do not
+    provenance: Provenance | None = None
 
 
 class Refused(msgspec.Struct, frozen=True):
@@ -62,6 +73,7 @@ class Refused(msgspec.Struct, frozen=True):
 
     message: str
     reason: str = ""
+    provenance: Provenance | msgspec.UnsetType = msgspec.UNSET  # with NO_SUCH_MEMBER, which an old copy may say too
 
 
 class Join(msgspec.Struct, frozen=True):

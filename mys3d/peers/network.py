@@ -6,7 +6,7 @@ for them, but its own requests are refused.
 """
 
 from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from functools import partial
 from random import Random
 from typing import Final
@@ -29,7 +29,8 @@ from mys3d.peers.bulk import Bulk
 from mys3d.peers.frames import Kind
 from mys3d.peers.identity import Identity
 from mys3d.peers.link import PeerLink, Whereabouts
-from mys3d.peers.messages import Have, Piece, Refused, Segment
+from mys3d.peers.marks import Marks
+from mys3d.peers.messages import Have, Hello, Piece, Refused, Segment
 from mys3d.peers.relay import Relay
 from mys3d.peers.server import Handlers, Server
 from mys3d.peers.shard_calls import RemoteShards
@@ -52,16 +53,19 @@ class PeerNetwork:
         entropy: Entropy,
         listen: tuple[str, int],
         bulk: Bulk,
+        marks: Marks | None = None,
     ) -> None:
         self._me: Final = me
         self._listener: Final = listener
         self._listen: Final = listen
         self._dice: Final = Random(entropy.token(16))
-        self._trust: Final = Trust(me)
+        self._trust: Final = Trust(me, marks)
         self._bulk: Final = bulk
         self._relay: Final = Relay(me.node, self, self._dice.getrandbits(62))
-        handlers = Handlers(service, listener, self._relay)
-        self._server: Final = Server(me, self._trust, handlers, clock, self._refusal, self._on_seen, bulk)
+        handlers = Handlers(service, listener, self._relay, self._trust.marks)
+        self._server: Final = Server(
+            me, self._trust, handlers, clock, self._refusal, self._original_of, self._on_seen, bulk
+        )
         self._seeds: Final = {node: address for node, address in me.seeds.items() if node != me.node}
         self._addresses: dict[NodeId, str] = dict(self._seeds)
         self._removed: frozenset[NodeId] = frozenset()
@@ -128,6 +132,20 @@ class PeerNetwork:
         self._seeds.clear()
         self._knows_all = True
         self._follow()
+
+    async def announce(self) -> None:
+        """Send this node's mark to the connected members that lack it."""
+        mark = self._trust.marks.lineage.mark
+
+        async def send(link: PeerLink) -> None:
+            with suppress(Unavailable):  # the next call tries again
+                await link.control.call(Kind.MARK, limits.status_deadline_seconds, len, messages.encode(mark))
+                link.announced = mark
+
+        async with trio.open_nursery() as nursery:
+            for link in self._links.values():
+                if mark.step and link.process is not None and link.announced != mark:
+                    nursery.start_soon(send, link)
 
     # --- ports.Wire
 
@@ -251,8 +269,31 @@ class PeerNetwork:
         """None: it is a member. The refusal of a removed node is final once no one needs its copies any more."""
         if node in self._addresses and node not in self._removed:
             return None
-        is_final = self._knows_all and node not in self._addresses
-        return Refused(f"node {node} is not a member", str(Reason.NO_SUCH_MEMBER) if is_final else "")
+        message = f"node {node} is not a member"
+        if self._knows_all and node not in self._addresses:
+            return Refused(message, str(Reason.NO_SUCH_MEMBER), self._trust.marks.provenance_for(node))
+        return Refused(message)
+
+    async def _original_of(self, hello: Hello) -> str | None:
+        """The address at which another run of the same member answers. None: this node knows of no other.
+
+        Raises ValueError while the other run is silent: its connection breaks soon if the member has restarted.
+        """
+        link, process = self._links.get(hello.node), None if hello.provenance is None else hello.provenance.process
+
+        def is_other_connected() -> bool:
+            return link is not None and link.control.is_up and link.process != process
+
+        try:
+            if is_other_connected():
+                await self.status(hello.node)
+        except Unavailable as error:
+            if is_other_connected():
+                raise ValueError(f"an earlier run of node {hello.node} is still connected") from error
+        if link is None or not is_other_connected():
+            return None
+        log.warning("a copy of a member was refused", node=hello.node, copy=hello.address, member=link.places.first)
+        return link.places.first
 
     def _on_seen(self, node: NodeId, address: str) -> None:
         """Dial a node that has dialled us, at the address that it stated: its row may have an old one."""

@@ -21,6 +21,7 @@ from mys3d.errors import Damaged, Rejected, Unavailable
 from mys3d.model.audit import Question
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import DIGEST_BYTES, Digest
+from mys3d.model.lineage import Mark
 from mys3d.model.names import NodeId
 from mys3d.model.scrub import ScrubAction
 from mys3d.peers import channel, frames, handshake, join, messages, pki, shard_calls
@@ -29,6 +30,7 @@ from mys3d.peers.channel import Channel
 from mys3d.peers.connection import Connection
 from mys3d.peers.frames import Frame, Kind
 from mys3d.peers.identity import Identity
+from mys3d.peers.marks import RUNS_ELSEWHERE, Marks
 from mys3d.peers.messages import Have, Hello, Piece, Refused, Welcome
 from mys3d.peers.relay import Relay
 from mys3d.peers.trust import Trust
@@ -46,6 +48,7 @@ class Handlers(NamedTuple):
     service: PeerService
     listener: WireListener
     relay: Relay
+    marks: Marks
 
 
 class Serving:
@@ -58,6 +61,7 @@ class Serving:
         self._service: Final = handlers.service
         self._listener: Final = handlers.listener
         self._relay: Final = handlers.relay
+        self._marks: Final = handlers.marks
         self._is_plain = False
         self._durable: list[int] = []  # pushes to acknowledge with the next frame
         self._storing: Final[list[Digest]] = []  # pushes that have arrived
@@ -143,6 +147,8 @@ class Serving:
                 return self._examine
             case Kind.ASK:
                 return self._ask
+            case Kind.MARK:
+                return self._mark
             case Kind.SNAPSHOT:
                 return self._snapshot
             case Kind.PIECE:
@@ -222,6 +228,10 @@ class Serving:
     async def _ask(self, frame: Frame) -> _Answer:
         return Kind.REPLY, await self._service.on_ask(bytes(frame.payload)), b""
 
+    async def _mark(self, frame: Frame) -> _Answer:
+        self._marks.remember(self._peer, messages.decode(frame.payload, Mark))
+        return Kind.REPLY, b"", b""
+
     async def _snapshot(self, frame: Frame) -> _Answer:
         since = messages.parse_since(frame.payload)
         return Kind.REPLY, messages.encode(await self._listener.on_open_snapshot(since)), b""
@@ -262,7 +272,8 @@ def _cost(frame: Frame) -> int:
 
 class Server:
     """Accepts connections. `refusal` is called once for each; None: the node is a member. `on_seen` is called with each
-    connected node and the address where it listens, or an empty one."""
+    connected node and the address where it listens, or an empty one. `original_of` returns the address at which the
+    same member runs already."""
 
     def __init__(
         self,
@@ -271,6 +282,7 @@ class Server:
         handlers: Handlers,
         clock: Clock,
         refusal: Callable[[NodeId], Refused | None],
+        original_of: Callable[[Hello], Awaitable[str | None]],
         on_seen: Callable[[NodeId, str], None],
         bulk: Bulk,
     ) -> None:
@@ -279,6 +291,7 @@ class Server:
         self._handlers: Final = handlers
         self._clock: Final = clock
         self._refusal: Final = refusal
+        self._original_of: Final = original_of
         self._on_seen: Final = on_seen
         self._bulk: Final = bulk
         self._members: Final[dict[tuple[NodeId, str], Serving]] = {}
@@ -371,14 +384,21 @@ class Server:
             self._trust.check(node, tls.certificate)
             self._strangers.leave(visitor)
             hello = handshake.read_hello(await handshake.one_frame(connection), self._me, node, self._bulk.has_plain)
+            if (original := await self._original_of(hello)) is None:  # what a copy has seen of us does not count
+                self._trust.marks.check(node, hello.provenance)
         except ValueError as error:
             await handshake.refuse(tls, Refused(str(error)))
             raise
+        if original is not None:
+            await handshake.refuse(tls, Refused(original, RUNS_ELSEWHERE))
+            raise ValueError(f"node {node} runs at {original} already")
         is_plain = hello.lane == messages.PLAIN
         has_records = hello.lane == messages.BULK and bool(hello.secret) and not self._bulk.keeps_tls
         secret = self._bulk.new_secret() if is_plain or has_records else b""
-        me = self._me
-        welcome = Welcome(messages.FORMAT, me.cluster_id, me.node, me.incarnation, self._bulk.has_plain, secret, True)
+        me, provenance = self._me, self._trust.marks.provenance_for(node)
+        welcome = Welcome(
+            messages.FORMAT, me.cluster_id, me.node, me.incarnation, self._bulk.has_plain, secret, True, provenance
+        )
         await tls.send(frames.encode(Kind.WELCOME, 0, messages.encode(welcome)))
         if is_plain:
             connection = await handshake.accepted(tls, secret, hello.secret)

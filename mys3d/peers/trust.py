@@ -9,15 +9,18 @@ from typing import Final
 
 from mys3d.errors import Unavailable
 from mys3d.model.access import Authority
+from mys3d.model.lineage import Lineage
 from mys3d.model.names import Instant, NodeId
 from mys3d.peers import pki
 from mys3d.peers.identity import Identity
+from mys3d.peers.marks import Marks
 
 
 class Trust:
-    """The TLS contexts, the certificates of the members, and the current keys of the cluster."""
+    """The TLS contexts, the certificates and marks of the members, and the current keys of the cluster."""
 
-    def __init__(self, me: Identity) -> None:
+    def __init__(self, me: Identity, marks: Marks | None = None) -> None:
+        self.marks: Final = marks or Marks(Lineage(), {})
         self.cluster_key = me.cluster_key
         self.authority = me.authority
         self.server: Final = pki.server_context(me.tls)

@@ -15,11 +15,13 @@ from mys3d.meters import Garbage
 from mys3d.model.audit import Answer
 from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import digest_of
+from mys3d.model.lineage import Lineage
 from mys3d.model.members import Addresses, Member, MemberState
 from mys3d.model.names import Instant, NodeId, Term
 from mys3d.model.scrub import ScrubReport, ScrubState
 from mys3d.peers import identity, pki
 from mys3d.peers.bulk import Bulk
+from mys3d.peers.marks import Marks
 from mys3d.peers.network import PeerNetwork
 from mys3d.peers.relay import Relay
 from mys3d.peers.server import Handlers
@@ -225,7 +227,7 @@ class Cluster:
 
 def handlers(service, listener):
     """For a connection that carries no segments."""
-    return Handlers(service, listener, Relay(service.node, None, 0))
+    return Handlers(service, listener, Relay(service.node, None, 0), Marks(Lineage(), {}))
 
 
 class Builders:

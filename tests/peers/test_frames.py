@@ -79,6 +79,7 @@ def test_kinds_keep_their_numbers_on_the_wire():
         "RAFT": 16, "PING": 17, "PONG": 18,
         "PUSH": 32, "PUSHED": 33, "FETCH": 34, "FETCHED": 35, "HAVE": 36, "STATUS": 37, "REPLY": 38, "FAILED": 39,
         "SCRUB": 40, "AUDIT": 41, "EXAMINE": 42, "ASK": 43, "SEGMENT": 44, "RECEIPT": 45,
+        "MARK": 46,
         "SNAPSHOT": 48, "PIECE": 49, "PIECED": 50,
         "PUSH_SHARDS": 56, "FETCH_SHARD": 57, "HAVE_SHARDS": 58, "FIND_SHARDS": 59,
         "FINGERPRINTS": 60, "QUARANTINE": 61,

@@ -9,6 +9,7 @@ import trio
 from mys3d import limits
 from mys3d.errors import Unavailable
 from mys3d.model.digest import digest_of
+from mys3d.model.lineage import Lineage
 from mys3d.peers import channel, frames, handshake, messages, pki
 from mys3d.peers.bulk import seals_of
 from mys3d.peers.connection import Connection
@@ -20,6 +21,7 @@ from tests.world import FakeEntropy
 
 SECRET = b"s" * 32
 LARGE = limits.plain_bulk_bytes_min + 1
+SAME_PROCESS = messages.Provenance(b"", Lineage(), None)  # as the running member, whose copy would be refused
 
 
 class Tap:
@@ -172,7 +174,9 @@ class Member:
     async def greets(self, secret=SECRET, **fields):
         """Greet node A as node B; returns the channel and A's answer."""
         me, address = self._cluster.identities[self._room.B], self._cluster.addresses[self._room.A]
-        hello = Hello(messages.FORMAT, self._room.CLUSTER, me.node, me.incarnation, messages.PLAIN, secret)
+        hello = Hello(
+            messages.FORMAT, self._room.CLUSTER, me.node, me.incarnation, messages.PLAIN, secret, "", SAME_PROCESS
+        )
         tls = await channel.connect(address, pki.client_context(me.tls), pki.host_of(self._room.A))
         self._open.append(tls)
         await tls.send(frames.encode(Kind.HELLO, 0, messages.encode(msgspec.structs.replace(hello, **fields))))

@@ -12,6 +12,7 @@ from mys3d.peers.connection import Connection
 from mys3d.peers.frames import Kind
 from mys3d.peers.messages import Hello, Refused
 from mys3d.peers.trust import Trust
+from tests.peers.test_handshake import SAME_PROCESS
 
 
 def known(cluster, *nodes):
@@ -35,7 +36,9 @@ async def pair(cluster, room):
 async def answer_to(cluster, room, impostor):
     """The answer of node A to a greeting in the name of node B."""
     tls = await channel.connect(cluster.addresses[room.A], pki.client_context(impostor.tls), pki.host_of(room.A))
-    hello = Hello(messages.FORMAT, room.CLUSTER, room.B, impostor.incarnation, messages.CONTROL)
+    hello = Hello(
+        messages.FORMAT, room.CLUSTER, room.B, impostor.incarnation, messages.CONTROL, provenance=SAME_PROCESS
+    )
     await tls.send(frames.encode(Kind.HELLO, 0, messages.encode(hello)))
     try:
         frame = await handshake.one_frame(Connection(tls, handshake.GREETING_BYTES_MAX))
