@@ -135,3 +135,23 @@ class Folder:
 
     def remove(self, name: str) -> None:
         (self.path / name).unlink(missing_ok=True)
+
+
+class Unsaved:
+    """The files of a directory, with changes that stay in memory."""
+
+    def __init__(self, path: Path) -> None:
+        self._folder: Final = Folder(path)
+        self._changed: Final[dict[str, bytes | None]] = {}
+
+    def read(self, name: str) -> bytes:
+        data = self._changed[name] if name in self._changed else self._folder.read(name)
+        if data is None:
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), name)
+        return data
+
+    def write(self, name: str, data: bytes) -> None:
+        self._changed[name] = data
+
+    def remove(self, name: str) -> None:
+        self._changed[name] = None

@@ -129,6 +129,14 @@ class WritesPaused(Unavailable):
     """One of two machines is down, and the settings do not let the other one write alone. Clients get the text."""
 
 
+class Unproven(Unavailable):
+    """The disks at hand may be the wrong ones, or out of date. `number` accepts that; 0: it cannot be accepted."""
+
+    def __init__(self, risk: str, remedy: str, number: int = 0) -> None:
+        super().__init__(f"{risk}; {remedy}")
+        self.risk, self.remedy, self.number = risk, remedy, number
+
+
 class OutcomeUnknown(Exception):
     """It may have happened. Only a command with the same `operation_id` may be proposed again."""
 

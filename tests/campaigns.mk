@@ -185,6 +185,10 @@ simulate: setup ## Simulate whole clusters in virtual time; SEED=7 SEEDS=20
 simulate-disks: setup ## Simulate machines whose disks fail; SEED=1 SEEDS=200
 	@$(BIN)/python -m tests.simulation --disks --seed $(SEED) --count $(SEEDS) --seconds 20 $(if $(PROFILE),--profile $(PROFILE))
 
+# short: SEED=20 SEEDS=50
+disk-histories: setup ## Copy, move, mix and roll back the disks of a node at random; SEED=0 SEEDS=2000
+	@$(BIN)/python -m tests.node.ownership.histories $(SEED) $(SEEDS)
+
 # short: SEED=20 SEEDS=4
 simulate-coding: setup ## Simulate erasure coding on failing machines; SEED=1 SEEDS=500
 	@$(BIN)/python -m tests.simulation --coding --seed $(SEED) --count $(call given,SEEDS,500) --seconds 20 $(if $(PROFILE),--profile $(PROFILE))

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final
+from typing import Final, Protocol
 
 import structlog
 import trio
@@ -40,6 +40,18 @@ from mys3d.ports.disks import Suspicion
 _ROSTER_UNWRITABLE: Final = "the list of this node's directories cannot be written"
 
 log = structlog.get_logger("mys3d.blobs")
+
+
+class Owner(Protocol):
+    """The node, which knows more about a directory than its id. Both methods wait for the disk."""
+
+    def objection(self, folder: Path) -> str:
+        """Why the directory must not be opened. Empty: it may be. Raises OSError."""
+        ...
+
+    def take(self, folder: Path) -> None:
+        """The directory has been opened."""
+        ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +88,10 @@ class Lineup:
 class Depots:
     """The open directories, and what is known of the others. Directories come and go only under `changing`."""
 
-    def __init__(self, cluster_id: bytes, hardware: Hardware, copies_count: int, mirrors_count: int) -> None:
+    def __init__(
+        self, cluster_id: bytes, hardware: Hardware, copies_count: int, mirrors_count: int, owner: Owner | None
+    ) -> None:
+        self.owner: Final = owner
         self.each: list[Depot] = []  # open, in service or not
         self.absent: Final[dict[Path, DirectoryUsage]] = {}  # directories that are not open, and why
         self.folders: Final[dict[Path, BlobsFolder]] = {}  # of both kinds
@@ -172,6 +187,8 @@ class Depots:
 
     def open_directory(self, path: Path, expected: bytes | None) -> tuple[Directory, str]:
         """Return it with the name of its disk. Waits for the disk. Raises Unavailable, OSError."""
+        if self.owner is not None and (objection := self.owner.objection(path)):
+            raise Unavailable(objection)
         world, disk = self.world, self.hardware.disk_of(path)
         files_max = max(limits.volumes_open_min, self.hardware.volumes_open_max // max(1, len(self.folders)))
         needs_marker = devices.spans_namespaces(disk) and self.is_new_node() and not is_there(path)
@@ -182,6 +199,8 @@ class Depots:
             except OSError:
                 directory.close()
                 raise
+        if self.owner is not None:
+            self.owner.take(path)
         return directory, disk
 
     def _depot(self, opened: tuple[Directory, str]) -> Depot:

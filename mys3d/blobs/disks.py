@@ -264,5 +264,6 @@ def _delete_files(folder: Path) -> None:
     try:
         opening.delete_all(folder)
         (folder / identity.FILE).unlink()
+        (folder / identity.STAMP_FILE).unlink(missing_ok=True)
     except OSError as error:
         log.warning("blobs.not_deleted", folder=str(folder), why=str(error))

@@ -9,6 +9,7 @@ import fcntl
 import os
 import re
 import secrets
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -22,6 +23,7 @@ from mys3d.errors import Unavailable
 FORMAT: Final = 1
 FORMAT_WITH_SHARDS: Final = 2  # releases that would compact shards away refuse it
 FILE: Final = "directory.json"
+STAMP_FILE: Final = "stamp.json"  # the node says here which of its runs has last used the directory
 _FORMAT_DIGIT: Final = re.compile(rb'"format"\s*:\s*([12])')
 _NO_LOCKS: Final = (
     "its file system grants no locks, which keep two nodes from writing to one directory. "
@@ -78,6 +80,18 @@ def _ids_of(folder: Path) -> tuple[bytes, bytes] | tuple[None, None]:
         return bytes.fromhex(stored.cluster_id), bytes.fromhex(stored.directory_id)
     except (OSError, msgspec.DecodeError, ValueError):
         return None, None
+
+
+def refuse_in_use(folder: Path) -> None:
+    """Raise InUse if a process has claimed the directory. Other errors show when this one claims it."""
+    with suppress(OSError):
+        fd = os.open(folder / FILE, os.O_RDONLY | os.O_CLOEXEC)
+        try:
+            fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError as error:
+            raise InUse(f"{folder} is used by another process: {error}") from error
+        finally:
+            os.close(fd)
 
 
 def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Identity:

@@ -80,12 +80,44 @@ class Roster:
         named = [*(folder.path for folder in configured), *map(Path, self._stored.added)]
         unnamed = [path for path in map(Path, self._stored.directories) if path not in named]
         kept = [path for path in unnamed if identity.directory_of(path) == self.id_at(path)]
-        if not kept:
-            return []
-        twins = {identity.directory_of(path): path for path in named}
-        if any(not is_same_place(path, twins.get(self.id_at(path), path)) for path in kept):
-            return []  # this is a copy of a node, and those are the directories of the original
-        return [path for path in kept if self.id_at(path) not in twins and _has_volumes(path)]
+        named_ids = set(map(identity.directory_of, named)) if kept else set()
+        return [path for path in kept if self.id_at(path) not in named_ids and _has_volumes(path)]
+
+    def relocate(self, present: Mapping[Path, bytes], configured: Sequence[BlobsFolder]) -> None:
+        """Save the paths at which the directories were found, and forget the paths that they have left.
+
+        A missing directory is expected at its old path if that is free and still named. Otherwise it is expected at
+        a path that is named and empty, which is probably its mount point, and must not become a new directory.
+        """
+        stored, named = self._stored, [str(folder.path) for folder in configured]
+        before = {each: path for path, each in stored.directories.items()}
+        now = {each.hex(): str(path) for path, each in present.items() if each.hex() in before}
+        if all(before[each] == path for each, path in now.items()):
+            return
+        vacant = [str(each.path) for each in self.folders(configured) if each.path not in present]
+        missing = {each: path for each, path in before.items() if each not in now}
+        vacant = [path for path in vacant if path not in missing.values()]
+        for each, path in missing.items():
+            is_taken = path in now.values()
+            choices = (
+                vacant if is_taken else [one for one in vacant if one not in stored.directories and path not in named]
+            )
+            if choices or is_taken:
+                now[each] = next(one for one in (*choices, *stored.directories) if one not in now.values())
+                vacant = [one for one in vacant if one != now[each]]
+            else:
+                now[each] = path
+        added = {
+            path: stored.added.get(before[each])
+            for each, path in now.items()
+            if before[each] in stored.added or (path != before[each] and path not in named)
+        }
+        removed = stored.removed | {path: "" for path in stored.directories if path in named}
+        removed = {path: each for path, each in removed.items() if path not in now.values()}
+        removed = dict(list(removed.items())[-limits.directories_removed_max :])
+        self._write(
+            replace(stored, directories={path: each for each, path in now.items()}, added=added, removed=removed)
+        )
 
     def directories(self) -> dict[Path, bytes]:
         """The id of each directory that the node has used and not removed, by its path."""

@@ -18,7 +18,7 @@ import trio
 from mys3d import devices, limits
 from mys3d.blobs import compaction
 from mys3d.blobs.depot import Depot
-from mys3d.blobs.depots import Depots, Hardware
+from mys3d.blobs.depots import Depots, Hardware, Owner
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.drives import disk_of_directory
@@ -54,6 +54,7 @@ class BlobStore:
         cluster_id: bytes,
         *,
         roster: Files | None = None,
+        owner: Owner | None = None,
         data: Path | None = None,
         keeps_left_out: bool = False,  # a directory with blobs stays in use although `folders` no longer names it
         copies_count: int = 1,
@@ -86,7 +87,7 @@ class BlobStore:
         )
         self._folders, self._roster, self._data = tuple(folders), roster, data
         self._keeps_left_out = keeps_left_out
-        self._depots = Depots(cluster_id, hardware, copies_count, mirrors_count)
+        self._depots = Depots(cluster_id, hardware, copies_count, mirrors_count, owner)
         self._touches = self._depots.touches
         self._writer = Writer(self._depots)
         self.disks = StoreDisks(self._depots, self._writer)

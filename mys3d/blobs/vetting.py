@@ -18,7 +18,8 @@ from mys3d.errors import Reason, Rejected
 from mys3d.ports import NewDisk
 
 _ROOT: Final = Path("/")
-_HARMLESS: Final = ("lost+found", "mirror", identity.FILE + ".new")  # names that are no content, as are hidden ones
+# These names are no content, and neither are hidden ones.
+_HARMLESS: Final = ("lost+found", "mirror", identity.FILE + ".new", identity.STAMP_FILE, identity.STAMP_FILE + ".new")
 _KEEP_SHARDS: Final = "empty the disk only when `mys3d status` reports that no shards are missing"
 _NAMED_MAX: Final = 3  # entries in a message
 
@@ -85,6 +86,8 @@ def _directory_in(depots: Depots, folder: Path, replaced: Path | None) -> bytes 
             advice = f"start that node, or let it rejoin; {_KEEP_SHARDS}"
             raise _refusal(f"{folder} may hold shards of the node {other} of this cluster: {advice}")
         raise _refusal(f"{folder} belongs to the node {other} of this cluster: empty the disk first")
+    if depots.owner is not None and (objection := depots.owner.objection(folder)):
+        raise _refusal(f"{objection}: use an empty disk instead")
     home = depots.roster.path_of(found)
     is_open = any(depot.id == found and depot.offline is None for depot in depots.each)
     if is_open or home not in (None, replaced):

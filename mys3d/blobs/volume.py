@@ -7,6 +7,8 @@ keeps the size of the file and reads as zeros. Python has no call for it, so thi
 FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE.
 """
 
+from __future__ import annotations
+
 import contextlib
 import ctypes
 import errno
@@ -14,14 +16,16 @@ import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.file_systems import Holes, direct_block_bytes_at, holes_at
 from mys3d.blobs.record import VolumeHeader
 from mys3d.durable import reserve, sync_data, sync_folder
-from mys3d.ports import Buffer
+
+if TYPE_CHECKING:  # every command loads this module to find its node, and the ports import Trio
+    from mys3d.ports import Buffer
 
 UNSUPPORTED: Final = (errno.EOPNOTSUPP, errno.ENOSYS, errno.ENODEV)  # this system or file system has no holes
 _KEEP_SIZE: Final = 1  # linux/falloc.h

@@ -14,7 +14,9 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.config import NodeConfig
 from mys3d.node import belongings
-from mys3d.node.mirror_lists.finding import NOTE_SUFFIX, find_for
+from mys3d.node.mirror_lists.finding import NOTE_SUFFIX
+from mys3d.node.ownership import stamps
+from mys3d.node.ownership.survey import survey_for
 
 VARIABLE: Final = "MYS3D_ACCOUNT"  # a user id, which is also that of its group; 0: root stays root
 _IDS: Final = Path("/proc/self/uid_map")
@@ -58,7 +60,7 @@ def _owner_of(data: Path, default: int) -> tuple[int, int]:
 
 def _hand_over(config: NodeConfig, user: int, group: int) -> None:
     """Give the node its directories, and what root has written there, as by a command typed in the container."""
-    for place in belongings.places(config):
+    for place in _places(config):
         try:
             place.mkdir(mode=0o700, parents=True, exist_ok=True)
             _give([place, *belongings.within(config, place)], user, group)
@@ -66,7 +68,22 @@ def _hand_over(config: NodeConfig, user: int, group: int) -> None:
             if isinstance(error, PermissionError) or place in _needed(config):
                 raise
     if config.state is not None:  # the directory itself is open to every account of the container
-        _give([*config.state.glob("*.json"), *config.state.glob(f"*{NOTE_SUFFIX}")], user, group)
+        suffixes = (".json", NOTE_SUFFIX, stamps.NOTE_SUFFIX)
+        _give([path for suffix in suffixes for path in config.state.glob(f"*{suffix}")], user, group)
+
+
+def _places(config: NodeConfig) -> list[Path]:
+    """Of a node that exists, a stored path may be an empty mount point, or a disk of the original of a copy."""
+    survey = survey_for(config)
+    if survey.at(config.data) is None:
+        return belongings.places(config)
+    own = [
+        each.path
+        for each in survey.own
+        if not each.is_inner_mirror and not (survey.is_copy and each in survey.uncopied)
+    ]
+    known = {path for each in survey.own for path in (each.path, *each.stored_paths)}
+    return list(dict.fromkeys([config.data, *own, *(path for path in belongings.places(config) if path not in known)]))
 
 
 def _give(paths: list[Path], user: int, group: int) -> None:
@@ -77,9 +94,9 @@ def _give(paths: list[Path], user: int, group: int) -> None:
 
 def _needed(config: NodeConfig) -> list[Path]:
     """The directories without which the node does not start. One with mirrors reports a failed disk by itself."""
-    found = find_for(config)
+    found = survey_for(config).found
     if found is None or not found.records:
-        return belongings.places(config)
+        return _places(config)
     has_other = any(place != config.data and os.access(place, os.W_OK | os.X_OK) for place in found.usable)
     return [] if has_other else [config.data, config.registry_path]
 

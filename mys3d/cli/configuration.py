@@ -4,6 +4,7 @@ import os
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
@@ -24,8 +25,10 @@ from mys3d.config import (
 )
 from mys3d.config.sources import Sources, state_directory
 from mys3d.model.names import parse_bucket_name
-from mys3d.node.machine_notes import Note, existing_nodes
+from mys3d.node.machine_notes import Note
 from mys3d.node.mirror_lists import finding
+from mys3d.node.ownership.local_nodes import existing_nodes
+from mys3d.node.ownership.survey import best_place, survey_for
 
 if TYPE_CHECKING:
     from mys3d.admin.declared_file import DeclaredFile
@@ -75,17 +78,25 @@ def config_of(flags: dict[str, Any]) -> NodeConfig:
     sources = read_sources(flags.get("config"))
     settings = {name: value for name, value in flags.items() if name != "config"}
     try:
-        found = _mirrors_of(settings, sources)
-        if found is None or (place := found.best) is None:
+        typed = _without_remembered(settings, sources)
+        survey = None if typed is None else survey_for(typed)
+        if typed is None or survey is None or survey.at(place := survey.best) is None:
             return load_config(settings, sources, parse_bucket_name, has_open_admin, read_remembered)
-        settings["data"] = str(found.home)
-        places = found.usable or [place]
+        if survey.found is not None or survey.home != typed.data:
+            settings["data"] = str(survey.home)
+        places = (survey.found and survey.found.usable) or [place]
         config = load_config(settings, sources, parse_bucket_name, lambda _: has_open_admin(place), _reader_of(places))
-        return finding.located(config, place)
+        return finding.located(replace(config, given=_given_directories(typed)), place)
     except ConfigurationInvalid as error:
         raise Failure(
             "the configuration has problems", "every name: docs/reference/settings.md", Exit.CONFIG, str(error)
         ) from error
+
+
+def _given_directories(typed: NodeConfig) -> tuple[Path, ...]:
+    """Those that the command, its environment or the configuration file name, without the defaults."""
+    blobs = [folder.path for folder in typed.blobs if "blobs" in typed.remembered]
+    return (typed.data, *blobs, *([typed.registry_path] if "registry" in typed.remembered else []))
 
 
 def _reader_of(places: Sequence[Path]) -> Callable[[Path], Mapping[str, object]]:
@@ -100,9 +111,9 @@ def _reader_of(places: Sequence[Path]) -> Callable[[Path], Mapping[str, object]]
     return read
 
 
-def _mirrors_of(settings: dict[str, Any], sources: Sources) -> finding.Found | None:
+def _without_remembered(settings: dict[str, Any], sources: Sources) -> NodeConfig | None:
     try:
-        return finding.find_for(load_config(settings, sources))
+        return load_config(settings, sources)
     except ConfigurationInvalid:  # the full reading reports them
         return None
 
@@ -123,7 +134,7 @@ def data_directory(flag: str | None, *, searches: bool = True) -> Path:
     if node is None:
         return config.data
     announce(node, Exit.NOT_FOUND)
-    return finding.best_place(Path(node.data), config.state)
+    return best_place(Path(node.data), config.state)
 
 
 def only_node(config: NodeConfig, code: Exit) -> Note | None:
@@ -170,13 +181,13 @@ def _has_terminal() -> bool:
 
 def _place_of(disk: Path, state: Path | None) -> Path:
     """A disk that is not mounted, or whose node has no mirrors, leads to its node only through the machine's notes."""
-    place = finding.best_place(disk, state)
+    place = best_place(disk, state)
     if state is None or finding.node_in(place) or is_dev_directory(place):
         return place
     from mys3d.node.known_directories import owner_of
 
     owner = owner_of(disk, state)
-    return place if owner is None else finding.best_place(owner, state)
+    return place if owner is None else best_place(owner, state)
 
 
 def _data_in_image(config: NodeConfig) -> Path:

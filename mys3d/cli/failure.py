@@ -14,7 +14,7 @@ import click
 from mys3d.cli.output import echo, echo_document
 from mys3d.cli.refusals import refusal_words, unavailable_words
 from mys3d.cli.suggestions import named_directory, with_data
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, Unproven
 
 
 class Exit(enum.IntEnum):
@@ -109,6 +109,8 @@ def failure_of(error: BaseException) -> Failure | None:
             return with_advice(detail, Exit.REFUSED)
         case Rejected(reason=reason, detail=detail):
             return Failure(*refusal_words(reason, detail), Exit.REFUSED)
+        case Unproven():
+            return Failure(error.risk, error.remedy, Exit.REFUSED)
         case Unavailable():
             return Failure(unavailable_words(str(error)), code=Exit.UNREACHABLE)
         case OutcomeUnknown():

@@ -12,6 +12,8 @@ from urllib.parse import urlsplit
 
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.suggestions import data_words
+from mys3d.node.ownership.probing import probe
+from mys3d.node.ownership.survey import survey_of_disk
 
 NODE_FILE: Final = "node.json"
 DEV_FILE: Final = "dev.json"
@@ -47,7 +49,14 @@ def read_node(data: Path) -> RunningNode | None:
     except (ValueError, KeyError, TypeError) as error:
         message = f"{data / NODE_FILE} is not what a node writes: {error}"
         raise Failure(message, "remove that file: a running node writes it at its next start") from error
-    return node if is_alive(node.pid) else None
+    return node if is_alive(node.pid) and not _is_copy(data) else None
+
+
+def _is_copy(data: Path) -> bool:
+    """A copy of a running node has its `node.json`, which would send every command to the original."""
+    own = probe(data)
+    is_in_place = own is None or own.stamped_path == own.real
+    return not is_in_place and survey_of_disk(data, None).is_copy
 
 
 def _node_of(facts: dict[str, Any], data: Path) -> RunningNode:

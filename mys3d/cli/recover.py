@@ -22,7 +22,7 @@ from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import ask, echo
 from mys3d.cli.suggestions import data_words, with_data
 from mys3d.config import NodeConfig
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, Unproven
 from mys3d.model.units import counted, size
 from mys3d.node import recovering, refounding, rejoining
 from mys3d.node.mirrors import starting
@@ -137,8 +137,8 @@ def _needs(held: Holdings) -> list[str]:
 
 def _say_doubt(config: NodeConfig) -> None:
     try:
-        starting.choose(config)
-    except starting.Unproven as doubt:
+        starting.prove(config)
+    except Unproven as doubt:
         echo(f"mount the other disks of {config.name} first, if you can: {doubt.risk}", err=True)
 
 

@@ -304,7 +304,6 @@ def _serve(
         from mys3d.cli.console_link import console_line, offering_link
         from mys3d.cli.serving import run_until_stopped
         from mys3d.node.life import RunningNode
-        from mys3d.node.mirrors.starting import Unproven
         from mys3d.node.running import run_node
 
         if not is_temporary:
@@ -325,10 +324,7 @@ def _serve(
 
     async def run(chosen: NodeConfig) -> None:
         async with offering_link(chosen) as offer_link:
-            try:
-                await run_node(chosen, on_ready=partial(say_ready, offer_link))
-            except Unproven as doubt:
-                raise Failure(doubt.risk, doubt.remedy, Exit.REFUSED) from doubt
+            await run_node(chosen, on_ready=partial(say_ready, offer_link))
 
     async def live() -> None:
         if joining is None:

@@ -41,6 +41,8 @@ def keeping_nothing(config: NodeConfig) -> Iterator[NodeConfig]:
             data=data,
             registry_path=data / "registry",
             blobs=(BlobsFolder(data / "blobs", None),),
+            named=None,  # these two would lead to a node that exists
+            given=(),
             access_key=config.access_key or _KEY,
             secret_key=config.secret_key or _KEY,
             state=config.state if is_contained else None,  # for commands that are typed in a container

@@ -130,6 +130,7 @@ class NodeConfig:
     direct_writes: bool = True  # large blobs bypass the page cache, where the file system gains by it
     state: Path | None = None  # where this machine notes which directories hold nodes; None: nowhere
     named: tuple[Path, Path] | None = None  # the configured `data` and `registry_path`, while a mirror stands in
+    given: tuple[Path, ...] = ()  # the directories that the operator named, unlike remembered ones; empty: all
     accepted_loss: int = 0  # the operator's word: start although the disks may be older than the list of this number
     is_data_named: bool = True  # False: no directory was given, `data` is the default
     peer_hints: tuple[str, ...] = ()  # where other members may listen, when all have moved; host:port each

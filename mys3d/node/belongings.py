@@ -20,6 +20,7 @@ from mys3d.consensus.generation_files import ROCKSDB_FILES
 from mys3d.durable import Folder
 from mys3d.errors import Unavailable
 from mys3d.modes import Exposed, Ours
+from mys3d.node.ownership.stamps import History, read_history
 
 _ROCKSDB: Final = ROCKSDB_FILES.pattern
 # The registry and the blobs are looked for in the data directory even if they are kept elsewhere by now.
@@ -28,10 +29,11 @@ _NAMES: Final = re.compile(
     identity(\.new|\.probe(\.new)?)? | cluster\.key[\w.-]* | tls(/(ca|node|members)[\w.-]*)?
     | (credentials|charts|node\.json|begun|admin-on-loopback)(\.new)? | (scrub|directories|settings)\.(json(\.new)?|new)
     | (refounding|rejoining|backup-tmp)(/.*)? | audit(/(changes|refusals)-\d+\.jsonl)?
-    | (alerts|conversion|filling|mirrors)\.json(\.new)? | removed(\.new)? | not-restored\.jsonl | (blobs/)?mirror(/.*)?
+    | (alerts|conversion|filling|history|mirrors)\.json(\.new)? | removed(\.new)?
+    | not-restored\.jsonl | (blobs/)?mirror(/.*)?
     | journal(/([0-9a-f]+\.log|term-[ab]|install|incarnation(\.new)?))? | journal\.lost-\d+(/.*)?
     | registry | blobs | ((registry|blobs)/)?(
-        GENERATION(\.new)? | former(\.new)?(/.*)?
+        (GENERATION|stamp\.json)(\.new)? | former(\.new)?(/.*)?
         | (g|checkpoint|incoming|damaged)-\d+(\.tmp)?(/.*)? | {_ROCKSDB}
         | directory\.(json(\.new)?|new) | \d+\.(volume|new) | index\.lost | index(/({_ROCKSDB}))?
         | \.whole-drive(\.new)? | \.emptied
@@ -46,7 +48,8 @@ log = structlog.get_logger("mys3d.node")
 def close(config: NodeConfig) -> None:
     """Close to other accounts what an earlier release, or a restored copy, left open. Never refuses a start."""
     ours = _names(config)
-    for place in places(config):
+    distrusted = (read_history(config.data) or History()).distrusted  # they may be the disks of another copy
+    for place in (place for place in places(config) if str(place) not in distrusted):
         closed, left = modes.close(place, ours)
         if closed:
             log.info("closed to other accounts of this machine", count=len(closed), first=str(closed[0]))

@@ -116,12 +116,12 @@ async def first_start(ports: Ports, keys: Keychain, plan: FirstStart) -> None:
     then on those of the environment are ignored (`is_other_root_key` says when the root key differs). After a crash the
     rows may lag the log, and an old cluster looks like none: only after a barrier is its absence certain.
     """
-    await _until_settled(ports.registry.barrier)
+    await until_settled(ports.registry.barrier)
     if queries.cluster(ports.registry.view()) is None:
-        await _until_settled(lambda: write_down(ports, keys))
-        await _until_settled(lambda: _store_root_key(ports, keys.vault, plan))
-        await _until_settled(lambda: _store_settings(ports, plan.settings))
-        await _until_settled(lambda: _initialise(ports, plan))
+        await until_settled(lambda: write_down(ports, keys))
+        await until_settled(lambda: _store_root_key(ports, keys.vault, plan))
+        await until_settled(lambda: _store_settings(ports, plan.settings))
+        await until_settled(lambda: _initialise(ports, plan))
     if plan.bucket is not None:
         await ensure_bucket(ports, plan.bucket, plan.access_key)
 
@@ -134,7 +134,7 @@ def is_other_root_key(ports: Ports, vault: Vault, access_key: AccessKey, secret:
 
 async def ensure_bucket(ports: Ports, name: BucketName, owner: AccessKey) -> None:
     """Create a bucket unless it exists; waits for a leader."""
-    await _until_settled(lambda: _create_bucket(ports, name, owner))
+    await until_settled(lambda: _create_bucket(ports, name, owner))
 
 
 async def _store_root_key(ports: Ports, vault: Vault, plan: FirstStart) -> None:
@@ -226,7 +226,7 @@ async def _propose_once(ports: Ports, command: Command, *done: Reason) -> None:
             raise
 
 
-async def _until_settled(step: Callable[[], Awaitable[object]]) -> None:
+async def until_settled(step: Callable[[], Awaitable[object]]) -> None:
     """Repeat a step while no leader answers. It checks the applied rows first, so it is safe to repeat."""
     while True:
         try:

@@ -16,7 +16,7 @@ from typing import Final
 from mys3d import limits
 from mys3d.blobs import examine as blobs
 from mys3d.blobs.identity import is_there
-from mys3d.config import NodeConfig
+from mys3d.config import BlobsFolder, NodeConfig
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.machine import MACHINE
@@ -25,11 +25,14 @@ from mys3d.consensus.messages import Entry
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
-from mys3d.errors import Unavailable
+from mys3d.durable import Unsaved
+from mys3d.errors import Unavailable, Unproven
 from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.node import belongings, lacking
 from mys3d.node.founding import JOURNAL_NAME
 from mys3d.node.lacking import Faults
+from mys3d.node.ownership import objections
+from mys3d.node.ownership.survey import Survey, survey_for
 from mys3d.peers import identity as identities
 from mys3d.registry import invariants, queries
 from mys3d.registry.outcomes import Effects
@@ -44,6 +47,16 @@ def examine(config: NodeConfig, named_max: int = limits.lost_named_max) -> Itera
     Raises Unavailable: they cannot be read.
     """
     identity = identities.load(config.data)
+    survey = survey_for(config)
+    foreign = {each.path for each in survey.unfollowed}
+    try:
+        objections.refuse_mixture(config, survey)
+        if (mirror := survey.at(config.data)) and (conflicts := objections.conflicts_with(mirror.history, survey.own)):
+            yield objections.outdated(mirror, conflicts).risk
+    except Unproven as objection:
+        yield objection.risk
+    if config.registry_path in foreign:
+        return
     store: RocksStore | None = None
     try:
         store = RocksStore(_rows_path(config.registry_path), is_read_only=True)
@@ -56,13 +69,20 @@ def examine(config: NodeConfig, named_max: int = limits.lost_named_max) -> Itera
         if store is not None and entries and store.applied_at_open[0]:
             yield from _store_against_journal(entries, *store.applied_at_open)
         bad: dict[Path, Faults] = {}
-        for folder in belongings.blob_folders(config):
+        for folder in (each for each in _folders(config, survey) if each.path not in foreign):
             yield from _directory(folder.path, identity.cluster_id, bad)
         if store is not None:
             yield from _objects(identity.node, partial(_present, store, entries), bad, named_max)
     finally:
         if store is not None:
             store.close()
+
+
+def _folders(config: NodeConfig, survey: Survey) -> tuple[BlobsFolder, ...]:
+    try:
+        return survey.relocate(Unsaved(config.data), config.blobs)
+    except Unavailable:  # a start says what is wrong with the roster
+        return config.blobs
 
 
 def _directory(folder: Path, cluster_id: bytes, bad: dict[Path, Faults]) -> Iterator[str]:

@@ -20,6 +20,7 @@ from mys3d.durable import require_mounted
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses
 from mys3d.node import belongings, known_directories
+from mys3d.node.ownership.probing import REGISTRY_FILES
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
 from mys3d.ports import Clock, Entropy
@@ -29,7 +30,6 @@ from mys3d.registry.transaction import Reader
 
 log = structlog.get_logger("mys3d.node")
 
-_ROWS: Final = ("GENERATION", "CURRENT")  # what names the rows, and what did before there were generations
 BEGUN_NAME: Final = "begun"
 JOURNAL_NAME: Final = "journal"
 REFOUNDING_NAME: Final = "refounding"  # here is what a restore or recover has not finished
@@ -38,11 +38,7 @@ _EVERYWHERE: Final = {"0.0.0.0", "::", ""}
 
 
 def open_identity(config: NodeConfig, entropy: Entropy, clock: Clock) -> Identity:
-    """Load the identity of the data directory, or make the directory a new cluster. Raises Unavailable.
-
-    First closes all existing files of the node to other accounts.
-    """
-    belongings.close(config)
+    """Load the identity of the data directory, or make the directory a new cluster. Raises Unavailable."""
     refuse_unfinished(config)
     if identities.exists(config.data):
         identity = identities.load(config.data)
@@ -51,9 +47,15 @@ def open_identity(config: NodeConfig, entropy: Entropy, clock: Clock) -> Identit
         _check_blobs_are_new(config)
         identities.check_writable(config.data)
         identity = identities.create_cluster(config.data, entropy, clock.now(), addresses_of(config).peers)
+    settle_in(config)
+    return identity
+
+
+def settle_in(config: NodeConfig) -> None:
+    """Close the directories to other accounts, and remember them. The node has proven that they are its own."""
+    belongings.close(config)
     known_directories.remember(config)
     keep_settings(config)
-    return identity
 
 
 def refuse_unfinished(config: NodeConfig) -> None:
@@ -77,7 +79,7 @@ def keep_settings(config: NodeConfig, **known: object) -> None:
 
 
 def has_registry(config: NodeConfig) -> bool:
-    return any((config.registry_path / name).exists() for name in _ROWS)
+    return any((config.registry_path / name).exists() for name in REGISTRY_FILES)
 
 
 def check_registry_is_new(config: NodeConfig) -> None:

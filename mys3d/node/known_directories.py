@@ -17,8 +17,11 @@ from mys3d.config import NodeConfig
 from mys3d.devices import missing_mount, mount_of
 from mys3d.durable import Folder, write_aside
 from mys3d.errors import Unavailable
-from mys3d.node.machine_notes import FORMAT, Note, existing_nodes, may_be_there, read_note, read_notes
+from mys3d.node.machine_notes import FORMAT, Note, read_note, read_notes
 from mys3d.node.mirror_lists import finding
+from mys3d.node.ownership import stamps
+from mys3d.node.ownership.local_nodes import existing_nodes, may_be_there
+from mys3d.node.ownership.survey import best_place
 
 log = structlog.get_logger("mys3d.node")
 
@@ -82,7 +85,7 @@ def doubt_of(config: NodeConfig) -> Doubt | None:
 def nodes_here(config: NodeConfig) -> list[Path]:
     """The directories of this machine that hold nodes now."""
     notes = [] if config.state is None else read_notes(config.state)
-    places = [finding.best_place(Path(note.data), config.state) for note in notes]
+    places = [best_place(Path(note.data), config.state) for note in notes]
     return [place for place in places if finding.node_in(place)]
 
 
@@ -90,7 +93,7 @@ def owner_of(disk: Path, state: Path) -> Path | None:
     """The data directory of the node of this machine that keeps blobs at `disk`, mounted or not. None: no node."""
     for data in (Path(note.data) for note in read_notes(state)):
         try:
-            if Roster(Folder(finding.best_place(data, state))).knows(disk):
+            if Roster(Folder(best_place(data, state))).knows(disk):
                 return data
         except Unavailable:  # the start of that node reports it
             continue
@@ -139,3 +142,4 @@ def _forget_some(state: Path) -> None:
     for path in sorted(paths, key=worth, reverse=True)[limits.known_directories_max :]:
         path.unlink(missing_ok=True)
         path.with_suffix(finding.NOTE_SUFFIX).unlink(missing_ok=True)
+        path.with_suffix(stamps.NOTE_SUFFIX).unlink(missing_ok=True)

@@ -94,6 +94,7 @@ from mys3d.node.gateways import machine
 from mys3d.node.gateways.desk import Parts
 from mys3d.node.gateways.pool import Pool
 from mys3d.node.inbound import Inbound
+from mys3d.node.marking import Marking
 from mys3d.node.mirrors.metadata import Metadata
 from mys3d.node.mirrors.placing import Placing
 from mys3d.node.services import issuers_of, services_of, settings_of
@@ -106,6 +107,7 @@ from mys3d.peers import pki
 from mys3d.peers.bulk import Bulk
 from mys3d.peers.identity import Identity
 from mys3d.peers.join import token_for
+from mys3d.peers.marks import Marks
 from mys3d.peers.network import PeerNetwork
 from mys3d.ports import Ports
 from mys3d.ports.downloads import Downloads
@@ -162,7 +164,8 @@ class Node:
         # Parts
         inbound, self.buffers, self.blobs = Inbound(), Buffers(), blobs
         bulk = Bulk(self.buffers, entropy, has_plain=config.peers_bulk == "plain", keeps_tls=config.peers_bulk == "tls")
-        self.network = PeerNetwork(identity, inbound, inbound, clock, entropy, config.peers_bind, bulk)
+        marks = Marks(metadata.stamper.history.lineage, metadata.stamper.history.peers, self.run_name.encode())
+        self.network = PeerNetwork(identity, inbound, inbound, clock, entropy, config.peers_bind, bulk, marks)
         self.network.look_at(config.peer_hints)
         self.consensus = Consensus(
             identity.node,
@@ -180,9 +183,10 @@ class Node:
         # Ports
         bare = Ports(identity.node, self.consensus, blobs, self.network, clock, entropy, disks=blobs.disks)
         bare = replace(bare, shards=blobs.shards, downloads=Downloads(buffers=self.buffers))
+        self.marking = Marking(bare, metadata.stamper, marks, self.network.announce)
         self.carried = CarriedBodies(bare)
         self.placing = Placing(bare, metadata.keeper, metadata.mirrors)
-        self.backups = BackupProcesses(self._directories, lambda: self.is_announced and not stop.is_set())
+        self.backups = BackupProcesses(self._directories, self._may_back_up)
         bare = replace(bare, carrier=self.carried, mirrors=self.placing.report, backups=self.backups)
         self.missing = MissingCopies(bare)
         self.audit = AuditLog(metadata.keeper.audit_folder, self.consensus, clock, metadata.keeper.has_given_up)
@@ -240,6 +244,10 @@ class Node:
         for path, _ in self.config.drives:
             if not any(devices.is_within(each, path) for each in directories):
                 log.warning("a path in node.drives contains no directory that is in service", path=str(path))
+
+    def _may_back_up(self) -> bool:
+        """A copy pauses the schedules of its original first."""
+        return self.is_announced and not self.stop.is_set() and not self.metadata.stamper.history.lineage.is_new_fork
 
     def _served(self) -> list[Served]:
         return [each.served(port) for port, each in self.certificates.items() if each is not None]
@@ -307,6 +315,8 @@ class Node:
             await drivers.start(self.metadata.mirrors.run)
             await drivers.start(self.network.run)
             await drivers.start(self.consensus.run)
+            drivers.start_soon(self.marking.stop_if_refuted, self.config)
+            drivers.start_soon(self.marking.run)
             drivers.start_soon(self.blobs.maintain)
             drivers.start_soon(self.audit.run)
             drivers.start_soon(self.ports.downloads.run)
@@ -327,6 +337,7 @@ class Node:
             await self._write_logs()
             await self.carried.finish()
             await self.consensus.hand_over()
+            await self.marking.finish()
             await charts.save()
             drivers.cancel_scope.cancel()
         if self.acquaintances.is_removed:
@@ -366,6 +377,7 @@ class Node:
         await self.placing.begin()
         if config.drives:
             await trio.to_thread.run_sync(self._warn_of_unused_drives, self._directories().in_service)
+        await self.marking.begin()
         async with trio.open_nursery() as later:
             later.start_soon(announce_machine, self.ports, config.machine)
             await later.start(enforce_settings, config.enforced_settings, self.ports)

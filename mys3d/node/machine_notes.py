@@ -9,10 +9,6 @@ from typing import Final
 
 import msgspec
 
-from mys3d.config.sources import IDENTITY_NAME
-from mys3d.devices import mount_of
-from mys3d.node.mirror_lists import finding
-
 FORMAT: Final = 1
 
 
@@ -23,17 +19,6 @@ class Note(msgspec.Struct, frozen=True):
     data: str  # its directory, without links
     name: str
     mount: str  # the mount point of the file system that the directory lay on
-
-
-def existing_nodes(state: Path) -> list[Note]:
-    """The nodes that were not deleted, by directory. A node whose disk is not mounted is among them."""
-    return sorted((note for note in read_notes(state) if may_be_there(note, state)), key=lambda note: note.data)
-
-
-def may_be_there(note: Note, state: Path) -> bool:
-    """False when its directory was deleted: the file system is there, and neither it nor a mirror of it is."""
-    data = Path(note.data)
-    return (finding.best_place(data, state) / IDENTITY_NAME).exists() or mount_of(data) != Path(note.mount)
 
 
 def read_notes(state: Path) -> list[Note]:

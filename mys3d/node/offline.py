@@ -13,6 +13,7 @@ import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
+from itertools import combinations
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -31,6 +32,8 @@ from mys3d.model.shards import Shard
 from mys3d.node import founding, recovering
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.locks import NO_LOCKS
+from mys3d.node.ownership import objections
+from mys3d.node.ownership.survey import Survey, survey_for
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
 from mys3d.registry import members, queries
@@ -110,13 +113,16 @@ class StoppedNodes:
         for folder in named:
             if blob_identity.is_there(folder) or volume.list_volumes(folder):
                 self._folders[folder.resolve()] = blob_identity.directory_of(folder)
-        for disk, config in disks:
-            has_metadata = self._find_mirrors(disk, config, named)
+        surveys = [_survey(disk, config, named) for disk, config in disks]
+        for (disk, config), survey in zip(disks, surveys, strict=True):
+            has_metadata = self._add_mirrors(survey, config)
             if not has_metadata and self._folders.keys().isdisjoint((disk.resolve(), (disk / BLOBS).resolve())):
                 raise NoNode(f"{disk} holds neither a backup nor the files of a node")
         self._refuse_other_clusters()
-        for mirror in self._mirrors.values():
-            self._find_folders(mirror)
+        for each in (each for survey in surveys for each in survey.own):
+            if each.blobs_id and each.blobs_id not in self._folders.values():
+                self._folders[each.real] = each.blobs_id
+        self._warn_of_absent_disks()
         with ExitStack() as locks:
             self._lock(locks)
             self._locks: Final = locks.pop_all()
@@ -182,13 +188,19 @@ class StoppedNodes:
                 found = f"directories with shards of {member.name} were not found ({len(absent)} of {len(own)})"
                 self._warn(f"{found}; if objects lack shards, name their disks as sources too")
 
-    def _find_mirrors(self, disk: Path, config: NodeConfig, named: Sequence[Path]) -> bool:
-        """Add the newest mirrors of the node that `disk` belongs to. False: there are none."""
-        found = finding.find(disk, [*named, *(folder.path for folder in config.blobs)], config.state)
+    def _add_mirrors(self, survey: Survey, config: NodeConfig) -> bool:
+        """Add the newest mirrors of one node. False: there are none. Raises Refused."""
+        found = survey.found
         if found is None or found.best is None:
-            places, is_current = [disk] if identities.exists(disk) else [], True
+            places, is_current = [survey.home] if identities.exists(survey.home) else [], True
         else:
             places, is_current = found.usable or [found.best], found.evidence.is_proven and not found.rivals
+        mirrors = [each for each in map(survey.at, places) if each is not None]
+        _refuse_diverged(survey)
+        is_current &= any(not objections.conflicts_with(each.history, survey.own) for each in mirrors)
+        if survey.home != config.named_data or any(each.path == config.named_registry for each in survey.unfollowed):
+            outer = (each.path for each in survey.own if each.is_registry)
+            config = replace(config, named=(survey.home, next(outer, survey.home / "registry")))
         for place in (place for place in places if place.resolve() not in self._mirrors):
             try:
                 mirror = _Mirror(finding.located(config, place), identities.load(place), is_current)
@@ -207,19 +219,13 @@ class StoppedNodes:
             first, second, *_ = clusters.values()
             raise Refused(f"{first} and {second} belong to different clusters", "export each cluster by itself")
 
-    def _find_folders(self, mirror: _Mirror) -> None:
-        """Add the node's other directories of blobs. If this is a copy of a node, the original's are left out."""
-        paths = [mirror.config.data / BLOBS, mirror.config.data.parent, *(each.path for each in mirror.config.blobs)]
-        try:
-            expected = Roster(Folder(mirror.config.data)).directories()
-        except Unavailable as error:
-            self._warn(f"{mirror.config.data}: {error}")
-            expected = {}
-        for path in (*paths, *expected):
-            directory_id = blob_identity.directory_of(path)
-            is_ours = blob_identity.cluster_of(path) == mirror.identity.cluster_id
-            if is_ours and directory_id not in self._folders.values():
-                self._folders[path.resolve()] = directory_id
+    def _warn_of_absent_disks(self) -> None:
+        expected: dict[Path, bytes] = {}
+        for place in self._mirrors:
+            try:
+                expected |= Roster(Folder(place)).directories()
+            except Unavailable as error:
+                self._warn(f"{place}: {error}")
         for path, directory_id in expected.items():
             if directory_id not in self._folders.values():
                 self._warn(f"the disk of {path} was not found; if it is mounted elsewhere, name it as a source too")
@@ -272,6 +278,18 @@ class StoppedNodes:
             except Unavailable:
                 openers.append(opener_of(mirror.identity.cluster_key))
         return list(dict.fromkeys(openers))
+
+
+def _survey(disk: Path, config: NodeConfig, named: Sequence[Path]) -> Survey:
+    """Only the sources count as named: the configuration of this machine may describe the original of a copy."""
+    return survey_for(replace(config, given=(disk, *named)))
+
+
+def _refuse_diverged(survey: Survey) -> None:
+    """The longer log would silently win. Blobs mean the same in every history, and may come from any."""
+    for one, other in combinations((each for each in survey.own if each.node), 2):
+        if one.node == other.node and one.lineage.has_diverged_from(other.lineage):
+            raise Refused(objections.describe_diverged(one, [other]), "export each of them by itself")
 
 
 def read_shard(path: Path, offset: int) -> Shard:

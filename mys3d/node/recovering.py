@@ -21,12 +21,14 @@ from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.machine import MACHINE
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import RocksStore
+from mys3d.durable import Unsaved
 from mys3d.errors import Unavailable
 from mys3d.model.access import Credential
 from mys3d.model.digest import Digest
 from mys3d.model.members import Member
 from mys3d.model.names import Instant, LogIndex, NodeId, Term
 from mys3d.node import former_members, founding, refounding, stopped
+from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.metadata import newest_mirror, only_mirror
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
@@ -62,10 +64,11 @@ async def look(config: NodeConfig) -> Holdings:
 
     No row and no blob changes, but the blobs are opened as at a start, which writes their index and cuts torn records.
     """
-    identity = identities.load(config.data)
+    identity, roster = identities.load(config.data), Unsaved(config.data)
+    starting.newest(config).survey.relocate(roster, config.blobs)
     with _rows(config, identity) as rows:
         in_rows = {body.digest for body in carried.bodies(rows)}
-        async with stopped.store_of(config, identity) as blobs:
+        async with stopped.store_of(config, identity, roster) as blobs:
 
             def shards_of(digest: Digest) -> list[int]:
                 return [each.at.number for each in blobs.shards.records_of(digest) if each.is_held]

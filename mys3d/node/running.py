@@ -29,6 +29,7 @@ from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.metadata import Metadata, newest_mirror, only_mirror
 from mys3d.node.world import MachineClock, MachineEntropy
+from mys3d.peers import identity as identities
 from mys3d.registry.codec import RowDamaged
 from mys3d.web import descriptors
 from mys3d.web.certificate import checked_certificate
@@ -85,7 +86,12 @@ def _prepare(config: NodeConfig) -> None:
     """Give an empty directory its identity. Only here: a disk that vanishes later must not found a cluster."""
     if rejoining.is_begun(newest_mirror(config).data):
         rejoining.finish(only_mirror(config))
-    founding.open_identity(starting.choose(config).config, MachineEntropy(), MachineClock())
+    chosen = starting.choose(config).config
+    founding.refuse_unfinished(chosen)
+    if identities.exists(chosen.data):
+        identities.load(chosen.data)  # a damaged one is reported before any disk is written to
+    else:
+        founding.open_identity(chosen, MachineEntropy(), MachineClock())
 
 
 async def _live(config: NodeConfig, stop: trio.Event, on_ready: Ready | None) -> None:
@@ -110,6 +116,7 @@ async def _lived(config: NodeConfig, stop: trio.Event, on_ready: Ready | None) -
     try:
         try:
             await trio.to_thread.run_sync(metadata.open)
+            await trio.to_thread.run_sync(founding.settle_in, metadata.config)
             async with _blobs_of(metadata) as blobs:
                 await _wired(metadata, blobs, stop).run(on_ready)
         except* RowDamaged as misread:
@@ -139,6 +146,7 @@ def _blobs_of(metadata: Metadata) -> BlobStore:
         config.blobs,
         metadata.identity.cluster_id,
         roster=metadata.keeper,
+        owner=metadata.stamper,
         data=config.data if listed is None else None,  # with mirrors, the data directory may be an empty mount point
         keeps_left_out=listed is not None or founding.is_founder(metadata.identity),  # no other node may have its blobs
         copies_count=1 if listed is None else listed.copies_count,

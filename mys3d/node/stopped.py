@@ -14,7 +14,7 @@ from mys3d.blobs.space import measure_beside
 from mys3d.blobs.store import BlobStore
 from mys3d.config import NodeConfig
 from mys3d.consensus.store import RocksStore
-from mys3d.durable import Folder
+from mys3d.durable import Files, Folder
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch
 from mys3d.peers.identity import Identity
@@ -24,13 +24,13 @@ _AT_ONCE = 64  # share one sync
 _TOUCH = GcEpoch(0)
 
 
-def store_of(config: NodeConfig, identity: Identity) -> BlobStore:
+def store_of(config: NodeConfig, identity: Identity, roster: Files | None = None) -> BlobStore:
     """The blobs of this node; to be entered in a Trio loop. Raises Unavailable then."""
     space = measure_beside([config.data, config.registry_path])
     return BlobStore(
         config.blobs,
         identity.cluster_id,
-        roster=Folder(config.data),
+        roster=roster or Folder(config.data),
         data=config.data,
         keeps_left_out=True,
         space=space,

@@ -134,16 +134,27 @@ def test_a_directory_that_is_left_out_is_kept_only_if_it_is_there_with_volumes(f
     assert folders_of([BlobsFolder(named, None)], files) == (BlobsFolder(named, None), BlobsFolder(full, None))
 
 
-@pytest.mark.parametrize("is_copy", [False, True])
-def test_a_link_hides_no_directory_and_a_copy_takes_none_from_its_original(
-    files: Folder, tmp_path: Path, is_copy: bool
-) -> None:
+def test_a_link_hides_no_directory_that_is_left_out(files: Folder, tmp_path: Path) -> None:
     first, second, other = (tmp_path / name for name in "abc")
     roster = remembered(files, first, second)
     for folder in (first, second):
         (folder / "00000001.volume").touch()
-    if is_copy:
-        shutil.copytree(first, other)
-    else:
-        other.symlink_to(first)
-    assert roster.keep_left_out([BlobsFolder(other, None)]) == ([] if is_copy else [second])
+    other.symlink_to(first)
+    assert roster.keep_left_out([BlobsFolder(other, None)]) == [second]
+
+
+def test_a_directory_that_has_moved_is_not_expected_at_its_old_path_and_may_return(files: Folder) -> None:
+    old, new = BlobsFolder(Path("/old")), BlobsFolder(Path("/new"))
+    roster = Roster(files)
+    roster.remember({old.path: b"1"}, [])
+    roster.relocate({new.path: b"1"}, [old])
+    assert folders_of([old], files) == (new,)
+    roster.relocate({old.path: b"1"}, [old])
+    assert folders_of([old], files) == (old,)
+
+
+def test_after_a_move_a_new_path_that_is_empty_stands_for_the_missing_directory(files: Folder) -> None:
+    roster = Roster(files)
+    roster.remember({Path("/d1"): b"1", Path("/d2"): b"2"}, [])
+    roster.relocate({Path("/e1"): b"1"}, [BlobsFolder(Path("/e1")), BlobsFolder(Path("/e2"))])
+    assert roster.directories() == {Path("/e1"): b"1", Path("/e2"): b"2"}

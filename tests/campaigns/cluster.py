@@ -18,7 +18,7 @@ from typing import Any
 from mys3d.cli.admin_client import ask, authorization
 from mys3d.cli.nodes import read_node
 from mys3d.model.admin_calls import API_PATH
-from mys3d.node.mirror_lists.finding import best_place
+from mys3d.node.ownership.survey import best_place
 from tests.campaigns.client import Keys
 from tests.released.software import TODAY, Software
 

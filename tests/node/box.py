@@ -15,9 +15,9 @@ from botocore.credentials import Credentials
 from mys3d.config import BlobsFolder, NodeConfig
 from mys3d.node import founding, rebirth, running
 from mys3d.node.life import Node
-from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.keeper import Keeper
+from mys3d.node.ownership.survey import survey_for
 from mys3d.node.world import MachineClock, MachineEntropy
 
 
@@ -74,7 +74,7 @@ class Box:
         return keeper
 
     def current(self) -> list[Path]:
-        return finding.find_for(self.config).usable
+        return survey_for(self.config).found.usable
 
     @asynccontextmanager
     async def running(self, **changes: object) -> AsyncIterator[Node]:

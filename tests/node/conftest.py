@@ -13,6 +13,7 @@ from mys3d.node.life import Node
 from tests.free_ports import free_port_run
 from tests.grid import make_grid, make_keychain, papers_of  # noqa: F401 # fixtures
 from tests.node.box import Box
+from tests.node.ownership.machine import Machine, machine_in
 
 
 @pytest.fixture(autouse=True)
@@ -70,3 +71,9 @@ def make_box(config_of, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Call
         return box
 
     return make
+
+
+@pytest.fixture
+def machine(tmp_path: Path) -> Iterator[Machine]:
+    with machine_in(tmp_path) as made:
+        yield made

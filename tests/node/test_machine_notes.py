@@ -5,7 +5,8 @@ from pathlib import Path
 import msgspec
 
 from mys3d.devices import mount_of
-from mys3d.node.machine_notes import FORMAT, Note, existing_nodes
+from mys3d.node.machine_notes import FORMAT, Note
+from mys3d.node.ownership.local_nodes import existing_nodes
 
 
 def note_node(state: Path, data: Path, mount: Path | None = None) -> Path:

@@ -33,7 +33,15 @@ class Harm(enum.StrEnum):
 WHILE_STOPPED = (Harm.MISSING, Harm.EMPTY, Harm.DEAD, Harm.ROLLED_BACK)
 ROT = (Harm.ROTTEN_JOURNAL, Harm.ROTTEN_ROWS, Harm.ROTTEN_FILE, Harm.ROTTEN_BLOBS)
 _ERRORS = [each for each in Failure if each is not Failure.HUNG]
-_SMALL_FILES = ("mirrors.json", "identity", "cluster.key", "directories.json", "settings.json")
+_SMALL_FILES = (
+    "mirrors.json",
+    "identity",
+    "cluster.key",
+    "directories.json",
+    "settings.json",
+    "history.json",
+    "stamp.json",
+)
 
 
 def fresh_drive(machine: Machine, dice: Random) -> Drive:

@@ -42,6 +42,7 @@ from mys3d.consensus.writer import own_thread
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from mys3d.node import life, rebirth, running
+from mys3d.node.mirrors import stamping
 from mys3d.objects import compressed
 from mys3d.peers import identity as identities
 from mys3d.peers import pki
@@ -187,7 +188,7 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
                 if id(value) in exchanged:
                     patches.set(module, name, exchanged[id(value)])
         for name, value in outside.items():
-            for module in (life, running):
+            for module in (life, running, stamping):
                 if hasattr(module, name):
                     patches.set(module, name, value)
         for name, value in LIMITS.items():

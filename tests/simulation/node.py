@@ -66,6 +66,9 @@ class SimulatedPeers(Link):
         """A node that was removed is stopped by its operator."""
         return frozenset()
 
+    async def announce(self) -> None:
+        """No node is copied here."""
+
     def set_keys(self, *_: object) -> None:
         """No certificates are issued here."""
 

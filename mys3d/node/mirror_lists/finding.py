@@ -1,31 +1,29 @@
-"""Finds the disks of a node by their lists, whichever of them is named.        Floor: composition root.
+"""Reads the lists on the disks of a node, and works out which of its mirrors are current.
 
-Called by: starting, keeper, known_directories, cli. Law: nothing is written, and a disk that cannot be read counts as
-missing. Disks are known by the ids in their lists, so they may be mounted elsewhere than before. Every command loads
-this module, so it imports no driver.
+Invariant: nothing is written, and a disk that cannot be read counts as missing. Which directories belong to the node is
+decided by `node/ownership`. Every command loads this module, so it imports no driver.
 """
 
 import json
-from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 import msgspec
 
 from mys3d.config import NodeConfig
 from mys3d.config.sources import IDENTITY_NAME
 from mys3d.model.digest import digest_of
-from mys3d.node.mirror_lists.at_once import at_once
+from mys3d.node.mirror_lists import lists
 from mys3d.node.mirror_lists.lists import FORMAT, Evidence, Record, evidence_of
 
 LIST_NAME: Final = "mirrors.json"
-FOLDER: Final = "mirror"  # in a directory for blobs
+FOLDER: Final = lists.FOLDER
 NOTE_SUFFIX: Final = ".mirrors"
 _BLOBS: Final = "blobs"
 
+T = TypeVar("T")
 Records = dict[Path, Record]
 
 
@@ -56,63 +54,18 @@ class Found:
         return next(filter(node_in, [*were, *([] if self.home in self.records else [self.home])]), None)
 
 
-def find(data: Path, folders: Iterable[Path], state: Path | None) -> Found | None:
-    """`data` is the data directory of the node, or any other of its disks. None: it keeps no list of mirrors."""
-    folders, named = list(folders), _places_in(data)
-    found = _find(data, folders, state)
-    records = {} if found is None else found.records
-    if not records.keys().isdisjoint(named) or node_in(data):
-        return found
-    for listed in (each.newest for each in (*records.values(), *_notes(state))):  # `data` may be a lost disk of theirs
-        if Path(listed.home) != data and not set(map(Path, listed.disks.values())).isdisjoint(named):
-            other = _find(Path(listed.home), folders, state)
-            if other is not None and other.best is not None:
-                return other
-    return found
-
-
-def _places_in(data: Path) -> list[Path]:
-    return [data, data / FOLDER, data / _BLOBS / FOLDER]
-
-
-def _notes(state: Path | None) -> list[Record]:
+def notes_about(data: Path, state: Path | None) -> list[Record]:
+    """The machine's note of the node in `data`, and those of nodes that had a disk there."""
+    if state is None:
+        return []
+    places = {str(place) for place in (data, data / FOLDER, data / _BLOBS / FOLDER)}
+    own, others = read(note_path(state, data)), []
     with suppress(OSError):  # the notes are optional
-        if state is not None:
-            return list(filter(None, map(read, sorted(state.glob(f"*{NOTE_SUFFIX}")))))
-    return []
+        others = list(filter(None, map(read, sorted(state.glob(f"*{NOTE_SUFFIX}")))))
+    return [own] if own else [note for note in others if not places.isdisjoint(note.newest.disks.values())]
 
 
-def _find(data: Path, folders: Sequence[Path], state: Path | None) -> Found | None:
-    named = _places_in(data)
-    near = [*named, *(place for folder in folders for place in _places_near(folder))]
-    records = _read_all(near)
-    own = next((records[place] for place in named if place in records), None)
-    node = node_in(data) if data not in records else ""
-    if own is not None and node and own.newest.node != node:
-        own = None  # a directory for blobs that came from another node
-    home = data if own is None or _is_of_home(own) or node else Path(own.newest.home)
-    note = None if state is None else read(note_path(state, home))
-    known = [each for each in (own, *records.values(), note) if each and node in ("", each.newest.node)]
-    if not known:
-        return None
-    family = [each for each in known if _are_related(each, known[0])]
-    # The paths in a list are not followed from a copy of the node, which would find the disks of the original.
-    unmoved = [each.newest for each in family if Path(each.newest.home).resolve() == home.resolve()]
-    listed = [Path(path) for each in unmoved for path in each.disks.values()]
-    records |= _read_all([place for place in dict.fromkeys(listed) if place not in near])
-    return _sorted_out(home, {place: each for place, each in records.items() if _are_related(each, known[0])}, note)
-
-
-def _places_near(folder: Path) -> list[Path]:
-    """The disk of the data directory may have been mounted in place of another one."""
-    return [folder / FOLDER, *([folder.parent] if folder.name == _BLOBS else [])]
-
-
-def _is_of_home(record: Record) -> bool:
-    return record.newest.disks.get(record.disk) == record.newest.home
-
-
-def _are_related(one: Record, other: Record) -> bool:
+def are_related(one: Record, other: Record) -> bool:
     return not _histories(one).isdisjoint(_histories(other))
 
 
@@ -120,7 +73,7 @@ def _histories(record: Record) -> set[str]:
     return {record.newest.history, *dict(record.newest.forks)}
 
 
-def _sorted_out(home: Path, records: Records, note: Record | None) -> Found | None:
+def sort_out(home: Path, records: Records, note: Record | None) -> Found | None:
     """Keep the latest history, and of two copies of one disk the newer one."""
     every = list(records.values()) or ([] if note is None else [note])
     if not every:
@@ -151,16 +104,6 @@ def registry_of(config: NodeConfig, place: Path) -> Path:
     return config.named_registry if place == config.named_data else place / "registry"
 
 
-def find_for(config: NodeConfig) -> Found | None:
-    return find(config.named_data, [folder.path for folder in config.blobs], config.state)
-
-
-def best_place(data: Path, state: Path | None) -> Path:
-    """Where the files of the node are that `data` is a disk of; `data` itself if no mirror is found."""
-    found = find(data, (), state)
-    return (found and found.best) or data
-
-
 def note_path(state: Path, home: Path) -> Path:
     return state / f"{note_name(home)}{NOTE_SUFFIX}"
 
@@ -185,25 +128,22 @@ def other_node_at(own: str, folder: Path) -> str:
     return "" if found == own else found
 
 
-def packed(record: Record) -> bytes:
+def packed(record: msgspec.Struct) -> bytes:
     """One line of JSON, and one with its digest."""
     text = msgspec.json.encode(record)
     return text + b"\n" + digest_of(text).hex().encode() + b"\n"
 
 
-def read(path: Path) -> Record | None:
+def unpacked(path: Path, kind: type[T]) -> T | None:
     """None: there is no such file, or it cannot be read, or it is damaged."""
     try:
-        data = path.read_bytes()
-        record = msgspec.json.decode(data.partition(b"\n")[0], type=Record)
+        text, _, digest = path.read_bytes().partition(b"\n")
+        return msgspec.json.decode(text, type=kind) if digest.strip() == digest_of(text).hex().encode() else None
     except (OSError, msgspec.DecodeError, UnicodeDecodeError):
         return None
-    text, _, digest = data.partition(b"\n")
-    is_whole = digest.strip() == digest_of(text).hex().encode()
-    return record if is_whole and record.format == FORMAT and record.lists else None
 
 
-def _read_all(places: Sequence[Path]) -> Records:
-    places = list(dict.fromkeys(places))
-    results = at_once([partial(read, place / LIST_NAME) for place in places])
-    return {place: result for place, result in zip(places, results, strict=True) if isinstance(result, Record)}
+def read(path: Path) -> Record | None:
+    """None: as for `unpacked`."""
+    record = unpacked(path, Record)
+    return record if record is not None and record.format == FORMAT and record.lists else None

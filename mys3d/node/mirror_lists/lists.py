@@ -17,6 +17,7 @@ from typing import Final, Protocol
 import msgspec
 
 FORMAT: Final = 1
+FOLDER: Final = "mirror"  # in a directory for blobs
 
 
 class MirrorList(msgspec.Struct, frozen=True):
@@ -50,6 +51,12 @@ class Record(msgspec.Struct, frozen=True):
     @property
     def newest(self) -> MirrorList:
         return self.lists[-1]
+
+    @property
+    def is_of_home(self) -> bool:
+        """It was written into a data directory, and not into the mirror of a blob directory."""
+        path = self.newest.disks.get(self.disk, "")
+        return path == self.newest.home or not path.endswith(f"/{FOLDER}")
 
     @property
     def is_mirror(self) -> bool:

@@ -18,6 +18,7 @@ from mys3d.model.digest import digest_of
 from mys3d.node import founding, rebirth, rejoining
 from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, NODE_FILE, SCRUB_FILE
 from mys3d.node.mirror_lists.finding import LIST_NAME
+from mys3d.node.ownership.stamps import HISTORY_NAME
 
 _TLS: Final = "tls"
 _KEYS: Final = (
@@ -25,7 +26,7 @@ _KEYS: Final = (
 )  # fmt: skip
 NAMES: Final = (
     *_KEYS, CREDENTIALS_NAME, LOOPBACK_NAME, REMEMBERED_NAME, founding.ROSTER_NAME, founding.BEGUN_NAME,
-    ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, SCRUB_FILE, NODE_FILE, IDENTITY_NAME,
+    ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, SCRUB_FILE, NODE_FILE, HISTORY_NAME, IDENTITY_NAME,
 )  # fmt: skip
 
 Contents = dict[str, bytes | None]  # None: there is no such file

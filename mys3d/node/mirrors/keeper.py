@@ -58,14 +58,15 @@ class Keeper:
     def lock(self) -> None:
         """Keep other processes from the disks at hand, until `unlock`. Raises Unavailable: one was there first."""
         records = {} if self._start.found is None else self._start.found.records
+        places = list(records) or [self.config.data]
 
         def has_changed(place: Path) -> bool:
             self._places.take(place)
             now = finding.read(place / finding.LIST_NAME)
-            return now is not None and now.newest.number > records[place].newest.number
+            return now is not None and place in records and now.newest.number > records[place].newest.number
 
-        self._places.want(records)
-        for place, result in zip(records, at_once([partial(has_changed, place) for place in records]), strict=True):
+        self._places.want(places)
+        for place, result in zip(places, at_once([partial(has_changed, place) for place in places]), strict=True):
             if result is True or isinstance(result, BlockingIOError):  # another error shows when the list is written
                 self.unlock()
                 raise Unavailable(f"another process runs on {place}: stop that one first")

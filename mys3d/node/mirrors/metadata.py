@@ -5,18 +5,23 @@ and only one mirror is listed while a journal, a registry or an identity is repl
 """
 
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 import structlog
 
+from mys3d import limits
+from mys3d.blobs.identity import refuse_in_use
 from mys3d.config import NodeConfig
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirrors import MirrorDamaged, MirrorSet
 from mys3d.node import founding, rebirth
 from mys3d.node.mirror_lists import finding
+from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.keeper import NOT_WANTED, Keeper
+from mys3d.node.mirrors.stamping import Stamper
 from mys3d.node.mirrors.starting import Start
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
@@ -32,6 +37,7 @@ class Metadata:
 
     def __init__(self, start: Start) -> None:
         self.keeper: Final = Keeper(start)
+        self.stamper: Final = Stamper(start, self.keeper)
         self._start: Final = start
         self._is_open = False
         self._read_last = start.config.data  # the mirror that the rows came from when it was closed
@@ -45,10 +51,12 @@ class Metadata:
 
     def open(self) -> None:
         """Raises StoreDamaged, Unavailable, OSError."""
+        _lock(self._start, self.keeper)
+        starting.warn_of_old_state(self._start)
         if self._start.is_forced:
-            self.keeper.lock()
             _give_up_vote(self.config, identities.load(self.config.data))
         self.keeper.open()
+        self.stamper.begin()
         identity = identities.load(self.config.data)
         try:
             self.mirrors = MirrorSet(self.keeper.places, identity.cluster_id, self.keeper.record)
@@ -101,14 +109,21 @@ def _give_up_vote(config: NodeConfig, identity: Identity) -> None:
         rebirth.put_aside(config.data)
 
 
+def _lock(start: Start, keeper: Keeper) -> None:
+    """Raises Unavailable if another process uses any of the directories, before this one has written to them."""
+    keeper.lock()
+    if folders := [each.path for each in start.directories if each.blobs_id]:
+        at_once([partial(refuse_in_use, folder) for folder in folders], limits.mirror_files_seconds)
+
+
 def newest_mirror(config: NodeConfig) -> NodeConfig:
     """The configuration with the newest mirror of a stopped node. Changes nothing. Raises Unavailable: it runs."""
-    found = finding.find_for(config)
-    if found is None or found.best is None:
-        return config
-    keeper = Keeper(starting.forced(config, found, found.best))
-    keeper.lock()
-    keeper.unlock()
+    start = starting.newest(config)
+    keeper = Keeper(start)
+    try:
+        _lock(start, keeper)
+    finally:
+        keeper.unlock()
     return keeper.config
 
 
@@ -118,13 +133,16 @@ def only_mirror(config: NodeConfig) -> NodeConfig:
     The others would bring the former node back when this one is lost. Call it only when the next identity is whole,
     so that the former one cannot start from here.
     """
-    found = finding.find_for(config)
-    if found is None or found.best is None:
+    start = starting.newest(config)
+    if start.found is None or start.found.best is None:
         (config.data / finding.LIST_NAME).unlink(missing_ok=True)  # it would name the lost mirrors of the former node
-        return config
-    keeper = Keeper(starting.forced(config, found, found.best))
+        start = replace(start, survey=replace(start.survey, found=None))
+    keeper = Keeper(start)
     try:
+        _lock(start, keeper)
         keeper.open()
+        if finding.node_in(keeper.config.data):
+            Stamper(start, keeper).begin()
     finally:
         keeper.unlock()
     return keeper.config

@@ -4,31 +4,30 @@ Law: a node starts only from mirrors that are proven to be current, or on the wo
 the number of a list, so it counts once: an option that stays in a service's command line accepts no later loss.
 """
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import structlog
 
+from mys3d.blobs.identity import cluster_of
 from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
 from mys3d.config.remembered import read_remembered
 from mys3d.consensus.identity import JournalForgot
 from mys3d.durable import Folder
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, Unproven
 from mys3d.node import founding, rebirth
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.finding import Found
+from mys3d.node.mirror_lists.lists import evidence_of
+from mys3d.node.ownership import objections, stamps
+from mys3d.node.ownership.probing import Directory
+from mys3d.node.ownership.stamps import History
+from mys3d.node.ownership.survey import Survey, survey_for
 from mys3d.peers import identity as identities
 
 log = structlog.get_logger("mys3d.node")
-
-
-class Unproven(Unavailable):
-    """The disks at hand may be out of date. `number` accepts that; 0: there is nothing to start from."""
-
-    def __init__(self, risk: str, remedy: str, number: int = 0) -> None:
-        super().__init__(f"{risk}; {remedy}")
-        self.risk, self.remedy, self.number = risk, remedy, number
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,35 +36,140 @@ class Start:
 
     config: NodeConfig
     mirrors: tuple[Path, ...]
-    found: Found | None = None  # None: the node keeps no list, and has only its data directory
+    survey: Survey
     is_forced: bool = False
+
+    @property
+    def found(self) -> Found | None:
+        """None: the node keeps no list, and has only its data directory."""
+        found = self.survey.found
+        return found if found is not None and (found.records or found.best) else None
+
+    @property
+    def directories(self) -> list[Directory]:
+        """Those that carry a stamp."""
+        return [each for each in self.survey.own if not each.is_inner_mirror]
+
+    @property
+    def history(self) -> History:
+        """After a crash, one mirror may be a step ahead of the others."""
+        histories = [each.history for each in map(self.survey.at, self.mirrors) if each is not None]
+        return max(histories, key=lambda each: each.lineage.mark, default=History())
+
+    def using(self, mirrors: Sequence[Path]) -> "Start":
+        return replace(self, config=finding.located(self.config, mirrors[0]), mirrors=tuple(mirrors))
 
 
 def choose(config: NodeConfig) -> Start:
-    """Read the lists of all disks. Raises Unproven."""
-    found = finding.find_for(config)
-    if found is None or not (found.records or found.best):  # of empty disks, known_directories knows more
-        _refuse_damaged_list(config.named_data)
-        return Start(finding.located(config, config.named_data), (config.named_data,))
-    if found.rivals:
+    """Decide from which directories the node runs. Raises Unproven, Unavailable."""
+    start = prove(config)
+    if start.survey.is_copy and not founding.is_founder(identities.load(start.config.data)):
+        risk = f"{objections.describe_copy(start.survey)}, and must not take the place of that member in its cluster"
+        raise Unproven(risk, f"read its objects with `mys3d export`; {objections.HOW_TO_MOVE}")
+    return start
+
+
+def prove(config: NodeConfig) -> Start:
+    """Find the mirrors that are current by the lists and by the stamps of all disks. Raises Unproven, Unavailable."""
+    start = _by_stamps(_by_lists(newest(config)))
+    if start.is_forced and len(start.mirrors) > 1 and not founding.is_founder(identities.load(start.config.data)):
+        # Its journal is put aside. A single node has no other to heal from, and keeps all mirrors in case of damage.
+        return start.using(start.mirrors[:1])
+    return start
+
+
+def newest(config: NodeConfig) -> Start:
+    """A start from the newest mirror alone, which is forced unless the lists prove it. Raises Unproven."""
+    survey = survey_for(config)
+    found = survey.found
+    if found is not None and found.rivals:
         raise _two_histories(found)
-    if found.evidence.is_proven:
-        mirrors = _sound(found.usable)
-        return Start(finding.located(config, mirrors[0]), mirrors, found)
+    objections.refuse_mixture(config, survey)
+    place = (found and found.best) or config.named_data
+    if (mirror := survey.at(place)) is not None and mirror.node:
+        objections.refuse_diverged(survey, mirror, _conflicts(survey, mirror))
+    elif finding.node_in(place):
+        raise Unavailable(f"{place} could not be read in time: check its disk, and start again")
+    start = Start(finding.located(config, place), (place,), survey)
+    return replace(start, is_forced=start.found is not None and not start.found.evidence.is_proven)
+
+
+def _by_lists(start: Start) -> Start:
+    config, found = start.config, start.found
+    if found is None:  # of empty disks, known_directories knows more
+        _refuse_damaged_list(config.named_data)
+        return start
     if found.best is None:
         raise _no_mirror(config, found)
-    if config.accepted_loss != found.evidence.newest.number:
-        raise _doubt(found)
-    mirrors = _sound(found.usable) if len(found.usable) > 1 else ()
-    if len(mirrors) > 1 and founding.is_founder(identities.load(mirrors[0])):
-        # It has no vote to give up, and no other node to heal from: one of them may turn out to be damaged.
-        return Start(finding.located(config, mirrors[0]), mirrors, found, is_forced=True)
-    return forced(config, found, mirrors[0] if mirrors else found.best)
+    if newer_elsewhere(start) is not None:  # the note of this place has been out of date since the node left it
+        start = replace(start, is_forced=not replace(found.evidence, is_noted=False).is_proven)
+    if start.is_forced and config.accepted_loss != found.evidence.newest.number:
+        raise _doubt(config, found)
+    return start.using(_sound(found.usable)) if found.usable else start
 
 
-def forced(config: NodeConfig, found: Found, place: Path) -> Start:
-    """A start from this mirror alone. Unless it is proven to be current, another history begins."""
-    return Start(finding.located(config, place), (place,), found, is_forced=not found.evidence.is_proven)
+def _by_stamps(start: Start) -> Start:
+    """The lists miss a node without mirrors, and an image of a disk that was taken during the last run."""
+    survey, accepted = start.survey, start.config.accepted_loss
+    mirrors = [each for each in map(survey.at, start.mirrors) if each is not None and each.node]
+    if not mirrors:
+        return start
+    _refuse_strangers(start, mirrors[0])
+    if current := [each for each in mirrors if not _conflicts(survey, each)]:
+        start = start.using([each.path for each in current])
+        is_accepted = accepted == objections.number_for(current[0].node, start.history.lineage)  # as a peer has asked
+        return replace(start, is_forced=start.is_forced or is_accepted)
+    best = max(mirrors, key=lambda each: each.history.lineage.mark)
+    refusal = objections.outdated(best, _conflicts(survey, best))
+    if not start.is_forced and accepted != refusal.number:
+        raise refusal
+    return replace(start.using([best.path]), is_forced=True)
+
+
+def _conflicts(survey: Survey, mirror: Directory) -> list[Directory]:
+    """A node that has just joined may bring the blobs of a former member."""
+    conflicts = objections.conflicts_with(mirror.history, survey.own)
+    return [each for each in conflicts if not each.stamp or each.stamp.node == mirror.node or has_begun(mirror.path)]
+
+
+def has_begun(place: Path) -> bool:
+    """False until the first start under this identity."""
+    return (place / founding.BEGUN_NAME).exists()
+
+
+def _refuse_strangers(start: Start, mirror: Directory) -> None:
+    """The blob store would take a directory of this cluster at a new path, and delete the blobs of its owner."""
+    new = {folder.path for folder in start.config.blobs} - mirror.roster.keys()
+    strangers = [each for each in start.survey.strangers if each.stamp and each.path in new]
+    for each in strangers if mirror.roster else ():
+        is_ours = cluster_of(each.path) == identities.load(mirror.path).cluster_id
+        if is_ours and has_begun(mirror.path) and Roster(Folder(mirror.path)).removed_at(each.path) is None:
+            remedy = "correct the mounts; if that node is gone, start without it and run `mys3d disk add --force`"
+            raise Unproven(f"{each.path} belongs to another node of this cluster", remedy)
+
+
+def newer_elsewhere(start: Start) -> str | None:
+    """Another data directory in which this machine has run a later state of the node."""
+    home, lineage, node = (
+        str(start.config.named_data.resolve()),
+        start.history.lineage,
+        finding.node_in(start.config.data),
+    )
+    notes = [note for note in stamps.read_notes(start.config.state) if note.node == node and note.path != home]
+    return next((note.path for note in notes if note.lineage.is_newer_than(lineage.abridged())), None)
+
+
+def warn_of_old_state(start: Start) -> None:
+    """A whole copy is a deliberate way back, so it starts. It must not pass for the current state, though."""
+    home, lineage = str(start.config.named_data.resolve()), start.history.lineage
+    node = finding.node_in(start.config.data)
+    notes = [note for note in stamps.read_notes(start.config.state) if (note.node, note.path) == (node, home)]
+    if start.survey.is_copy:
+        log.warning("this copy now runs as a node of its own", copy=objections.describe_copy(start.survey))
+    elif any(not lineage.contains(note.lineage.mark) for note in notes):
+        log.error("this node was rolled back: it lacks writes that it had in an earlier run", data=home)
+    elif (path := newer_elsewhere(start)) is not None:
+        log.error("this is an old copy of a node: it lacks later writes", data=home, newer=path)
 
 
 def _sound(places: list[Path]) -> tuple[Path, ...]:
@@ -103,7 +207,7 @@ def disk_name(place: Path, home: Path) -> Path:
     return place if place == home or place.name != finding.FOLDER else place.parent
 
 
-def _doubt(found: Found) -> Unproven:
+def _doubt(config: NodeConfig, found: Found) -> Unproven:
     number, missing = found.evidence.newest.number, _missing(found)
     if not found.evidence.usable:
         risk = f"the disks at hand are out of date: the current metadata is on {missing}"
@@ -114,6 +218,9 @@ def _doubt(found: Found) -> Unproven:
         )
         loss = "objects that are only on the missing disks cannot be read, and what was written last may be lost"
     remedy = f"mount them and start again. If they are lost for good, add --accept-data-loss {number}: {loss}"
+    if config.state is not None and found.records and evidence_of(list(found.records.values()), None).is_proven:
+        note = finding.note_path(config.state, config.named_data)
+        remedy += f". If you have put back copies of all disks on all nodes, delete {note} instead"
     return Unproven(risk, remedy, number)
 
 

@@ -4,11 +4,11 @@ import pytest
 
 from mys3d.errors import Unavailable
 from mys3d.node import recovering, refounding
-from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.locks import Locks
 from mys3d.node.mirrors.metadata import Metadata
 from mys3d.node.mirrors.starting import choose
+from mys3d.node.ownership.survey import survey_for
 from mys3d.node.world import MachineClock, MachineEntropy
 
 
@@ -16,12 +16,12 @@ def test_a_second_start_changes_nothing_under_a_running_node(make_box) -> None:
     box = make_box(3)
     box.with_lists(1)
     running = box.keeper()
-    before = finding.find_for(box.config)
+    before = survey_for(box.config).found
     with pytest.raises(Unavailable, match="another process"):
         Metadata(choose(box.config)).open()
     with pytest.raises(Unavailable, match="another process"):
         recovering.recover(box.config, MachineClock(), MachineEntropy())
-    assert finding.find_for(box.config) == before
+    assert survey_for(box.config).found == before
     assert not refounding.is_begun(box.config.data)
     running.close()
     box.keeper()

@@ -11,6 +11,7 @@ from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import files
 from mys3d.node.mirrors.metadata import only_mirror
 from mys3d.node.mirrors.starting import Unproven, choose
+from mys3d.node.ownership.survey import survey_for
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
 from mys3d.registry import keys
@@ -109,7 +110,7 @@ def test_a_node_that_was_admitted_again_starts_whichever_disks_it_has_lost(make_
     box = make_box(3)
     box.with_lists(1).close()
     box.unplug(*lost), box.lose_note()
-    place = finding.find_for(box.config).best or box.config.data
+    place = survey_for(box.config).found.best or box.config.data
     new = identities.create_cluster(rejoining.prepare(place), MachineEntropy(), MachineClock().now(), "h:1")
     running._prepare(box.config)
     assert identities.load(choose(box.config).config.data).node == new.node

@@ -8,6 +8,7 @@ import pytest
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.starting import Unproven, choose
+from mys3d.node.ownership.survey import survey_for
 
 
 def stale_first_disk(make_box):
@@ -49,7 +50,7 @@ def test_the_word_of_the_operator_counts_once(make_box) -> None:
     assert f"--accept-data-loss {number}" in refusal_of(box, accepted_loss=number + 1).remedy
     assert box.keeper(accepted_loss=number).current == (box.places[0],)
     assert not choose(box.config).is_forced
-    assert finding.find_for(box.config).evidence.newest.number != number
+    assert survey_for(box.config).found.evidence.newest.number != number
 
 
 def test_a_single_node_keeps_all_current_mirrors_when_its_start_is_forced(make_box) -> None:
@@ -73,7 +74,7 @@ def test_a_crash_before_a_forced_list_has_reached_all_disks_leaves_a_mirror(make
     with monkeypatch.context() as patched, pytest.raises(SystemExit):
         patched.setattr(Keeper, "to_disks", crashing)
         box.keeper(accepted_loss=number)
-    assert finding.find_for(box.config).best == box.places[1]
+    assert survey_for(box.config).found.best == box.places[1]
 
 
 def test_the_disk_that_had_the_newer_writes_is_not_overwritten_when_it_returns(make_box) -> None:

@@ -1,0 +1,176 @@
+"""Keeps the history of a running node, and stamps its directories.
+
+Invariant: the history is written first, to all mirrors, and the stamps afterwards. A directory that does not take its
+stamp merely looks older than it is. A stamp is written only into a directory that still has the node's files, so an
+empty mount point stays empty. Every method waits for the disks.
+"""
+
+import secrets
+import threading
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import structlog
+from msgspec.structs import replace
+
+from mys3d import devices, limits
+from mys3d.blobs.identity import STAMP_FILE
+from mys3d.blobs.roster import Roster
+from mys3d.durable import write_aside
+from mys3d.model.lineage import Mark
+from mys3d.model.names import NodeId
+from mys3d.node.mirror_lists import finding
+from mys3d.node.mirror_lists.at_once import at_once
+from mys3d.node.mirrors.keeper import Keeper
+from mys3d.node.mirrors.starting import Start, has_begun
+from mys3d.node.ownership import objections, stamps
+from mys3d.node.ownership.probing import probe
+from mys3d.node.ownership.stamps import History, Stamp
+from mys3d.node.ownership.survey import has_outer_registry
+from mys3d.node.world import MachineClock
+
+log = structlog.get_logger("mys3d.node")
+
+_RUN_BYTES: Final = 8
+
+
+class Stamper:
+    """Implements blobs.depots.Owner. For any thread."""
+
+    def __init__(self, start: Start, keeper: Keeper) -> None:
+        self.history = start.history  # as it is on the disks
+        self._start: Final = start
+        self._keeper: Final = keeper
+        self._lock: Final = threading.Lock()
+        self._node = ""
+        self._has_run = False  # False: the disks were too full to record this run, and the next step tries again
+        self._stamped: Final[set[str]] = set()
+        self._taken: Final[dict[Path, tuple[int, int]]] = {}  # another disk may be mounted at such a path later
+
+    def begin(self) -> None:
+        """Begin a run, and take the surveyed directories where they are now. Raises OSError, Unavailable."""
+        start, survey, history = self._start, self._start.survey, self.history
+        self._node = finding.node_in(start.config.data)
+        directories = start.directories
+        adopted = (
+            directories if survey.is_copy else objections.conflicts_with(replace(history, adopted={}), directories)
+        )
+        distrusted = tuple(sorted(map(str, survey.distrusted)))
+        history = replace(
+            history, adopted=history.adopted | dict(each.adoption for each in adopted), distrusted=distrusted
+        )
+        if start.is_forced or not has_begun(start.config.data):  # it may remember a history that was given up
+            history = replace(history, peers={})
+        if survey.is_copy:
+            inherited = sorted({one.hex() for each in survey.own for one in each.roster.values()})
+            history = replace(history, lineage=history.lineage.forked(), inherited=tuple(inherited))
+        try:
+            self._advance(history)
+        except OSError as error:
+            if adopted or distrusted != self.history.distrusted or start.is_forced or self._keeper.failure is not None:
+                raise
+            log.warning("history.not_written", why=str(error))  # a node on a full disk must still serve reads
+        survey.relocate(self._keeper, start.config.blobs)
+        known, places = Roster(self._keeper).directories().values(), (*self._keeper.current, *self._keeper.disks)
+        for each in directories:  # any other one may be foreign, which shows when it is opened
+            if each.blobs_id in known or each.path in places or (each.is_registry and each.stamp):
+                self._taken[each.path] = each.file_id
+        self._stamp_all(list(self._taken))
+        self._drop_exceptions()
+
+    def step(self, folders: Iterable[Path], peers: Mapping[NodeId, Mark], *, is_stopped: bool = False) -> None:
+        """Make every earlier copy of the metadata, and of these blob directories, an older one. Raises OSError."""
+        with self._lock:
+            lineage = self.history.lineage
+            lineage = replace(lineage, confirmed=lineage.runs_count)
+            self._advance(replace(self.history, lineage=lineage, peers=dict(peers)))
+            config, places = self._keeper.config, self._keeper.current
+            homes = [place for place in places if place == config.named_data]
+            outer = [config.named_registry] if homes and has_outer_registry(config) else []
+            for path in (*homes, *outer):  # they are current, even if they were replaced since the start
+                self._taken.pop(path, None)
+            inner = [place.parent for place in places if place.parent in self._taken]
+            self._stamp_all([*homes, *outer, *inner, *folders], is_stopped=is_stopped)
+            self._write_note()
+        self._drop_exceptions()
+
+    def save_peers(self, peers: Mapping[NodeId, Mark]) -> None:
+        """Raises OSError."""
+        with self._lock:
+            self._save(replace(self.history, peers=dict(peers)))
+
+    def objection(self, folder: Path) -> str:
+        """Why this node must not write to a blob directory. Empty: it may. Raises OSError."""
+        directory = probe(folder)
+        if directory is not None and str(folder) in self.history.distrusted:
+            return f"{folder} may belong to another copy of this node, and is used only if the start command names it"
+        if directory is None or (directory.stamp and directory.stamp.node != self._node):
+            return ""
+        if objections.conflicts_with(self.history, [directory]):
+            return f"{folder} belongs to another copy of this node, and may hold writes that this one lacks"
+        return ""
+
+    def take(self, folder: Path) -> None:
+        """Stamp a blob directory that has been opened."""
+        try:
+            if (directory := probe(folder)) is not None:
+                self._taken[folder] = directory.file_id
+                self._stamp(folder, is_stopped=False)
+            self._drop_exceptions()
+        except OSError as error:  # the blob store deals with a full or failing disk
+            log.warning("stamp.not_written", path=str(folder), why=str(error))
+
+    def _advance(self, history: History) -> None:
+        lineage = history.lineage
+        if self._has_run:
+            lineage = lineage.with_step()
+        else:
+            accepted_at = MachineClock().now() if self._start.is_forced else None
+            lineage = lineage.with_run(secrets.token_hex(_RUN_BYTES), accepted_at)
+        self._save(replace(history, lineage=lineage))
+        self._has_run = True
+
+    def _drop_exceptions(self) -> None:
+        """A directory that has this run's stamp is neither adopted nor distrusted any more."""
+        with self._lock:
+            history = self.history
+            adopted = {path: mark for path, mark in history.adopted.items() if path not in self._stamped}
+            distrusted = tuple(path for path in history.distrusted if path not in self._stamped)
+            if (adopted, distrusted) != (history.adopted, history.distrusted):
+                self._save(replace(history, adopted=adopted, distrusted=distrusted))
+
+    def _save(self, history: History) -> None:
+        self._keeper.write(stamps.HISTORY_NAME, finding.packed(history))
+        self.history = history
+
+    def _stamp_all(self, directories: Iterable[Path], *, is_stopped: bool = False) -> None:
+        paths = list(dict.fromkeys(directories))
+        works = [partial(self._stamp, path, is_stopped=is_stopped) for path in paths]
+        errors = at_once(works, limits.mirror_files_seconds) if works else []
+        for path, error in zip(paths, errors, strict=True):
+            if error is not None:
+                log.warning("stamp.not_written", path=str(path), why=str(error))
+
+    def _stamp(self, path: Path, *, is_stopped: bool) -> None:
+        if not self._has_run:
+            return
+        directory = probe(path)
+        if directory is None or self._taken.get(path, directory.file_id) != directory.file_id:
+            raise FileNotFoundError(f"{path} no longer holds the files of this node")
+        real, lineage = directory.real, self.history.lineage
+        mount, inode = str(devices.mount_of(real)), stamps.inode_of(path)
+        stamp = Stamp(stamps.FORMAT, self._node, lineage, str(real), mount, inode, is_stopped)
+        if stamp != directory.stamp:
+            write_aside(path / STAMP_FILE, finding.packed(stamp))
+        self._stamped.update((str(path), str(real)))
+
+    def _write_note(self) -> None:
+        """Only a run that serves writes it, so a start that fails does not use up the warning of a rollback."""
+        state, home = self._keeper.config.state, self._keeper.config.named_data
+        if state is not None:
+            note = Stamp(stamps.FORMAT, self._node, self.history.lineage, str(home.resolve()), "", "")
+            with suppress(OSError):  # the start has warned that this machine keeps no notes
+                write_aside(stamps.note_path(state, home), finding.packed(note))

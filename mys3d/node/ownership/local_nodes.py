@@ -1,0 +1,25 @@
+"""The nodes that this machine has now, by its notes and its disks."""
+
+from pathlib import Path
+
+from mys3d.config.sources import IDENTITY_NAME
+from mys3d.devices import mount_of
+from mys3d.node.machine_notes import Note, read_notes
+from mys3d.node.ownership import stamps
+from mys3d.node.ownership.survey import best_place
+
+
+def existing_nodes(state: Path) -> list[Note]:
+    """The nodes that were not deleted or moved, by directory. A node whose disk is not mounted is among them."""
+    lineages = {note.path: note.lineage for note in stamps.read_notes(state)}
+    moved = {path for path, one in lineages.items() if any(other.is_newer_than(one) for other in lineages.values())}
+    notes = [note for note in read_notes(state) if may_be_there(note, state)]
+    # The note of a former place stays, so that its empty mount point never becomes a new cluster.
+    notes = [note for note in notes if note.data not in moved or Path(note.data, IDENTITY_NAME).exists()]
+    return sorted(notes, key=lambda note: note.data)
+
+
+def may_be_there(note: Note, state: Path) -> bool:
+    """False when its directory was deleted: the file system is there, and neither it nor a mirror of it is."""
+    data = Path(note.data)
+    return (best_place(data, state) / IDENTITY_NAME).exists() or mount_of(data) != Path(note.mount)

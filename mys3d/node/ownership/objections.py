@@ -1,0 +1,133 @@
+"""The reasons why the directories of a survey must not be used together, and what the operator can do then.
+
+Invariant: histories that have diverged are never merged, and no counter chooses between them.
+"""
+
+import os
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from itertools import combinations
+from pathlib import Path
+from typing import Final
+
+from mys3d.config import NodeConfig
+from mys3d.config.sources import IDENTITY_NAME
+from mys3d.errors import Unproven
+from mys3d.model.digest import digest_of
+from mys3d.model.lineage import Lineage
+from mys3d.node.ownership.probing import Directory
+from mys3d.node.ownership.stamps import History
+from mys3d.node.ownership.survey import Survey, has_outer_registry
+
+_SHARABLE: Final = (IDENTITY_NAME, "journal", "registry", "directory.json", "index")
+_NUMBERS: Final = range(100_000, 1_000_000)  # far from the numbers of lists, which the same option takes
+HOW_TO_MOVE: Final = "to move the node instead, first unmount, rename or delete the directories that it leaves"
+
+
+def refuse_mixture(config: NodeConfig, survey: Survey) -> None:
+    """Raise Unproven if the node would write to a copy and to its original."""
+    if survey.is_copy:
+        _refuse_shared(config, survey)
+    for one, other in combinations(survey.own, 2):
+        if one.is_twin_of(other):
+            risk = f"{names_of([one])} and {names_of([other])} are two copies of the same disk"
+            raise Unproven(risk, "unmount or rename the one that this node should not use, and start again")
+    needed = {each for directory in survey.own for each in directory.roster.values()}
+    histories = [each.history for each in survey.own]
+    is_leaving_original = survey.is_copy or any(each.adopted for each in histories)
+    for other in survey.unfollowed:
+        if any(str(other.path) in each.distrusted for each in histories):  # the node has run without it before
+            continue
+        twin = next(filter(other.is_twin_of, survey.own), None)
+        if twin is None and (other.blobs_id in needed or other.path == config.named_registry):
+            raise _incomplete(survey, other)
+        if twin is not None and not is_leaving_original and other.lineage.is_newer_than(twin.lineage):
+            risk = f"{names_of([twin])} is an older copy of {names_of([other])}"
+            raise Unproven(risk, "name the newer one instead; to continue without it, unmount or rename it")
+
+
+def _refuse_shared(config: NodeConfig, survey: Survey) -> None:
+    remedy = f"name only the disks of the copy, or only those of the original; {HOW_TO_MOVE}"
+    if survey.uncopied:
+        raise Unproven(f"{describe_copy(survey)}, but {names_of(survey.uncopied)} belongs to the original", remedy)
+    for copy, original in survey.originals.items():
+        for name in _SHARABLE:
+            with suppress(OSError):  # one of them lacks it, so they do not share it
+                if os.path.samestat(os.stat(copy.path / name), os.stat(original.path / name)):
+                    risk = f"{copy.path / name} is a link to the same data as {original.path / name}"
+                    raise Unproven(risk, "copy the files themselves, as `cp -aL` does")
+    registry = config.named_registry
+    if has_outer_registry(config) and config.given and registry not in config.given and survey.at(registry) is None:
+        risk = f"{describe_copy(survey)}, whose registry is in {registry}"
+        raise Unproven(risk, f"copy that too, and name the copy with --registry; {HOW_TO_MOVE}")
+
+
+def _incomplete(survey: Survey, other: Directory) -> Unproven:
+    if survey.is_copy:
+        risk = f"{describe_copy(survey)}, and no copy of {other.path} was named"
+        return Unproven(risk, f"name a copy of every disk, or read these with `mys3d export`; {HOW_TO_MOVE}")
+    risk = f"{other.path} was a disk of the node in {survey.home}, but may belong to another copy of that node now"
+    remedy = "name all disks of this node in the command, with `mys3d server DISK...` or --blobs and --registry"
+    return Unproven(risk, f"{remedy}; to start without that one, unmount or rename it")
+
+
+def describe_copy(survey: Survey) -> str:
+    copy, original = next(iter(survey.originals.items()))
+    return f"{names_of([copy])} is a copy of {names_of([original])}"
+
+
+def conflicts_with(history: History, directories: Iterable[Directory]) -> list[Directory]:
+    """The directories that hold something that this history has not written."""
+
+    def conflicts(directory: Directory) -> bool:
+        if directory.adoption in history.adopted.items():
+            return False
+        if directory.stamp is not None:
+            return not history.lineage.contains(directory.lineage.mark)
+        return not directory.has_stamp_file and (directory.blobs_id or b"").hex() in history.inherited
+
+    return [each for each in directories if not each.is_inner_mirror and conflicts(each)]
+
+
+def refuse_diverged(survey: Survey, mirror: Directory, conflicts: Sequence[Directory]) -> None:
+    """Raise Unproven for conflicts that the operator cannot accept, because that would destroy the other history.
+
+    A disk without metadata may be taken over: blobs are named by their digests, and mean the same in every history.
+    """
+    ours = mirror.history.lineage
+    for each in conflicts:
+        has_metadata = each.is_registry or any(it.node and it.path.is_relative_to(each.path) for it in survey.own)
+        is_other_fork = each.lineage.origin != ours.origin and (each.lineage.is_fork or ours.is_fork)
+        if (is_other_fork and each in survey.uncopied) or (has_metadata and not each.lineage.continues(ours)):
+            remedy = "start with the disks of only one of them, and unmount the others; `mys3d export` reads each"
+            raise Unproven(f"{describe_diverged(mirror, conflicts)}, which cannot be merged", remedy)
+
+
+def outdated(mirror: Directory, conflicts: Sequence[Directory]) -> Unproven:
+    lineage = mirror.history.lineage
+    number = number_for(mirror.node, lineage, conflicts)
+    if all(each.lineage.continues(lineage) for each in conflicts):
+        risk = (
+            f"the metadata in {mirror.path} is out of date: a later state of this node wrote to {names_of(conflicts)}"
+        )
+        remedy = "mount the disk with the current metadata, or put back copies of all disks from one moment"
+    else:
+        risk, remedy = describe_diverged(mirror, conflicts), "unmount the disks of one of them"
+    loss = "objects that this metadata does not know are then deleted from these disks"
+    return Unproven(risk, f"{remedy}. To continue with these disks, add --accept-data-loss {number}: {loss}", number)
+
+
+def number_for(node: str, lineage: Lineage, conflicts: Sequence[Directory] = ()) -> int:
+    """The number for --accept-data-loss. It is the same for each refused start, and changes once it is used."""
+    facts = (node, lineage.epoch, lineage.confirmed, sorted(each.lineage.mark for each in conflicts))
+    return _NUMBERS[int.from_bytes(digest_of(repr(facts).encode())) % len(_NUMBERS)]
+
+
+def describe_diverged(mirror: Directory, conflicts: Sequence[Directory]) -> str:
+    return f"{names_of([mirror])} and {names_of(conflicts)} belong to two diverged histories of this node"
+
+
+def names_of(directories: Iterable[Directory]) -> str:
+    """Each disk once, by its outermost directory."""
+    paths: list[Path] = [each.path.parent if each.is_inner_mirror else each.path for each in directories]
+    return ", ".join(dict.fromkeys(str(path) for path in paths if path.parent not in paths))

@@ -1,0 +1,78 @@
+"""The history of a node, and the stamp that it leaves in each of its directories.
+
+Invariant: a lineage is durable in the history of every current mirror before a stamp or a peer learns of it. So a
+stamp that a mirror's history does not contain proves that the mirror is older than that directory, or has diverged
+from it, and no crash can produce one. Source: docs/formats/stamps.md.
+"""
+
+import os
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from mys3d.blobs.identity import STAMP_FILE
+from mys3d.model.lineage import Lineage, Mark
+from mys3d.model.names import NodeId
+from mys3d.node.mirror_lists import finding
+
+FORMAT: Final = 1
+HISTORY_NAME: Final = "history.json"
+NOTE_SUFFIX: Final = ".stamp"
+
+
+class Stamp(msgspec.Struct, frozen=True):
+    """Which state of which node last wrote to a directory, and where the directory was then."""
+
+    format: int
+    node: str
+    lineage: Lineage
+    path: str  # without links
+    mount: str
+    inode: str  # see `inode_of`
+    is_stopped: bool = False  # the node wrote nothing after this
+
+
+class History(msgspec.Struct, frozen=True):
+    """Kept in every mirror."""
+
+    format: int = FORMAT
+    lineage: Lineage = Lineage()
+    adopted: dict[str, Mark | None] = {}  # by path: the stamps that a start has decided to replace, until it has
+    inherited: tuple[str, ...] = ()  # of a fork: the ids of the blob directories that its original has too
+    distrusted: tuple[str, ...] = ()  # stored paths that may lead to an original, which was not mounted then
+    peers: dict[NodeId, Mark] = {}  # the last mark that each other member has announced
+
+
+def read_stamp(directory: Path) -> Stamp | None:
+    """None: there is none, or it cannot be read."""
+    return _read_stamp(directory / STAMP_FILE)
+
+
+def read_history(place: Path) -> History | None:
+    """None: there is none, or it cannot be read."""
+    history = finding.unpacked(place / HISTORY_NAME, History)
+    return history if history is not None and history.format == FORMAT else None
+
+
+def note_path(state: Path, home: Path) -> Path:
+    return state / f"{finding.note_name(home)}{NOTE_SUFFIX}"
+
+
+def read_notes(state: Path | None) -> list[Stamp]:
+    """The last stamp of each node that has run on this machine, with the path of its data directory."""
+    with suppress(OSError):  # the notes are optional
+        if state is not None:
+            return list(filter(None, map(_read_stamp, sorted(state.glob(f"*{NOTE_SUFFIX}")))))
+    return []
+
+
+def inode_of(directory: Path) -> str:
+    """The file system and inode, which a rename or another mount point keeps and `cp` does not. Raises OSError."""
+    return f"{os.statvfs(directory).f_fsid % 2**64:016x}:{os.stat(directory).st_ino:016x}"
+
+
+def _read_stamp(path: Path) -> Stamp | None:
+    stamp = finding.unpacked(path, Stamp)
+    return stamp if stamp is not None and stamp.format == FORMAT else None

@@ -1,0 +1,139 @@
+"""A copy of a member does not act as that member. The nodes are real, and talk over loopback."""
+
+import shutil
+from dataclasses import replace
+
+import pytest
+import trio
+
+from mys3d import limits
+from mys3d.buffers import Buffers
+from mys3d.cli.failure import Exit, Failure, failure_of
+from mys3d.model.schedules import Schedule
+from mys3d.node.joining import join_cluster
+from mys3d.node.ownership.stamps import read_history
+from mys3d.node.running import run_node
+from mys3d.peers import identity as identities
+from mys3d.peers.handshake import TurnedAway, dial
+from mys3d.peers.marks import Marks
+from mys3d.peers.trust import Trust
+from mys3d.registry.schedules import PutSchedule, schedules
+from tests.node.box import until
+from tests.node.ownership.machine import copy_directory
+from tests.node.test_running import roles, started, status_when, token_of
+
+
+@pytest.fixture
+async def pair(config_of, nursery):
+    first, second = config_of(), config_of("n2")
+    lives = [await started(nursery, first)]
+    await join_cluster(second, await token_of(first))
+    lives.append(await started(nursery, second))
+    await status_when(first, lambda body: roles(body) == ["follower", "leader"])
+    return lives
+
+
+@pytest.fixture
+def on_another_machine(monkeypatch) -> None:
+    monkeypatch.setattr("mys3d.node.ownership.survey._Search.hinted", [])  # its stored paths lead nowhere
+
+
+async def refusal_of(config) -> Failure:
+    with pytest.raises(Exception) as raised, trio.fail_after(30):
+        await run_node(config, on_ready=lambda _: pytest.fail("the copy serves"))
+    failure = failure_of(raised.value)
+    assert failure is not None and failure.code is Exit.REFUSED, raised.value
+    return failure
+
+
+async def test_a_copy_beside_its_stopped_original_is_refused_until_that_is_gone(pair, config_of, nursery) -> None:
+    await pair[1].stop()
+    copy = replace(config_of("copy"), name="n2")
+    copy_directory(pair[1].config.data, copy.data)
+    assert "must not take the place of that member" in str(await refusal_of(copy))
+    shutil.rmtree(pair[1].config.data)
+    assert (await started(nursery, copy)).ready.is_set()
+
+
+@pytest.mark.usefixtures("on_another_machine")
+async def test_a_clone_is_refused_while_its_original_runs_and_after_it_has_stopped(pair, config_of, nursery) -> None:
+    first, second, clone = pair[0].config, pair[1].config, config_of("clone")
+    copy_directory(second.data, clone.data)
+    assert f"reaches at {second.peers_bind}" in str(await refusal_of(clone))
+    await token_of(first)  # needs both voters
+    await pair[1].stop()
+    await pair[0].stop()
+    async with trio.open_nursery() as both:
+        both.start_soon(started, nursery, first)
+        assert "has seen a newer state" in str(await refusal_of(clone))
+        await started(nursery, second)
+
+
+async def test_a_member_that_was_rolled_back_catches_up_on_the_operators_word(pair, tmp_path, nursery) -> None:
+    second = pair[1].config
+    copy_directory(second.data, tmp_path / "image")
+    await pair[1].stop()
+    copy_directory(tmp_path / "image", second.data)
+    number = int((await refusal_of(second)).hint.partition("--accept-data-loss ")[2].partition(":")[0])
+    await started(nursery, replace(second, accepted_loss=number))
+    assert '"reborn":true' in (second.data / "journal" / "incarnation").read_text()
+
+
+async def test_all_members_may_be_rolled_back_together(pair, nursery) -> None:
+    async def run_both() -> None:
+        lives = []
+
+        async def start(config) -> None:
+            lives.append(await started(nursery, config))
+
+        async with trio.open_nursery() as both:
+            for life in pair:
+                both.start_soon(start, life.config)
+        assert await token_of(pair[0].config)
+        for life in lives:
+            await life.stop()
+
+    for life in pair:
+        await life.stop()
+        copy_directory(life.config.data, life.config.data.with_suffix(".image"))
+    await run_both()
+    for life in pair:
+        copy_directory(life.config.data.with_suffix(".image"), life.config.data)
+    await run_both()
+
+
+async def test_a_write_is_followed_by_a_step(config_of, nursery, monkeypatch) -> None:
+    monkeypatch.setattr(limits, "lineage_step_seconds", 0.05)
+    config = (await started(nursery, config_of())).config
+    before = read_history(config.data).lineage
+    await token_of(config)
+    await until(lambda: read_history(config.data).lineage.is_newer_than(before))
+
+
+async def test_a_copy_from_before_a_member_joined_does_not_make_it_think_it_was_removed(config_of, nursery) -> None:
+    first, second = config_of(), config_of("n2")
+    lives = [await started(nursery, first)]
+    copy_directory(first.data, first.data.with_suffix(".image"))
+    await join_cluster(second, await token_of(first))
+    lives.append(await started(nursery, second))
+    await lives[0].stop()
+    copy_directory(first.data.with_suffix(".image"), first.data)
+    await started(nursery, first)
+    await lives[1].stop()
+    me, history = identities.load(second.data), read_history(second.data)
+    trust, other = Trust(me, Marks(history.lineage, history.peers)), identities.load(first.data).node
+    with pytest.raises(TurnedAway, match="is an old copy") as raised:
+        await dial(me, other, str(first.peers_bind), "control", trust, Buffers())
+    assert raised.value.reason == ""
+
+
+async def test_a_copy_pauses_the_backup_schedules_of_its_original(make_box, config_of) -> None:
+    box, copy = make_box(1), config_of("copy")
+    async with box.running() as node:
+        schedule = Schedule(1, "daily", "/backups", 86_400, node.ports.clock.now() + 10**7)
+        await node.ports.registry.propose(PutSchedule(schedule, node.keys.vault.generation))
+    copy_directory(box.config.data, copy.data)
+    for config, is_paused in ((copy, True), (box.config, False)):
+        box.config = config
+        async with box.running() as node:
+            assert [each.is_paused for each in schedules(node.ports.registry.view())] == [is_paused]
