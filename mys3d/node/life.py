@@ -209,11 +209,15 @@ class Node:
         self.recent = Recent(clock, config.slow_request_ms)
         self.listeners = Listeners()
         self.listeners.follow(ports.registry)
-        self.collector = Collector(ports, self.missing)
-        self.reclaimer = Reclaimer(ports, self.collector, self._busy_seconds)
+        self._make_collectors()
         self.duties = self._background()
         service = Service(ports, self.missing, self.scrub, self.reclaimer.answering(self._tell))
         inbound.attach(service, self.consensus, self.network.address_of)
+
+    def _make_collectors(self) -> None:
+        """Make what frees the space of deleted blobs."""
+        self.collector = Collector(self.ports, self.missing)
+        self.reclaimer = Reclaimer(self.ports, self.collector, self._busy_seconds)
 
     def _watch(self) -> None:
         """Make what finds warnings, and what sends problems."""
