@@ -114,6 +114,7 @@ class Machine:
                 opened.open()
                 founding.settle_in(opened.config)
                 async with running._blobs_of(opened) as blobs:
+                    opened.keeper.copy_files()  # as `running._wired` does
                     run = Run(opened, blobs, self.survive, logged)
                     yield run
                     if not run.crashes:
