@@ -222,7 +222,8 @@ async def test_a_start_ends_a_pause_and_begins_at_the_first_blob(
     await until(lambda: scrub.report().blobs_count >= 10)
     await scrub.act(ScrubAction.PAUSE)
     began = await scrub.act(ScrubAction.START)
-    assert (began.state, began.is_fast, began.blobs_count) == (ScrubState.RUNNING, True, 0)
+    assert (began.state, began.is_fast) == (ScrubState.RUNNING, True)
+    assert began.blobs_count <= 1, "only the first step can run while the note is saved"
     await until(lambda: scrub.report().state is ScrubState.WAITING)
     assert scrub.report().blobs_count == 20
 
