@@ -22,6 +22,7 @@ from mys3d.blobs.roster import Roster
 from mys3d.durable import write_aside
 from mys3d.model.lineage import Mark
 from mys3d.model.names import NodeId
+from mys3d.node import founding
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors.keeper import Keeper
@@ -73,6 +74,9 @@ class Stamper:
             if adopted or distrusted != self.history.distrusted or start.is_forced or self._keeper.failure is not None:
                 raise
             log.warning("history.not_written", why=str(error))  # a node on a full disk must still serve reads
+        # First, because a remembered path that the roster has forgotten would become a new directory after a crash.
+        founding.keep_settings(self._keeper.config)
+        self._keeper.copy_files()
         survey.relocate(self._keeper, start.config.blobs)
         known, places = Roster(self._keeper).directories().values(), (*self._keeper.current, *self._keeper.disks)
         for each in directories:  # any other one may be foreign, which shows when it is opened

@@ -4,23 +4,41 @@ import errno
 import itertools
 import os
 import shutil
+from contextlib import suppress
 
 import pytest
 
 from mys3d.errors import Unavailable
 from mys3d.node.mirrors import keeper
-from tests.node.ownership.machine import listing
+from tests.node.ownership.machine import REFUSALS, listing
 
 
 class Crash(Exception):
     pass
 
 
+async def start_crashes(machine, names: str, files_count: int) -> bool:
+    """Start the node, and end it after so many files. False: the start wrote no more than these."""
+    left, rename = iter(range(files_count)), os.rename
+
+    def crashing(*paths) -> None:
+        if next(left, None) is None:
+            raise Crash
+        rename(*paths)
+
+    with pytest.MonkeyPatch.context() as patch, suppress(Crash):
+        patch.setattr(os, "rename", crashing)
+        async with machine.server(names) as run:
+            run.crashes = True
+        return False
+    return True
+
+
 @pytest.mark.parametrize("is_old", [False, True])
 @pytest.mark.parametrize("survive", [0, pytest.param(1, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("is_copy", [False, True])
-async def test_a_start_may_crash_at_any_file(machine, monkeypatch, is_copy, survive, is_old) -> None:
-    machine.survive, rename = survive, os.rename
+async def test_a_start_may_crash_at_any_file(machine, is_copy, survive, is_old) -> None:
+    machine.survive = survive
     await machine.write("d1 d2", "old", is_new=True)
     if is_old:
         machine.as_of_0_12()
@@ -30,22 +48,10 @@ async def test_a_start_may_crash_at_any_file(machine, monkeypatch, is_copy, surv
     names, before = "c1 c2" if is_copy else "d1 d2", listing(machine.root / "d2")
     for files_count in itertools.count():
         machine.copy("i1 i2 notes", f"{names} state")
-        left = iter(range(files_count))
-
-        def crashing(*paths, left=left) -> None:
-            if next(left, None) is None:
-                raise Crash
-            rename(*paths)
-
-        try:
-            with monkeypatch.context() as patch:
-                patch.setattr(os, "rename", crashing)
-                async with machine.server(names) as run:
-                    run.crashes = True
+        if not await start_crashes(machine, names, files_count):
             break
-        except Crash:
-            run = await machine.write(names)
-            assert (run.writes, run.metadata.stamper.history.lineage.is_fork) == (("old",), is_copy)
+        run = await machine.write(names)
+        assert (run.writes, run.metadata.stamper.history.lineage.is_fork) == (("old",), is_copy)
     assert files_count > 3
     assert not is_copy or listing(machine.root / "d2") == before
 
@@ -81,3 +87,23 @@ async def test_a_disk_of_another_cluster_gets_no_stamp(machine) -> None:
     with pytest.raises(Unavailable, match="belongs to cluster"):
         await machine.write("a1 b2")
     assert not list((machine.root / "b2").rglob("stamp.json"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_copy", [False, True])
+async def test_a_crash_at_new_paths_leaves_no_setting_that_leads_to_the_old_ones(machine, is_copy) -> None:
+    machine.survive = 1
+    await machine.write("d1 d2 d3", "old", is_new=True)
+    machine.copy("d1 d2 d3 state", "i1 i2 i3 notes")
+    if not is_copy:
+        machine.remount("d1 d2 d3", "x1 x2 x3")
+    before, started_count = list(map(listing, machine.paths("d1 d2 d3"))), 0
+    for files_count in itertools.count():
+        machine.copy("i1 i2 i3 notes", "c1 c2 c3 state")
+        if not await start_crashes(machine, "c1 c2 c3", files_count):
+            break
+        with suppress(*REFUSALS):  # it may not have saved any of the new paths yet
+            assert (await machine.write("c1")).missing == [], files_count
+            started_count += 1
+        assert list(map(listing, machine.paths("d1 d2 d3"))) == before, files_count
+    assert started_count

@@ -114,7 +114,6 @@ class Machine:
                 opened.open()
                 founding.settle_in(opened.config)
                 async with running._blobs_of(opened) as blobs:
-                    opened.keeper.copy_files()  # as `running._wired` does
                     run = Run(opened, blobs, self.survive, logged)
                     yield run
                     if not run.crashes:
