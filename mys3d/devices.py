@@ -139,6 +139,11 @@ def missing_mount(path: Path, mounted: Path = MOUNTED, wanted: Path = WANTED) ->
     return None if point is None or mount_of(path, mounted).is_relative_to(point) else point
 
 
+def vacated_mount(path: Path, former: Path) -> Path | None:
+    """`former`, an earlier mount point above `path`, if nothing is mounted there now. Else as `missing_mount`."""
+    return former if path.is_relative_to(former) and not mount_of(path).is_relative_to(former) else missing_mount(path)
+
+
 def is_private_tmp(point: Path, mounted: Path = MOUNTED) -> bool:
     """True for a mount point of systemd's PrivateTmp=, which is emptied when the service stops."""
     roots = [mount.root for mount in _mounts(mounted).values() if mount.point == point]

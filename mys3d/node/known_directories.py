@@ -14,7 +14,7 @@ import structlog
 from mys3d import limits
 from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
-from mys3d.devices import missing_mount, mount_of
+from mys3d.devices import missing_mount, mount_of, vacated_mount
 from mys3d.durable import Folder, write_aside
 from mys3d.errors import Unavailable
 from mys3d.node.machine_notes import FORMAT, Note, read_note, read_notes
@@ -105,10 +105,8 @@ def missing_disk(config: NodeConfig) -> Path | None:
     if config.state is None:
         return None
     data = config.data.resolve()
-    note, mount = read_note(_path_of(config.state, data)), mount_of(data)
-    if note is not None and Path(note.mount) != mount and Path(note.mount).is_relative_to(mount):
-        return Path(note.mount)
-    return missing_mount(data)
+    note = read_note(_path_of(config.state, data))
+    return missing_mount(data) if note is None else vacated_mount(data, Path(note.mount))
 
 
 def _doubt_of_unnamed(data: Path, state: Path) -> Doubt | None:

@@ -68,6 +68,9 @@ class Stamper:
         if survey.is_copy:
             inherited = sorted({one.hex() for each in survey.own for one in each.roster.values()})
             history = replace(history, lineage=history.lineage.forked(), inherited=tuple(inherited))
+        if start.config.named_data in start.mirrors and has_outer_registry(start.config):
+            mount = devices.mount_of(start.config.named_registry.resolve())
+            history = replace(history, registry_mount=str(mount))
         try:
             self._advance(history)
         except OSError as error:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import structlog
 
+from mys3d import devices
 from mys3d.blobs.identity import cluster_of
 from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
@@ -24,7 +25,7 @@ from mys3d.node.mirror_lists.lists import evidence_of
 from mys3d.node.ownership import objections, stamps
 from mys3d.node.ownership.probing import Directory
 from mys3d.node.ownership.stamps import History
-from mys3d.node.ownership.survey import Survey, survey_for
+from mys3d.node.ownership.survey import Survey, has_outer_registry, survey_for
 from mys3d.peers import identity as identities
 
 log = structlog.get_logger("mys3d.node")
@@ -71,7 +72,7 @@ def choose(config: NodeConfig) -> Start:
 
 def prove(config: NodeConfig) -> Start:
     """Find the mirrors that are current by the lists and by the stamps of all disks. Raises Unproven, Unavailable."""
-    start = _by_stamps(_by_lists(newest(config)))
+    start = _by_mounts(_by_stamps(_by_lists(newest(config))))
     if start.is_forced and len(start.mirrors) > 1 and not founding.is_founder(identities.load(start.config.data)):
         # Its journal is put aside. A single node has no other to heal from, and keeps all mirrors in case of damage.
         return start.using(start.mirrors[:1])
@@ -124,6 +125,20 @@ def _by_stamps(start: Start) -> Start:
     if not start.is_forced and accepted != refusal.number:
         raise refusal
     return replace(start.using([best.path]), is_forced=True)
+
+
+def _by_mounts(start: Start) -> Start:
+    """A lost registry is created again, but not in the mount point of a disk that is missing."""
+    config, home = start.config, start.config.named_data
+    if home not in start.mirrors or not has_outer_registry(config) or start.survey.at(config.named_registry):
+        return start
+    point = devices.vacated_mount(config.named_registry.resolve(), Path(start.history.registry_mount))
+    if point is None:
+        return start
+    if others := [place for place in start.mirrors if place != home]:
+        return start.using(others)
+    risk = f"nothing is mounted at {point}, where the disk of the registry {config.named_registry} belongs"
+    raise Unproven(risk, "mount it and start again; if it is lost, mount an empty disk, or name another --registry")
 
 
 def _conflicts(survey: Survey, mirror: Directory) -> list[Directory]:

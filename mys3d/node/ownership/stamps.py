@@ -42,6 +42,7 @@ class History(msgspec.Struct, frozen=True):
     adopted: dict[str, Mark | None] = {}  # by path: the stamps that a start has decided to replace, until it has
     inherited: tuple[str, ...] = ()  # of a fork: the ids of the blob directories that its original has too
     distrusted: tuple[str, ...] = ()  # stored paths that may lead to an original, which was not mounted then
+    registry_mount: str = "/"  # the mount point of a registry outside the data directory
     peers: dict[NodeId, Mark] = {}  # the last mark that each other member has announced
 
 

@@ -5,6 +5,8 @@ import shutil
 
 import pytest
 
+from tests.node.ownership.machine import listing
+
 
 async def test_old_metadata_beside_newer_blobs_starts_only_on_the_operators_word_and_only_once(machine) -> None:
     await machine.write("d1 d2", "old", is_new=True)
@@ -90,3 +92,20 @@ async def test_a_copy_that_began_without_one_of_its_disks_takes_it_on_the_operat
     await machine.write("c1")
     async with machine.server("c1 c2", (await machine.refusal("c1 c2")).number) as run:
         assert (len(run.folders), run.missing) == (2, [])
+
+
+@pytest.mark.parametrize("survive", [0, 1])
+async def test_no_registry_is_created_where_its_disk_is_not_mounted(machine, monkeypatch, survive) -> None:
+    machine.survive, mounted = survive, machine.paths("ssd")
+    monkeypatch.setattr(os.path, "ismount", lambda path: path in mounted)
+    await machine.write("d1 d2", "old", is_new=True, registry=str(mounted[0] / "rows"))
+    machine.remount("ssd", "away")
+    point = mounted.pop()
+    if survive:
+        async with machine.server("d1 d2") as run:
+            assert run.metadata.keeper.current == (machine.root / "d2/blobs/mirror",)
+    else:
+        assert f"nothing is mounted at {point}" in str(await machine.refusal("d1 d2"))
+    assert listing(point) == {}
+    mounted.append(point)
+    assert (await machine.write("d1 d2")).writes == ("old",)
