@@ -279,9 +279,12 @@ class Claims:
     # --- the other direction
 
     async def expect_health(self) -> None:
-        """There is no fault: every node must come to say "healthy", and how much such a cluster can lose."""
+        """There is no fault: every node must come to say "healthy", and how much such a cluster can lose.
+
+        Connections still break at random, and status rightly reports that, so a single answer proves nothing.
+        """
         nodes = self._world.nodes
-        wanted = self._world.full_tolerance()
+        wanted = (*self._world.full_tolerance(), int(len(nodes) > 2))
         until = trio.current_time() + HEALTH_SECONDS
         for node in nodes:
             while not _promises(told := await status_of(node), *wanted):
@@ -289,7 +292,7 @@ class Claims:
                     said = "nothing" if told is None else f"{told.health}, {told.sentence}, {told.tolerance}"
                     self._world.laws.note(
                         f"without faults {node.id[:4]} says {said}; expected healthy, can lose {wanted[0]} nodes "
-                        f"and {wanted[1]} zones; {self._world.describe()}"
+                        f"and {wanted[1]} zones, and {wanted[2]} nodes for reads; {self._world.describe()}"
                     )
                     return
                 await trio.sleep(1.0)
@@ -311,10 +314,13 @@ def voters_count(zones: Sequence[str]) -> int:
     return 5 if len(zones) >= 5 and not is_lopsided else min(3, len(zones))
 
 
-def _promises(told: ClusterStatus | None, nodes_count: int, zones_count: int) -> bool:
+def _promises(told: ClusterStatus | None, nodes_count: int, zones_count: int, for_reads_count: int) -> bool:
     if told is None or told.health != "healthy" or told.copies.missing_blobs:
         return False
-    return told.tolerance.nodes >= nodes_count and told.tolerance.zones >= zones_count
+    promised = told.tolerance
+    return (
+        promised.nodes >= nodes_count and promised.zones >= zones_count and promised.nodes_for_reads >= for_reads_count
+    )
 
 
 def _counts(claim: Claim, state: status.NodeState) -> bool:

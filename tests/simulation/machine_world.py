@@ -21,7 +21,7 @@ from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
 from tests.simulation.archive import PUSHED_BYTES
 from tests.simulation.checks import Laws
-from tests.simulation.claims import KINDS, READS_CONTINUE, status_of
+from tests.simulation.claims import KINDS, READS_CONTINUE
 from tests.simulation.disk_operator import GaveUp
 from tests.simulation.disk_rounds import Round
 from tests.simulation.growth import Growth
@@ -181,6 +181,3 @@ class MachineWorld(World):
                 self.problems += filter(None, [node.shortfall()])
             if node.is_witness and (node.leads() or node.node.blobs.usage().blobs_count):
                 self.problems.append(f"at rest the witness leads, or holds blobs {self.describe()}")
-            told = await status_of(node)
-            if len(self.nodes) > 2 and told is not None and told.tolerance.nodes_for_reads < 1:
-                self.problems.append(f"at rest {node.id[:4]} does not promise reads without a node: {told.tolerance}")
