@@ -78,6 +78,20 @@ def wait_until_healthy(node: Node, voters_count: int) -> None:
 
 
 def write_coded(software: Software, folder: Path) -> None:
+    with coded_machine(software, folder) as node:
+        node.say("backup", str(folder / CODED_BACKUP))
+        node.stop()
+        copy_disks(node, folder)
+
+
+def copy_disks(node: Node, folder: Path) -> Node:
+    (folder / CODED).mkdir(parents=True)
+    subprocess.run(["cp", "--archive", *node.disks, folder / CODED], check=True)
+    return coded_node(folder)
+
+
+@contextmanager
+def coded_machine(software: Software, folder: Path) -> Iterator[Node]:
     """Needs root: only separate file systems count as disks."""
     node = coded_node(folder / "mounted")
     with ExitStack() as ending:
@@ -92,10 +106,7 @@ def write_coded(software: Software, folder: Path) -> None:
         fill_history(node, ROOT_KEY)
         check_history(node, ROOT_KEY)
         assert is_coded(node)
-        node.say("backup", str(folder / CODED_BACKUP))
-        node.stop()
-        (folder / CODED).mkdir()
-        subprocess.run(["cp", "--archive", *node.disks, folder / CODED], check=True)
+        yield node
 
 
 def write_witnessed(software: Software, folder: Path) -> None:

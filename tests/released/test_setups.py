@@ -1,8 +1,9 @@
 """Four erasure-coded disks, their backup, and two machines with a witness, as release 0.12 left them.
 
-The directories are unpacked to other paths than they had, so each test also moves its nodes.
+The directories are unpacked to other paths than they had, so most tests also move their nodes.
 """
 
+import os
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
@@ -11,10 +12,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.node.ownership.machine import listing
 from tests.released import setups
 from tests.released.data import unpacked
 from tests.released.setups import COMPRESSED, NOW, PLAIN, ROOT_KEY, SNAPSHOT, THEN, check_history, objects_of
-from tests.released.software import THIRD, TODAY, Node
+from tests.released.software import THIRD, TODAY, Node, Software
 from tests.released.test_data import restore
 
 Start = Callable[..., None]
@@ -74,3 +76,39 @@ def test_a_witness_still_lets_one_of_two_machines_serve(start: Start, tmp_path: 
     first.kill()
     check_history(second, ROOT_KEY)
     assert not list(witness.data.rglob("*.volume"))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounting disks needs root")
+@pytest.mark.parametrize("release", [THIRD], indirect=True, ids=str)
+def test_no_command_for_a_copy_reaches_disks_that_were_upgraded_in_place(release: Software, tmp_path: Path) -> None:
+    with setups.coded_machine(release, tmp_path) as node, ExitStack() as ending:
+        node.stop()
+        copy = setups.copy_disks(node, tmp_path)
+        node.start(TODAY)
+        node.wait_until_ready()
+        check_history(node, ROOT_KEY)
+        node.client(**ROOT_KEY).put_object(Bucket=PLAIN, Key="later", Body=NOW["kept"][1:])
+        node.stop()
+        before = list(map(listing, node.disks))
+
+        def run(*words: object) -> tuple[int, str]:
+            command = TODAY.words(*map(str, words))
+            done = subprocess.run(command, env=TODAY.environment(), timeout=120, capture_output=True, text=True)
+            return done.returncode, done.stdout + done.stderr
+
+        for words in (["doctor"], ["recover", "--yes"]):  # these take only one directory
+            code, said = run(*words, "--data", copy.data)
+            assert code != 0 and f"{copy.data} is a copy of {node.data}" in said, said
+        assert run("export", *copy.disks, tmp_path / "files")[0] == 0
+        assert {path.name: path.read_bytes() for path in (tmp_path / "files" / PLAIN).iterdir()} == NOW
+        ending.callback(copy.kill)
+        copy.start(TODAY)
+        copy.wait_until_ready()
+        check_history(copy, ROOT_KEY)
+        copy.stop()
+        assert run("recover", "--yes", "--data", copy.data)[0] == 0
+        assert list(map(listing, node.disks)) == before
+        node.start(TODAY)
+        node.wait_until_ready()
+        assert objects_of(node.client(**ROOT_KEY), PLAIN) == NOW | {"later": NOW["kept"][1:]}

@@ -36,7 +36,7 @@ def test_the_data_directory_comes_first_then_what_is_filled_then_fast_and_empty_
 async def test_a_node_goes_on_without_its_first_disk_and_mirrors_to_another(make_box) -> None:
     box = make_box(3)
     async with box.running() as node:
-        assert len(current(node)) == 2
+        await until(lambda: len(current(node)) == 2)
         await box.put("before", b"1")
         box.unplug(1)
         await box.put("after", LARGE)
