@@ -66,6 +66,7 @@ WRONG: Final = Template(
 UNDECODABLE: Final = replace(
     WRONG,
     name="shards-undecodable",
+    kind=Kind.SHARDS_UNDECODABLE,
     text="Blobs that {subject} cannot decode, because too many of their shards are wrong: {count}.",
     risk="Their objects cannot be read there, and other nodes may serve wrong bytes of them.",
     remedy="Bring back all nodes and disks. If this lasts, delete the objects that cannot be read, and restore them "
@@ -188,9 +189,9 @@ def _wrong(reports: Reports) -> Iterator[Problem]:
         name, coding = reports.named([node]), answer.coding
         if coding.undecodable_count:
             yield UNDECODABLE.problem(name, node=name, count=coding.undecodable_count)
-        elif coding.suspects_count:
+        if count := coding.suspects_count - coding.undecodable_count:
             nodes = reports.named(coding.wrong_holders or reports.shards.nodes)
-            yield WRONG.problem(name, node=name, count=coding.suspects_count, nodes=nodes)
+            yield WRONG.problem(name, node=name, count=count, nodes=nodes)
 
 
 def _away(reports: Reports, node: NodeId) -> Problem:

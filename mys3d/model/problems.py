@@ -42,6 +42,7 @@ class Kind(enum.StrEnum):
     SHARDS_UNREADABLE = "shards-unreadable"
     SHARDS_MISSING = "shards-missing"
     SHARDS_WRONG = "shards-wrong"
+    SHARDS_UNDECODABLE = "shards-undecodable"
     SHARDS_AWAY = "shards-away"
     SHARDS_UNCHECKED = "shards-unchecked"
     SURVIVE_UNMET = "survive-unmet"

@@ -116,3 +116,11 @@ def test_a_wrong_shard_degrades_the_cluster_and_counts_as_missing_on_its_holder(
     assert state.shards.spreads == lacking.shards.spreads != coded(3, 4, 12, 1).shards.spreads
     undecodable = coded(3, 4, 12, 1, coding={"n1": {"suspects_count": 1, "undecodable_count": 1}})
     assert found(undecodable).keys() == {"shards-undecodable"}
+
+
+def test_a_blob_that_cannot_be_decoded_does_not_hide_the_wrong_shards_of_others():
+    both = found(coded(3, 4, 12, 1, coding={"n1": {"suspects_count": 3, "undecodable_count": 1}}))
+    assert {each.kind: each.values["count"] for each in both.values()} == {
+        "shards-undecodable": "1",
+        "shards-wrong": "2",
+    }
