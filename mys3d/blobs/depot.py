@@ -296,7 +296,7 @@ class Depot:
         return None
 
     async def quarantine_wrong(self, key: Key, fingerprint: Digest, seconds: float) -> None:
-        """As `ShardHolder.quarantine`. The mark is flushed, since no read of the record would set it again."""
+        """As `ShardHolder.quarantine`. It is made durable, since no read of the record would repeat it."""
         found = await self.fingerprint(key, seconds)
         if found is None or found[1] != fingerprint:
             return
@@ -304,7 +304,8 @@ class Depot:
             self.quarantine(Bad(key, found[0], Damaged(record.digest_in(key), found="a shard of other bytes")))
             if self.directory.index.find(key) is not None:
                 raise Unavailable(self.offline or f"a shard in {self.directory.folder} could not be quarantined")
-        await self._in_thread(self.directory.flush_index, seconds=seconds)
+        async with self._freeing:
+            await self._in_thread(self.directory.keep_quarantined, found[0], seconds=seconds)
 
     async def _read_with_header(self, key: Key, stop: int, seconds: float) -> tuple[Place, RecordHeader, Bytes] | None:
         place = None if self._is_closed else self.directory.index.find(key)

@@ -204,9 +204,31 @@ class Directory:
             return False
         return True
 
-    def flush_index(self) -> None:
-        """Make the rows outlast a crash, unless the disk has no room for that. Raises IndexLost."""
+    def keep_quarantined(self, place: Place) -> None:
+        """Make the quarantine of a record that matches its own digests outlast a crash, and the loss of the index.
+
+        Its data is punched out, which counts as free when its row goes. Not at the same time as `remove_volumes`.
+        Raises Unavailable. LIMIT: without room for the flush, or without holes, only the other step is taken.
+        """
         self._flush_without(())
+        if (target := self.pin(place.volume)) is None:
+            return
+        try:
+            with self._alone():  # a sync beside that of a batch could take its error away
+                if self.offline is None and place.offset < target.end:
+                    self._punch_durably(target, place)
+        finally:
+            self.unpin(target)
+
+    def _punch_durably(self, target: Volume, place: Place) -> None:
+        try:
+            target.punch(place.offset, place.length)
+        except OSError as error:
+            if error.errno not in (*UNSUPPORTED, *volume.FULL):
+                raise
+            log.info("blobs.cannot_punch", folder=str(self.folder), why=str(error))
+        else:
+            self._calls.sync(target.fd)
 
     def _has_room_to_flush(self) -> bool:
         """After a failed flush RocksDB takes no writes until there is room, so no further blob could be forgotten."""
@@ -251,7 +273,9 @@ class Directory:
         """
         self._check_room([blob for blob, _ in moves], are_new=False)
         with self._alone():
-            rest = list(moves)
+            # A scan takes the last record of a key, so a wrong shard must not be copied behind its replacement.
+            present = self.index.records_of([blob.key for blob, _ in moves])
+            rest = [(blob, old) for blob, old in moves if present[blob.key] == old]
             while rest:
                 rows = self._append([blob for blob, _ in rest])
                 swaps = [(key, old, new) for (key, new), (_, old) in zip(rows, rest, strict=False)]

@@ -1,5 +1,6 @@
 """One contract for the shards in memory and on disks."""
 
+import errno
 import gc
 import shutil
 from collections.abc import AsyncIterator, Callable
@@ -7,8 +8,11 @@ from dataclasses import dataclass
 
 import pytest
 
+from mys3d.blobs import record
+from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.index import NoRoom
 from mys3d.blobs.memory import MemoryBlobs
+from mys3d.blobs.volume import Volume
 from mys3d.erasure.shards import encode
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.copies import CopyState
@@ -188,12 +192,31 @@ async def test_a_quarantine_that_cannot_be_recorded_is_refused(machine, monkeypa
             await blobs.shards.quarantine(judged)
 
 
-async def test_a_rebuilt_index_prefers_the_shard_that_replaced_a_wrong_one(machine):
+async def test_a_rebuilt_index_prefers_the_shard_that_replaced_a_wrong_one(machine, monkeypatch):
+    def refuse(*_):
+        raise OSError(errno.EOPNOTSUPP, "this file system has no holes")
+
+    monkeypatch.setattr(Volume, "punch", refuse)
+    wrong = NewBlob(ONE.digest, (TWO.data,), len(TWO.data), 1, record.SHARD, TWO.pieces)
     async with machine.started("a") as blobs:
         (depot,) = blobs.depots
         await blobs.shards.put([(depot.name, Shard(ONE.digest, 0, TWO.data, TWO.pieces))], 1)
+        place = depot.find(wrong.key)
         await blobs.shards.quarantine(*await blobs.shards.fingerprints(ONE.digest))
         await blobs.shards.put([(depot.name, ONE)], 1)
+        depot.directory.move([(wrong, place)])  # a compaction that had read it before
     shutil.rmtree(depot.directory.folder / "index")
     async with machine.started("a") as blobs:
         assert await blobs.shards.read_whole(ONE.digest, 0) == ONE
+
+
+async def test_a_rebuilt_index_does_not_bring_back_a_wrong_shard(machine):
+    before, after = shard_of(2, 0), shard_of(3, 0)
+    async with machine.started("a") as blobs:
+        (depot,) = blobs.depots
+        for shard in (before, Shard(ONE.digest, 0, TWO.data, TWO.pieces), after):
+            await blobs.shards.put([(depot.name, shard)], 1)
+        await blobs.shards.quarantine(*await blobs.shards.fingerprints(ONE.digest))
+    shutil.rmtree(depot.directory.folder / "index")
+    async with machine.started("a") as blobs:
+        assert [await blobs.shards.read_whole(each.digest, 0) for each in (before, ONE, after)] == [before, None, after]
