@@ -124,7 +124,8 @@ async def complete_ones(ports: Ports, question: Question, blobs: Sequence[Unwant
     slots = question.slots()
     digests = await _promising(ports, slots, [blob.digest for blob in blobs])
     held = await confirmed(ports, [(digest, slot) for digest in digests for slot in slots], question.epoch)
-    return {digest for digest in digests if is_complete(digest, slots, held)}
+    suspected = {blob.digest for blob in ports.downloads.suspects.blobs}  # a wrong shard is confirmed like a good one
+    return {digest for digest in digests if digest not in suspected and is_complete(digest, slots, held)}
 
 
 async def _promising(ports: Ports, slots: Slots, digests: Sequence[Digest]) -> list[Digest]:

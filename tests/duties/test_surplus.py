@@ -262,3 +262,13 @@ async def test_each_condition_keeps_a_copy_that_a_bug_in_it_drops(
     await history(coded, monkeypatch)
     await coded.pass_epochs(1)
     assert (0 in coded.grid.holders(BLOB)) != has_bug
+
+
+async def test_a_node_keeps_its_copy_of_a_blob_in_which_it_has_found_a_wrong_shard(coded):
+    suspects = coded.grid[0].ports.downloads.suspects
+    suspects.add(BLOB)
+    await coded.pass_epochs(5)
+    assert list(coded.grid.holders(BLOB)) == [0]
+    suspects.discard(BLOB)
+    await coded.pass_epochs(5)
+    assert not coded.grid.holders(BLOB)
