@@ -7,7 +7,7 @@ threads, and compared with its digest. A blob that is known to have a wrong shar
 """
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterator
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from dataclasses import dataclass, field
 from itertools import combinations
@@ -105,6 +105,10 @@ class CodedBlob:
     def forget(self) -> None:
         self.decoded = None
         self._parts.clear()
+
+    def report_mismatch(self) -> None:
+        """Its ranges did not add up to its digest. It is a suspect until each holder of a data shard was checked."""
+        self._suspect(range(_EIGHT))
 
     async def read(self, start: int, stop: int) -> Bytes:
         """Return verified bytes [start, stop). Raises Unavailable."""
@@ -218,10 +222,9 @@ class CodedBlob:
         log.error("shards.undecodable", blob=self.blob.digest.hex(), numbers=sorted(shards))
         raise Unavailable(f"blob {self.blob.digest.hex()}: no eight of the shards {sorted(shards)} match its digest")
 
-    def _suspect(self, numbers: Iterable[int]) -> Suspect:
+    def _suspect(self, numbers: Collection[int]) -> Suspect:
         """One of these shards is wrong. The node finds out which, while the read goes on (duties/wrong_shards.py)."""
-        nodes = (source.node for number in numbers for source in self._sources.left.get(number, ()))
-        return self._ports.downloads.suspects.add(self.blob, nodes)
+        return self._ports.downloads.suspects.add(self.blob, self._sources.holders(numbers))
 
     async def _gather(self, shards: dict[int, Bytes], count: int) -> None:
         """Add whole shards until there are `count`, or no member has another one."""

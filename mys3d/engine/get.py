@@ -4,7 +4,8 @@ Law: no unverified byte leaves this room: a holder verifies the ranges it reads,
 verified here again before its first byte is passed on. A stream that cannot continue raises; it is never silently
 truncated. Over a slow link a blob is passed on in ranges, so that the client gets bytes every few seconds. Blobs that
 are not here are fetched ahead (engine/read_ahead.py), and from several holders (engine/stripes.py). A blob without
-a local copy may be read from its shards (engine/sources.py).
+a local copy may be read from its shards (engine/sources.py). If all of it is passed on in ranges, the last piece
+follows only when they add up to its digest, because a shard can be wrong and still match its own digests.
 """
 
 from collections import deque
@@ -15,8 +16,11 @@ from time import perf_counter
 from typing import Concatenate, Final, ParamSpec, Protocol, TypeVar
 
 import trio
+from blake3 import blake3
 
 from mys3d import limits
+from mys3d.engine.coded import CodedBlob
+from mys3d.engine.hashing import digest_of_pieces
 from mys3d.engine.holdings import keep_unnamed
 from mys3d.engine.read_ahead import ClientPace, ReadAhead
 from mys3d.engine.shard_sources import read_at_hand
@@ -148,6 +152,31 @@ def _row(
     return row
 
 
+class _Check:
+    """Compares the pieces of a whole coded blob with a digest while they are passed on."""
+
+    def __init__(self, coded: CodedBlob, *, is_verified: bool) -> None:
+        self._coded: Final = coded
+        self._left_bytes = coded.blob.length
+        self._expected: bytes | None = None if is_verified else coded.blob.digest  # None: nothing has to be hashed
+        self._hash: Final = blake3()
+
+    def expect_again(self, dropped: Sequence[Bytes]) -> None:
+        """The rest of a verified blob will be read again, perhaps from other shards."""
+        if self._expected is None:
+            self._expected = digest_of_pieces(dropped)
+
+    def add(self, piece: Bytes) -> None:
+        """Raises Unavailable if this is the last piece, and any was wrong."""
+        self._left_bytes -= len(piece)
+        if self._expected is None:
+            return
+        self._hash.update(piece)
+        if not self._left_bytes and self._hash.digest() != self._expected:
+            self._coded.report_mismatch()
+            raise Unavailable(f"blob {self._coded.blob.digest.hex()} does not match its digest: a shard is wrong")
+
+
 @dataclass(slots=True)
 class _Unread:
     """The bytes [start, stop) of a blob that a download has yet to read."""
@@ -179,6 +208,7 @@ class Download:
         self._client: Final = ClientPace()
         self._ahead: ReadAhead | None = None
         self._present: _Unread | None = None  # None: nothing was read yet
+        self._check: _Check | None = None  # of the present blob; None: it has copies, or only a part is wanted
         self._epoch: GcEpoch | None = None  # of garbage collection, when it was last looked at; None: not yet
 
     def read(self, body: Body, start: int, stop: int) -> Stream:
@@ -203,6 +233,8 @@ class Download:
                 self._unread.appendleft(self._present)
             self._release(self._present)
             self._present.start -= sum(map(len, self._fetched))
+            if self._check is not None:
+                self._check.expect_again(self._fetched)
             self._fetched.clear()
         self._examined_count = 0
         self._client.start_over()
@@ -249,20 +281,25 @@ class Download:
             if not self._unread and not self._read_names():
                 raise self._cut_error or Damaged(b"", found="a body whose last bytes are missing")
             unread = self._unread[0]
-            if unread is not self._present and len(self._unread) > 1:
+            is_new = unread is not self._present
+            if is_new and len(self._unread) > 1:
                 await self._keep()
             self._present = unread
             pieces = await self._read(unread, size)
+            if is_new:
+                self._check = _check_of(unread, pieces)
             unread.start += sum(map(len, pieces))
             if unread.start == unread.stop:
                 self._release(self._unread.popleft())
                 self._examined_count = max(self._examined_count - 1, 0)
             self._fetched.extend(pieces)
         piece = self._fetched.popleft()
-        if len(piece) <= size:
-            return piece
-        self._fetched.appendleft(memoryview(piece)[size:])
-        return memoryview(piece)[:size]
+        if len(piece) > size:
+            self._fetched.appendleft(memoryview(piece)[size:])
+            piece = memoryview(piece)[:size]
+        if self._check is not None:
+            self._check.add(piece)
+        return piece
 
     async def _read(self, unread: _Unread, size: int) -> list[Bytes]:
         """Return the first bytes of `unread`. Raises Rejected when they are lost for good: otherwise the client would
@@ -383,6 +420,14 @@ class Download:
         before, self._epoch = self._epoch, epoch
         if before not in (None, epoch):
             await keep_unnamed(self._ports, [each.blob for each in self._unread])
+
+
+def _check_of(unread: _Unread, first: Sequence[Bytes]) -> _Check | None:
+    """A blob that has arrived in one step was compared with its digest already."""
+    source = unread.remote if unread.ahead is None else unread.ahead[1].source
+    if source is None or source.coded is None or unread.stop - unread.start < unread.blob.length:
+        return None
+    return _Check(source.coded, is_verified=sum(map(len, first)) == unread.blob.length)
 
 
 class _Range:

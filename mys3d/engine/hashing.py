@@ -189,11 +189,11 @@ def combined(name: str, stretches: Sequence[tuple[bytes, int]]) -> bytes:
 async def names(digest: Digest, data: Sequence[Buffer]) -> bool:
     """True when `data` in order has this BLAKE3 digest."""
     if sum(map(len, data)) <= limits.hash_batch_bytes:  # 0.15 ms
-        return _digest(data) == digest
-    return await trio.to_thread.run_sync(_digest, data) == digest
+        return digest_of_pieces(data) == digest
+    return await trio.to_thread.run_sync(digest_of_pieces, data) == digest
 
 
-def _digest(data: Sequence[Buffer]) -> bytes:
+def digest_of_pieces(data: Sequence[Buffer]) -> bytes:
     blob = blake3()
     for piece in data:
         blob.update(piece)

@@ -4,7 +4,7 @@ The plan is only a hint. Before a reader gives up, every member is asked which s
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
@@ -116,6 +116,11 @@ class ShardSources:
                 return source
         reachable = (each for each in sources if is_within_reach(self._ports, each.node))
         return None if len(self.quick_numbers()) >= limits.data_shards_count else next(reachable, None)
+
+    def holders(self, numbers: Collection[int]) -> list[NodeId]:
+        """The nodes that may have sent bytes of these shards, including those that have failed since."""
+        failed = {node for number, node in self._failures if number in numbers}
+        return sorted(failed.union(each.node for number in numbers for each in self.left.get(number, ())))
 
     def quick_numbers(self) -> set[int]:
         return {number for number, sources in self.left.items() if any(map(self.is_quick, sources))}

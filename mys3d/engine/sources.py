@@ -120,7 +120,7 @@ class BlobSource:
         Only a whole copy shows which holder sent other bytes. A decoding may choose other shards and never meet the
         wrong one, so the blob is reported first."""
         if self.coded is not None:
-            self._ports.downloads.suspects.add(self.blob)
+            self.coded.report_mismatch()
         return await self.read(0, self.blob.length)
 
     async def _read_new_copy(self, start: int, stop: int) -> Bytes | None:

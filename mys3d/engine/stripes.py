@@ -50,6 +50,10 @@ class StripedFetch:
         self._error: Exception | None = None
         self._changed: Final = trio.lowlevel.ParkingLot()
 
+    @property
+    def source(self) -> BlobSource:
+        return self._remote
+
     async def fetch(self) -> list[Bytes]:
         """Return all bytes, or the first of them if the link is slow, with no task left. Raises Unavailable."""
         self._is_ahead = False
@@ -83,17 +87,15 @@ class StripedFetch:
                 await in_flight.fewer.park()
 
     async def take(self) -> list[Bytes]:
-        """Return the next verified bytes, at least one. Raises Unavailable."""
+        """Return the next verified bytes, at least one. A whole blob matches its digest. Raises Unavailable."""
         if self._is_whole:
             self._is_whole = False
             with trio.move_on_at(min(self._began_at, trio.current_time()) + limits.fetch_piece_seconds):
                 while not self._is_complete():
                     await self._wait()
-            if self._is_complete():
-                return await self._verified(self._arrived())
         while not (pieces := self._arrived()):
             await self._wait()
-        return pieces
+        return await self._verified(pieces) if sum(map(len, pieces)) == self._remote.blob.length else pieces
 
     def fail(self, error: Exception) -> None:
         """Drop what has arrived, and make `take` raise."""
@@ -135,4 +137,8 @@ class StripedFetch:
         blob = self._remote.blob
         if len(pieces) == 1 or await names(blob.digest, pieces):  # a single stripe was verified when it arrived
             return pieces
-        return [await self._remote.read_after_mismatch()]
+        try:
+            return [await self._remote.read_after_mismatch()]
+        finally:
+            if self._is_ahead:
+                self._remote.forget()

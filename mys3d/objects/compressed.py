@@ -213,7 +213,8 @@ class _Decompressing:
         self._table_size: Final = end - begin
         self._table: Final = _Cursor(read(begin, end)) if is_readable and begin < end else None
         is_whole = is_readable and (self._number, self._stop_number) == (0, _frames_count(length))
-        self._frames: Final = read(0, self._table_start) if is_whole else None  # None: the table says where they lie
+        # This includes the table again: only a blob that is read whole is compared with its digest.
+        self._frames: Final = read(0, size) if is_whole else None  # None: the table says where they lie
 
     def __aiter__(self) -> "_Decompressing":
         return self
@@ -227,6 +228,8 @@ class _Decompressing:
             await trio.lowlevel.checkpoint()  # one stored piece may hold gigabytes
         count = min(self._stop_number - self._number, limits.read_piece_bytes // FRAME_BYTES)
         frames = [await self._next_frame(self._stored) for _ in range(count)]
+        if self._frames is not None and self._number == self._stop_number:
+            await self._stored.take(self._table_size)
         data = memoryview(frames[0] if count == 1 else b"".join(frames))[self._skipped :][: self._left]
         self._skipped, self._left = 0, self._left - len(data)
         return data

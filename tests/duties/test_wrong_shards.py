@@ -11,6 +11,7 @@ from mys3d.duties import wrong_shards
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.wrong_shards import blob_to_check, check_shards, with_suspects
 from mys3d.engine.get import read_blob
+from mys3d.engine.sources import source_of
 from mys3d.erasure.shards import encode
 from mys3d.errors import Unavailable
 from mys3d.model.copies import CopyState
@@ -199,3 +200,19 @@ async def test_an_xray_that_runs_out_of_time_leaves_blobs_to_its_next_call(coded
     monkeypatch.setattr(limits, "xray_compare_seconds", -1)
     told = await xray(node.ports, node.missing, calls.Xray("photos", "two"))
     assert (len(told.blobs), told.next_start) == (1, first.length)
+
+
+async def test_a_blob_stays_a_suspect_while_a_node_that_may_have_sent_wrong_bytes_is_silent(
+    coded, autojump_clock, nursery
+):
+    grid = coded.grid
+    coded.falsify(number := first_on(coded, 1))
+    source = await source_of(grid[0].ports, coded.blob)
+    grid.network.partition(grid.ids[1])
+    assert await source.read_after_mismatch() == coded.data
+    await start_scrub(grid[0], nursery)
+    await trio.sleep(30)
+    assert status_of(coded).wrong_holders == (grid.ids[1],)
+    grid.network.heal_all()
+    await trio.sleep(60)
+    assert (absent_shards(grid, coded.blob), status_of(coded).suspects_count) == ([coded.at(number)], 0)

@@ -1,5 +1,6 @@
 """Ranges come from data shards, and any eight shards make up for those that fail."""
 
+from contextlib import nullcontext
 from itertools import combinations
 
 import pytest
@@ -7,7 +8,10 @@ import trio
 
 from mys3d import limits
 from mys3d.engine.coded import DEGRADED, read_coded
-from mys3d.engine.get import read_body
+from mys3d.engine.get import Download, read_body
+from mys3d.engine.scheme import Capacity
+from mys3d.engine.sources import source_of
+from mys3d.engine.stripes import InFlight, StripedFetch
 from mys3d.errors import NoGoodCopy, Reason, Rejected, Unavailable
 from mys3d.model.body import InlineBlobs
 from mys3d.model.shards import shard_bytes
@@ -127,10 +131,63 @@ async def test_shards_with_valid_checksums_and_wrong_bytes_are_left_out_and_name
     coded = await coded_on(make_grid, (1,) * 3)
     for number in wrong:
         coded.falsify(number)
-    assert await coded.read() == coded.data
+    assert await read_coded(coded.grid[0].ports, coded.blob, is_background=False) == coded.data
     named = coded.grid[0].ports.downloads.suspects.blobs[coded.blob].holders.keys()
     assert coded.slots[wrong[0]].place.node in named
     assert named <= {coded.slots[number].place.node for number in wrong}
+    assert await coded.read() == coded.data
+
+
+@pytest.mark.parametrize(("disks", "number"), [((4,), 0), ((4,), 7), ((1, 1, 1), 3)])
+async def test_a_blob_that_is_sent_in_pieces_breaks_off_if_a_shard_was_wrong(
+    make_grid, monkeypatch, autojump_clock, disks, number
+):
+    coded = await coded_on(make_grid, disks)
+    coded.falsify(number)
+    ports, received = coded.grid[0].ports, bytearray()
+    monkeypatch.setattr(ports.downloads, "may_hold_blob", lambda _: False)
+
+    async def download():
+        async for piece in read_body(ports, InlineBlobs((coded.blob,)), 0, coded.blob.length):
+            received.extend(piece)
+
+    with pytest.raises(Unavailable, match="a shard is wrong"):
+        await download()
+    assert len(received) < coded.blob.length
+    assert coded.slots[number].place.node in ports.downloads.suspects.blobs[coded.blob].holders
+    assert await coded.read() == coded.data
+
+
+@pytest.mark.parametrize("is_wrong", [False, True])
+async def test_the_rest_of_a_blob_that_was_dropped_is_verified_again(make_grid, autojump_clock, is_wrong):
+    coded = await coded_on(make_grid, (4,))
+    download = Download(coded.grid[0].ports)
+    stream = download.read(InlineBlobs((coded.blob,)), 0, coded.blob.length)
+    first = bytes(await anext(stream))
+    await trio.sleep(2 * limits.read_ahead_yield_seconds)
+    assert download.drop_if_idle()
+    if is_wrong:
+        coded.falsify(6)
+    with pytest.raises(Unavailable, match="a shard is wrong") if is_wrong else nullcontext():
+        assert first + b"".join([piece async for piece in stream]) == coded.data
+
+
+async def test_stripes_that_arrive_late_and_together_are_verified(make_grid, autojump_clock, nursery):
+    coded = await coded_on(make_grid, (4,))
+    coded.falsify(3)
+    source = await source_of(coded.grid[0].ports, coded.blob)
+    read = source.read
+
+    async def first_is_late(start, stop, **more):
+        await trio.sleep(0 if start else 2 * limits.fetch_piece_seconds)
+        return await read(start, stop, **more)
+
+    source.read = first_is_late
+    source.stripe_stop = lambda start, *_: source.coded.shard_stop(start)
+    source.capacity = lambda: Capacity(SHARD, 8 * SHARD, 8 * SHARD, 1e9)
+    fetch = StripedFetch(source, 0, coded.blob.length)
+    nursery.start_soon(fetch.request, nursery, InFlight())
+    assert b"".join(await fetch.take()) == coded.data
 
 
 async def test_too_many_wrong_shards_give_an_error(make_grid, autojump_clock):

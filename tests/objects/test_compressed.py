@@ -14,12 +14,15 @@ from mys3d import limits
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.intake import Pause
 from mys3d.engine.put import store_body
-from mys3d.errors import Damaged
+from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import InlineBlobs
+from mys3d.model.digest import partition_of
 from mys3d.model.objects import Content, Version
 from mys3d.objects.codec import PLAIN
-from mys3d.objects.compressed import COMPRESSED, FRAME_BYTES, zstd
+from mys3d.objects.compressed import _OFFSET, COMPRESSED, FRAME_BYTES, zstd
 from mys3d.objects.read import open_object
+from tests.coding import add_disks, put_coded, rotating, set_plan
+from tests.engine.coded_grid import Coded
 from tests.engine.test_intake import Known
 from tests.grid import Pieces, read_small
 
@@ -258,3 +261,19 @@ async def test_any_changed_byte_gives_damage_or_the_right_number_of_bytes():
         except Damaged:
             outcomes.add(None)
     assert outcomes == {None, 2 * FRAME + 900}
+
+
+async def test_a_whole_download_notices_a_wrong_shard_in_the_blob_with_the_table(
+    make_grid, without_threads, autojump_clock, monkeypatch
+):
+    grid, count = await make_grid(1), limits.coded_bytes_min // FRAME + 2
+    data = NOISE[: count * FRAME]  # frames that are stored as they are, so zstd checks nothing
+    stored = data + b"".join(_OFFSET.pack(number * FRAME) for number in range(1, count))
+    plan = await set_plan(grid, rotating(add_disks(grid, 4), 12), 1)
+    (blob,) = await put_coded(grid, "coded", stored)
+    Coded(grid, blob, stored, plan.base[partition_of(blob.digest)]).falsify(1)
+    ports, version = grid[0].ports, version_of(InlineBlobs((blob,)), len(stored), len(data))
+    monkeypatch.setattr(ports.downloads, "may_hold_blob", lambda _: False)
+    with pytest.raises(Unavailable, match="a shard is wrong"):
+        await read(ports, version)
+    assert await read(ports, version) == data
