@@ -160,6 +160,7 @@ def _wrap(stream: trio.SocketStream, context: ssl.SSLContext, host: str | None, 
         ):
             if hasattr(socket, name):  # Linux has all of them
                 plain.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+        plain.getpeername()  # fails if the peer has reset it; ssl would then leave its own socket open
         return context.wrap_socket(plain, is_server, do_handshake_on_connect=False, server_hostname=host)
     except BaseException:
         plain.close()
