@@ -159,7 +159,8 @@ def test_a_release_says_that_it_is_too_old_for_what_newer_software_left(release:
     node = Node("n1", tmp_path / STOPPED)
     try:
         start(node)
-        eventually(lambda: not (node.data / "tls" / "ca.key").read_bytes(), 30, "the keys are rotated")
+        if release.release.level < 3:  # an upgrade from a later one keeps the keys
+            eventually(lambda: not (node.data / "tls" / "ca.key").read_bytes(), 30, "the keys are rotated")
         eventually(lambda: "serves S3" in node.log.read_text(), 30, "the node has announced its software")
         node.kill()
         node.start(release)
