@@ -55,7 +55,8 @@ class Marking:
 
     async def begin(self) -> None:
         """This node has caught up with its cluster."""
-        if self._marks.lineage.is_new_fork:
+        is_alone = len(queries.members(self._ports.registry.view())) == 1  # a copy may also have rejoined its cluster
+        if self._marks.lineage.is_new_fork and is_alone:
             await self._pause_backups()
         self._is_ready = True
         await self._step()

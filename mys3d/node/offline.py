@@ -33,6 +33,7 @@ from mys3d.node import founding, recovering
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.locks import NO_LOCKS
 from mys3d.node.ownership import objections
+from mys3d.node.ownership.probing import probe_all
 from mys3d.node.ownership.survey import Survey, survey_for
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
@@ -109,7 +110,7 @@ class StoppedNodes:
         self._warn: Final = warn
         self._mirrors: Final[dict[Path, _Mirror]] = {}
         self._folders: Final[dict[Path, bytes | None]] = {}  # of blobs, with their ids
-        named = [folder for disk, _ in disks for folder in (disk, disk / BLOBS)]
+        named = [folder for disk, config in disks for folder in _named_by(disk, config)]
         for folder in named:
             if blob_identity.is_there(folder) or volume.list_volumes(folder):
                 self._folders[folder.resolve()] = blob_identity.directory_of(folder)
@@ -278,6 +279,13 @@ class StoppedNodes:
             except Unavailable:
                 openers.append(opener_of(mirror.identity.cluster_key))
         return list(dict.fromkeys(openers))
+
+
+def _named_by(disk: Path, config: NodeConfig) -> list[Path]:
+    """A disk stands for its blobs too, unless the node has left these for a copy of them."""
+    inner = probe_all([disk / BLOBS])[disk / BLOBS]
+    is_left = inner is not None and any(map(inner.is_twin_of, _survey(disk, config, ()).own))
+    return [disk] if is_left else [disk, disk / BLOBS]
 
 
 def _survey(disk: Path, config: NodeConfig, named: Sequence[Path]) -> Survey:

@@ -14,6 +14,7 @@ from mys3d import limits
 from mys3d.auth.data_keys import taken_over
 from mys3d.auth.keychain import Keychain, openers_of
 from mys3d.auth.vault import NONCE_BYTES, Vault
+from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
 from mys3d.consensus import membership
 from mys3d.consensus.disk import FileDisk
@@ -65,7 +66,10 @@ async def look(config: NodeConfig) -> Holdings:
     No row and no blob changes, but the blobs are opened as at a start, which writes their index and cuts torn records.
     """
     identity, roster = identities.load(config.data), Unsaved(config.data)
-    starting.newest(config).survey.relocate(roster, config.blobs)
+    survey = starting.newest(config).survey
+    survey.relocate(roster, config.blobs)
+    for path in survey.distrusted:  # it may be a disk of the original of this copy
+        Roster(roster).change(removed=path)
     with _rows(config, identity) as rows:
         in_rows = {body.digest for body in carried.bodies(rows)}
         async with stopped.store_of(config, identity, roster) as blobs:

@@ -12,6 +12,7 @@ from typing import Final
 
 import structlog
 
+from mys3d.blobs.identity import STAMP_FILE
 from mys3d.config import NodeConfig
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.durable import require_mounted, sync_folder, write_aside
@@ -71,5 +72,6 @@ def _put_rows_aside(registry: Path) -> Path:
             shutil.rmtree(aside)
         moving.rename(aside)
     if registry.exists():
+        (registry / STAMP_FILE).unlink(missing_ok=True)  # it would claim the next rows for the former node
         sync_folder(registry)
     return aside

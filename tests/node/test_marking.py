@@ -9,17 +9,20 @@ import trio
 from mys3d import limits
 from mys3d.buffers import Buffers
 from mys3d.cli.failure import Exit, Failure, failure_of
+from mys3d.config import BlobsFolder
 from mys3d.model.schedules import Schedule
+from mys3d.node import recovering
 from mys3d.node.joining import join_cluster
 from mys3d.node.ownership.stamps import read_history
 from mys3d.node.running import run_node
+from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
 from mys3d.peers.handshake import TurnedAway, dial
 from mys3d.peers.marks import Marks
 from mys3d.peers.trust import Trust
 from mys3d.registry.schedules import PutSchedule, schedules
 from tests.node.box import until
-from tests.node.ownership.machine import copy_directory
+from tests.node.ownership.machine import copy_directory, listing
 from tests.node.test_running import roles, started, status_when, token_of
 
 
@@ -137,3 +140,35 @@ async def test_a_copy_pauses_the_backup_schedules_of_its_original(make_box, conf
         box.config = config
         async with box.running() as node:
             assert [each.is_paused for each in schedules(node.ports.registry.view())] == [is_paused]
+
+
+async def test_a_rejoin_from_a_copy_pauses_no_backup(make_box, config_of, nursery) -> None:
+    box, second, copy = make_box(1), config_of("n2"), config_of("copy")
+    async with box.running():
+        await join_cluster(second, await token_of(box.config))
+        await (await started(nursery, second)).stop()
+    recovering.recover(box.config, MachineClock(), MachineEntropy())
+    copy_directory(second.data, copy.data)
+    async with box.running() as node:
+        schedule = Schedule(1, "daily", str(copy.data.parent / "backups"), 86_400, node.ports.clock.now() + 10**7)
+        await node.ports.registry.propose(PutSchedule(schedule, node.keys.vault.generation))
+        await join_cluster(copy, await token_of(box.config), is_rejoin=True)
+        life = await started(nursery, copy)
+        paused = [each.is_paused for each in schedules(node.ports.registry.view())]
+        await life.stop()
+    assert paused == [False]
+
+
+async def test_recover_of_a_copy_leaves_a_distrusted_disk(config_of, nursery, tmp_path) -> None:
+    def with_d2(name):
+        return config_of(name, blobs=(BlobsFolder(tmp_path / name / "blobs", None), BlobsFolder(tmp_path / "d2", None)))
+
+    config, copy = with_d2("n1"), replace(with_d2("copy"), given=(tmp_path / "copy",), name="n1")
+    await (await started(nursery, config)).stop()
+    copy_directory(config.data, copy.data)
+    (tmp_path / "d2").rename(tmp_path / "away")
+    await (await started(nursery, copy)).stop()
+    (tmp_path / "away").rename(tmp_path / "d2")
+    before = listing(tmp_path / "d2")
+    await recovering.look(copy)
+    assert listing(tmp_path / "d2") == before

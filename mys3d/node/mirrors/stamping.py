@@ -83,7 +83,8 @@ class Stamper:
         survey.relocate(self._keeper, start.config.blobs)
         known, places = Roster(self._keeper).directories().values(), (*self._keeper.current, *self._keeper.disks)
         for each in directories:  # any other one may be foreign, which shows when it is opened
-            if each.blobs_id in known or each.path in places or (each.is_registry and each.stamp):
+            is_removed_home = each.path == start.config.named_data and each.record and not each.node
+            if each.blobs_id in known or each.path in places or (each.is_registry and each.stamp) or is_removed_home:
                 self._taken[each.path] = each.file_id
         self._stamp_all(list(self._taken))
         self._drop_exceptions()
@@ -91,6 +92,8 @@ class Stamper:
     def step(self, folders: Iterable[Path], peers: Mapping[NodeId, Mark], *, is_stopped: bool = False) -> None:
         """Make every earlier copy of the metadata, and of these blob directories, an older one. Raises OSError."""
         with self._lock:
+            if not self._has_run:
+                self._advance(self.history)
             lineage = self.history.lineage
             lineage = replace(lineage, confirmed=lineage.runs_count)
             self._advance(replace(self.history, lineage=lineage, peers=dict(peers)))
@@ -114,7 +117,7 @@ class Stamper:
         directory = probe(folder)
         if directory is not None and str(folder) in self.history.distrusted:
             return f"{folder} may belong to another copy of this node, and is used only if the start command names it"
-        if directory is None or (directory.stamp and directory.stamp.node != self._node):
+        if directory is None or self._is_of_stranger(directory.stamp):
             return ""
         if objections.conflicts_with(self.history, [directory]):
             return f"{folder} belongs to another copy of this node, and may hold writes that this one lacks"
@@ -129,6 +132,10 @@ class Stamper:
             self._drop_exceptions()
         except OSError as error:  # the blob store deals with a full or failing disk
             log.warning("stamp.not_written", path=str(folder), why=str(error))
+
+    def _is_of_stranger(self, stamp: Stamp | None) -> bool:
+        """`recover` and `join --rejoin` change the id of a node, but continue its lineage."""
+        return stamp is not None and stamp.node != self._node and stamp.lineage.origin != self.history.lineage.origin
 
     def _advance(self, history: History) -> None:
         lineage = history.lineage
@@ -150,8 +157,18 @@ class Stamper:
                 self._save(replace(history, adopted=adopted, distrusted=distrusted))
 
     def _save(self, history: History) -> None:
+        if self._has_run:
+            self._refuse_snapshots()
         self._keeper.write(stamps.HISTORY_NAME, finding.packed(history))
         self.history = history
+
+    def _refuse_snapshots(self) -> None:
+        """An old copy that was put in a mirror's place during this run must not get the current history."""
+        places = self._keeper.current
+        histories = at_once([partial(stamps.read_history, place) for place in places], limits.mirror_files_seconds)
+        for place, found in zip(places, histories, strict=True):
+            if isinstance(found, History) and not found.lineage.contains(self.history.lineage.mark):
+                raise FileNotFoundError(f"{place} was replaced by a copy while this node was running")
 
     def _stamp_all(self, directories: Iterable[Path], *, is_stopped: bool = False) -> None:
         paths = list(dict.fromkeys(directories))

@@ -53,9 +53,11 @@ class Start:
 
     @property
     def history(self) -> History:
-        """After a crash, one mirror may be a step ahead of the others."""
+        """After a crash, one mirror may be a step ahead of the others. A damaged history has only a lineage."""
         histories = [each.history for each in map(self.survey.at, self.mirrors) if each is not None]
-        return max(histories, key=lambda each: each.lineage.mark, default=History())
+        return max(
+            histories, key=lambda each: (each.lineage.mark, each != History(lineage=each.lineage)), default=History()
+        )
 
     def using(self, mirrors: Sequence[Path]) -> "Start":
         return replace(self, config=finding.located(self.config, mirrors[0]), mirrors=tuple(mirrors))
@@ -88,6 +90,7 @@ def newest(config: NodeConfig) -> Start:
     objections.refuse_mixture(config, survey)
     place = (found and found.best) or config.named_data
     if (mirror := survey.at(place)) is not None and mirror.node:
+        objections.refuse_foreign_registry(config, mirror)
         objections.refuse_diverged(survey, mirror, _conflicts(survey, mirror))
     elif finding.node_in(place):
         raise Unavailable(f"{place} could not be read in time: check its disk, and start again")

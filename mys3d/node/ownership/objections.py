@@ -10,18 +10,19 @@ from itertools import combinations
 from pathlib import Path
 from typing import Final
 
+from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.config.sources import IDENTITY_NAME
 from mys3d.errors import Unproven
 from mys3d.model.digest import digest_of
 from mys3d.model.lineage import Lineage
-from mys3d.node.ownership.probing import Directory
+from mys3d.node.ownership.probing import Directory, probe_all
 from mys3d.node.ownership.stamps import History
 from mys3d.node.ownership.survey import Survey, has_outer_registry
 
 _SHARABLE: Final = (IDENTITY_NAME, "journal", "registry", "directory.json", "index")
 _NUMBERS: Final = range(100_000, 1_000_000)  # far from the numbers of lists, which the same option takes
-HOW_TO_MOVE: Final = "to move the node instead, first unmount, rename or delete the directories that it leaves"
+HOW_TO_MOVE: Final = "to move the node instead, first unmount or rename the directories that it leaves"
 
 
 def refuse_mixture(config: NodeConfig, survey: Survey) -> None:
@@ -60,6 +61,19 @@ def _refuse_shared(config: NodeConfig, survey: Survey) -> None:
     if has_outer_registry(config) and config.given and registry not in config.given and survey.at(registry) is None:
         risk = f"{describe_copy(survey)}, whose registry is in {registry}"
         raise Unproven(risk, f"copy that too, and name the copy with --registry; {HOW_TO_MOVE}")
+
+
+def refuse_foreign_registry(config: NodeConfig, mirror: Directory) -> None:
+    """Raise Unproven if another node has been founded or restored at the path of this node's registry."""
+    path = config.named_registry
+    registry = probe_all([path], limits.mirror_files_seconds)[path] if has_outer_registry(config) else None
+    if (
+        registry
+        and registry.stamp
+        and registry.stamp.node != mirror.node
+        and conflicts_with(mirror.history, [registry])
+    ):
+        raise Unproven(f"{path} holds the registry of another node", "name this node's own with --registry")
 
 
 def _incomplete(survey: Survey, other: Directory) -> Unproven:

@@ -23,6 +23,7 @@ from mys3d.node.machine_notes import read_notes
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.finding import Found
 from mys3d.node.mirror_lists.lists import Record
+from mys3d.node.ownership import stamps
 from mys3d.node.ownership.probing import Directory, around, listed_paths, probe_all
 
 _HOPS: Final = 3  # from a disk to the mirrors in its list, to newer mirrors, and to the blobs in their roster
@@ -173,6 +174,10 @@ class _Search:
 
     def read_stored_paths(self, hints: Sequence[Path]) -> None:
         self.reached_from(self.named, [*hints, *filter(None, map(self._last_path, self.named))])
+        if self.named and not any(map(self.is_in_place, self.named)):  # the original may have moved since the copy
+            notes = [note for note in stamps.read_notes(self._state) if note.node in self._nodes]
+            later = [note for note in notes if all(note.lineage.is_newer_than(each.lineage) for each in self.named)]
+            self.reached_from(self.named, [Path(note.path) for note in later])
 
     def reached_from(self, start: Sequence[Directory], hints: Sequence[Path]) -> list[Directory]:
         """The directories of the node to which the stored paths of `start` lead, also indirectly."""

@@ -7,9 +7,13 @@ import shutil
 from contextlib import suppress
 
 import pytest
+from msgspec.structs import replace
 
-from mys3d.errors import Unavailable
+from mys3d import limits
+from mys3d.errors import Rejected, Unavailable
+from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import keeper
+from mys3d.node.ownership import stamps
 from tests.node.ownership.machine import REFUSALS, listing
 
 
@@ -107,3 +111,40 @@ async def test_a_crash_at_new_paths_leaves_no_setting_that_leads_to_the_old_ones
             started_count += 1
         assert list(map(listing, machine.paths("d1 d2 d3"))) == before, files_count
     assert started_count
+
+
+async def test_a_disk_of_the_recovered_node_is_not_taken_back_by_its_former_self(machine) -> None:
+    await machine.write("d1 d2", "a", is_new=True)
+    machine.copy("d1", "snap")
+    await machine.write("d1 d2", "b")
+    folder = machine.root / "d2" / "blobs"
+    (folder / "stamp.json").write_bytes(finding.packed(replace(stamps.read_stamp(folder), node="recovered")))
+    machine.copy("snap", "d1")
+    machine.remount("d2", "away")
+    async with machine.server("d1 d2") as run:
+        machine.remount("away", "d2")
+        with pytest.raises(Rejected, match="another copy"):
+            await run.blobs.disks.replace(*map(str, machine.paths("d2 d2")), insists=False)
+        assert folder not in run.folders
+
+
+async def test_a_copy_that_is_put_back_before_the_stop_is_still_recognised(machine) -> None:
+    await machine.write("d1 d2", "old", is_new=True)
+    machine.copy("d1", "image")
+    async with machine.server("d1 d2") as run:
+        run.write("new")
+        machine.remount("d1 image", "newer d1")
+        with pytest.raises(OSError, match="was replaced by a copy"):
+            run.metadata.stamper.step(run.folders, {}, is_stopped=True)
+        run.crashes = True
+    assert "is out of date" in str(await machine.refusal("d1 d2"))
+
+
+async def test_a_removed_data_directory_leads_to_its_node_after_any_number_of_starts(machine, monkeypatch) -> None:
+    monkeypatch.setattr(limits, "lineage_runs_max", 4)
+    machine.survive = 1
+    async with machine.server("d1 d2 d3", is_new=True) as run:
+        run.write("old")
+        await run.remove(machine.root / "d1")
+    for names in ["d1", "d1 d2 d3"] * 3:
+        assert (await machine.write(names)).writes == ("old",)

@@ -11,4 +11,4 @@ async def test_a_node_that_was_mounted_elsewhere_is_listed_once(machine, monkeyp
     assert [note.data for note in existing_nodes(machine.state)] == [str(machine.root / "d1")]
     await machine.write("e1")
     assert [note.data for note in existing_nodes(machine.state)] == [str(machine.root / "e1")]
-    assert "held the node" in str(await machine.refusal("d1"))
+    assert "nothing is mounted" in str(await machine.refusal("d1"))

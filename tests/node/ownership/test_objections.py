@@ -109,3 +109,12 @@ async def test_no_registry_is_created_where_its_disk_is_not_mounted(machine, mon
     assert listing(point) == {}
     mounted.append(point)
     assert (await machine.write("d1 d2")).writes == ("old",)
+
+
+async def test_the_registry_of_another_node_is_refused(machine) -> None:
+    registry = str(machine.root / "reg")
+    await machine.write("d1", "old", is_new=True, registry=registry)
+    machine.remount("d1 reg", "old1 oldreg")
+    await machine.write("d1", "restored", is_new=True, registry=registry)
+    assert "the registry of another node" in str(await machine.refusal("old1"))
+    assert (await machine.write("old1", registry=str(machine.root / "oldreg"))).writes == ("old",)

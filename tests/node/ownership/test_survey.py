@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+from contextlib import closing
 
 import pytest
 
@@ -11,6 +12,7 @@ from mys3d.cli.nodes import read_node
 from mys3d.cli.temporary import keeping_nothing
 from mys3d.errors import Rejected
 from mys3d.node.mirrors.starting import choose
+from mys3d.node.offline import StoppedNodes
 from mys3d.node.ownership import objections
 from mys3d.node.ownership.probing import Directory
 from tests.node.ownership import histories
@@ -154,3 +156,21 @@ def test_the_histories_find_a_copy_that_follows_stored_paths_into_its_original(t
             if "a disk of another copy" in str(failure):
                 return
     pytest.fail("the planted fault was not found")
+
+
+async def test_a_snapshot_from_before_a_move_is_a_copy(machine) -> None:
+    await machine.write("d1", "old", is_new=True)
+    machine.copy("d1", "c1")
+    machine.remount("d1", "e1")
+    async with machine.server("e1") as run:
+        run.write("new")
+        assert (await machine.write("c1")).metadata.stamper.history.lineage.is_fork
+
+
+async def test_an_export_reads_the_blobs_that_were_moved_out_and_not_those_left_behind(machine) -> None:
+    await machine.write("d1", "old", is_new=True)
+    machine.copy("d1/blobs", "big")
+    data, big = machine.paths("d1 big")
+    await machine.write("d1", "new", blobs=str(big))
+    with closing(StoppedNodes([(data, config_of({"data": str(data)}))], pytest.fail)) as nodes:
+        assert list(nodes._folders) == [big]
