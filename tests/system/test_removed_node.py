@@ -130,6 +130,7 @@ def greeted(address: str, shown: Identity, stolen: Identity, node: RunningNode) 
 @pytest.mark.slow
 def test_the_removed_node_itself_stays_outside(robbed: tuple[Any, Path], tools: Any) -> None:
     cluster, copy = robbed
+    (cluster.data / "n3").rename(copy.parent / "away")  # beside its original, a copy would not even start
     port = str(tools.free_port_run(1))
     words = [sys.executable, "-m", "mys3d", "start", "--data", str(copy), "--port", port, "--bind", "127.0.0.1"]
     words += ["--until-stdin-closes"]
