@@ -144,6 +144,14 @@ def vacated_mount(path: Path, former: Path) -> Path | None:
     return former if path.is_relative_to(former) and not mount_of(path).is_relative_to(former) else missing_mount(path)
 
 
+def is_read_only(path: Path) -> bool:
+    """True if `path` exists, on a file system that takes no writes."""
+    try:
+        return bool(os.statvfs(path).f_flag & os.ST_RDONLY)
+    except OSError:  # the caller meets this error when it uses the path
+        return False
+
+
 def is_private_tmp(point: Path, mounted: Path = MOUNTED) -> bool:
     """True for a mount point of systemd's PrivateTmp=, which is emptied when the service stops."""
     roots = [mount.root for mount in _mounts(mounted).values() if mount.point == point]

@@ -77,7 +77,7 @@ RESTORED: Final = Template(
     "backup-restored",
     Kind.BACKUP_OVERDUE,
     Severity.WARNING,
-    "The backup {subject} to {destination} is paused, because this cluster was restored or recovered.",
+    "The backup {subject} to {destination} is paused, because this cluster was restored, recovered or copied.",
     "This cluster is not backed up there.",
     "If this cluster replaces the original, run `mys3d backup schedule resume {subject}`, for a directory on the "
     "machine that has it. Otherwise run `mys3d backup schedule remove {subject}`.",

@@ -53,7 +53,7 @@ class Schedule(msgspec.Struct, frozen=True, array_like=True):
     sealed_secret: bytes = b""
     authority: str = ""  # PEM certificates to trust; empty: those of the system
     is_paused: bool = False
-    is_restored: bool = False  # it was paused by a restore or a recovery, and not resumed since
+    is_restored: bool = False  # it was paused by a restore, a recovery or a copy, and not resumed since
     revision: int = 0  # the log index of its last change; a run of an earlier revision is cancelled
 
 

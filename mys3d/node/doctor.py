@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from mys3d import limits
+from mys3d import devices, limits
 from mys3d.blobs import examine as blobs
 from mys3d.blobs.identity import is_there
 from mys3d.config import BlobsFolder, NodeConfig
@@ -54,8 +54,12 @@ def examine(config: NodeConfig, named_max: int = limits.lost_named_max) -> Itera
         if (mirror := survey.at(config.data)) and (conflicts := objections.conflicts_with(mirror.history, survey.own)):
             yield objections.outdated(mirror, conflicts).risk
     except Unproven as objection:
-        yield objection.risk
+        yield str(objection)
+        return  # without its other disks, intact objects would seem to be lost
     if config.registry_path in foreign:
+        return
+    if devices.is_read_only(config.registry_path):
+        yield f"{config.registry_path} is read-only, so it cannot be checked; `mys3d export` verifies what it reads"
         return
     store: RocksStore | None = None
     try:

@@ -11,17 +11,18 @@ from typing import Final
 
 import structlog
 import trio
+from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.config import NodeConfig
-from mys3d.errors import Unproven
+from mys3d.errors import Reason, Rejected, Unproven
 from mys3d.node.bootstrap import until_settled
 from mys3d.node.mirrors.stamping import Stamper
 from mys3d.node.ownership.objections import number_for
 from mys3d.peers.marks import Marks, Refutation
 from mys3d.ports import Ports
 from mys3d.registry import queries
-from mys3d.registry.schedules import PauseSchedule, schedules
+from mys3d.registry.schedules import PutSchedule, schedules
 
 log = structlog.get_logger("mys3d.node")
 
@@ -57,7 +58,7 @@ class Marking:
         """This node has caught up with its cluster."""
         is_alone = len(queries.members(self._ports.registry.view())) == 1  # a copy may also have rejoined its cluster
         if self._marks.lineage.is_new_fork and is_alone:
-            await self._pause_backups()
+            await until_settled(self._pause_backups)
         self._is_ready = True
         await self._step()
         await self._announce()
@@ -76,9 +77,15 @@ class Marking:
     async def _pause_backups(self) -> None:
         """An old copy would back up its old state at once, and remove the original's backups to make room."""
         registry = self._ports.registry
-        for schedule in (each for each in schedules(registry.view()) if not each.is_paused):
-            await until_settled(partial(registry.propose, PauseSchedule(schedule.name, is_paused=True)))
-            log.warning("a backup schedule of the original is paused in this copy", schedule=schedule.name)
+        while schedule := next((each for each in schedules(registry.view()) if not each.is_paused), None):
+            paused = replace(schedule, is_paused=True, is_restored=True)  # so that status warns of it
+            try:
+                await registry.propose(PutSchedule(paused, queries.key_generation(registry.view())))
+            except Rejected as refusal:
+                if refusal.reason is not Reason.KEYS_ROTATED:
+                    raise
+            else:
+                log.warning("a backup schedule of the original is paused in this copy", schedule=schedule.name)
 
     async def _step(self, *, is_stopped: bool = False) -> None:
         async with self._stepping:
@@ -110,6 +117,6 @@ class Marking:
         risk = f"{here} is an old or diverged copy of the member {config.name}: {peer} has seen a newer state of it"
         remedy = (
             "start the member from its current disks, and read this copy with `mys3d export`. If those disks are lost "
-            f"and the other members are intact, add --accept-data-loss {number}: this node then catches up from them"
+            f"and no other member is refused, add --accept-data-loss {number}: this node then catches up from them"
         )
         return Unproven(risk, remedy, number)

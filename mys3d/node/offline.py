@@ -13,7 +13,7 @@ import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
-from itertools import combinations
+from itertools import combinations, permutations
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -33,7 +33,7 @@ from mys3d.node import founding, recovering
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.locks import NO_LOCKS
 from mys3d.node.ownership import objections
-from mys3d.node.ownership.probing import probe_all
+from mys3d.node.ownership.probing import Directory, probe_all
 from mys3d.node.ownership.survey import Survey, survey_for
 from mys3d.peers import identity as identities
 from mys3d.peers.identity import Identity
@@ -120,6 +120,7 @@ class StoppedNodes:
             if not has_metadata and self._folders.keys().isdisjoint((disk.resolve(), (disk / BLOBS).resolve())):
                 raise NoNode(f"{disk} holds neither a backup nor the files of a node")
         self._refuse_other_clusters()
+        self._doubt_old_members([each for survey in surveys for each in survey.own if each.real in self._mirrors])
         for each in (each for survey in surveys for each in survey.own):
             if each.blobs_id and each.blobs_id not in self._folders.values():
                 self._folders[each.real] = each.blobs_id
@@ -220,6 +221,15 @@ class StoppedNodes:
             first, second, *_ = clusters.values()
             raise Refused(f"{first} and {second} belong to different clusters", "export each cluster by itself")
 
+    def _doubt_old_members(self, mirrors: Sequence[Directory]) -> None:
+        """A majority that was rolled back has a log of its own, which may look newer than the others."""
+        for one, other in permutations(mirrors, 2):
+            mirror, seen = self._mirrors[one.real], other.history.peers.get(NodeId(one.node))
+            if mirror.is_current and seen is not None and one.history.lineage.is_refuted_by(seen):
+                self._mirrors[one.real] = replace(mirror, is_current=False)
+                advice = "if it has run since it was copied, export each of the two by itself"
+                self._warn(f"{other.path} has seen a newer state of the member in {one.path}: {advice}")
+
     def _warn_of_absent_disks(self) -> None:
         expected: dict[Path, bytes] = {}
         for place in self._mirrors:
@@ -229,7 +239,7 @@ class StoppedNodes:
                 self._warn(f"{place}: {error}")
         for path, directory_id in expected.items():
             if directory_id not in self._folders.values():
-                self._warn(f"the disk of {path} was not found; if it is mounted elsewhere, name it as a source too")
+                self._warn(f"the disk of {path} was not found among the sources; name it, or its copy, if you have it")
 
     def _lock(self, locks: ExitStack) -> None:
         """Take, in shared mode, each lock that a running node has."""

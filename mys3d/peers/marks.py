@@ -56,7 +56,7 @@ class Marks:
                 raise ValueError("the two nodes belong to diverged copies of this cluster")
             self.refute(Refutation(peer))
         if self._refutation is not None:
-            raise ValueError("this node is a copy of a member, and stops")
+            raise ValueError("it has turned out to be a copy of a member, and stops")
 
     def remember(self, peer: NodeId, mark: Mark) -> None:
         before = self.seen.get(peer)

@@ -1,6 +1,7 @@
 """A copy of a member does not act as that member. The nodes are real, and talk over loopback."""
 
 import shutil
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -13,6 +14,7 @@ from mys3d.config import BlobsFolder
 from mys3d.model.schedules import Schedule
 from mys3d.node import recovering
 from mys3d.node.joining import join_cluster
+from mys3d.node.offline import StoppedNodes
 from mys3d.node.ownership.stamps import read_history
 from mys3d.node.running import run_node
 from mys3d.node.world import MachineClock, MachineEntropy
@@ -139,7 +141,8 @@ async def test_a_copy_pauses_the_backup_schedules_of_its_original(make_box, conf
     for config, is_paused in ((copy, True), (box.config, False)):
         box.config = config
         async with box.running() as node:
-            assert [each.is_paused for each in schedules(node.ports.registry.view())] == [is_paused]
+            (kept,) = schedules(node.ports.registry.view())
+            assert kept.is_paused == kept.is_restored == is_paused
 
 
 async def test_a_rejoin_from_a_copy_pauses_no_backup(make_box, config_of, nursery) -> None:
@@ -172,3 +175,16 @@ async def test_recover_of_a_copy_leaves_a_distrusted_disk(config_of, nursery, tm
     before = listing(tmp_path / "d2")
     await recovering.look(copy)
     assert listing(tmp_path / "d2") == before
+
+
+async def test_an_export_doubts_a_member_of_which_another_source_has_seen_a_newer_state(pair, tmp_path) -> None:
+    second, warnings = pair[1].config, []
+    copy_directory(second.data, tmp_path / "image")
+    for life in reversed(pair):
+        await life.stop()
+    copy_directory(tmp_path / "image", second.data)
+    shutil.rmtree(pair[0].config.data / "journal")  # or this one would be half of the voters
+    with closing(StoppedNodes([(life.config.data, life.config) for life in pair], warnings.append)) as nodes:
+        (doubt,) = nodes.read_metadata(lambda _: None).doubts
+    assert "the latest writes may be missing" in doubt
+    assert f"has seen a newer state of the member in {second.data}" in warnings[0]

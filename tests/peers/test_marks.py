@@ -15,7 +15,7 @@ async def test_a_refuted_node_greets_no_one_any_more() -> None:
     marks = Marks(OWN, {})
     marks.check("n2", Provenance(b"", THEIRS, OWN.mark))
     for peer, seen in (("n2", OWN.with_step().mark), ("n3", OWN.mark)):
-        with pytest.raises(ValueError, match="this node is a copy"):
+        with pytest.raises(ValueError, match="a copy of a member"):
             marks.check(peer, Provenance(b"", THEIRS, seen))
     assert await marks.refuted() == Refutation("n2")
 

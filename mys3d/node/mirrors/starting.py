@@ -69,6 +69,8 @@ def choose(config: NodeConfig) -> Start:
     if start.survey.is_copy and not founding.is_founder(identities.load(start.config.data)):
         risk = f"{objections.describe_copy(start.survey)}, and must not take the place of that member in its cluster"
         raise Unproven(risk, f"read its objects with `mys3d export`; {objections.HOW_TO_MOVE}")
+    if start.survey.is_copy and all(map(devices.is_read_only, start.mirrors)):
+        raise Unproven(f"{objections.describe_copy(start.survey)}, and read-only", "read it with `mys3d export`")
     return start
 
 
@@ -103,6 +105,8 @@ def _by_lists(start: Start) -> Start:
     if found is None:  # of empty disks, known_directories knows more
         _refuse_damaged_list(config.named_data)
         return start
+    if found.best is None and start.survey.is_copy:
+        raise Unproven(f"{objections.describe_copy(start.survey)}, and has no metadata", "name a copy of every disk")
     if found.best is None:
         raise _no_mirror(config, found)
     if newer_elsewhere(start) is not None:  # the note of this place has been out of date since the node left it
@@ -228,14 +232,16 @@ def disk_name(place: Path, home: Path) -> Path:
 def _doubt(config: NodeConfig, found: Found) -> Unproven:
     number, missing = found.evidence.newest.number, _missing(found)
     if not found.evidence.usable:
-        risk = f"the disks at hand are out of date: the current metadata is on {missing}"
+        risk = f"the disks at hand are out of date: the current metadata is on the disks that were at {missing}"
         loss = "what was written since then is lost, and deleted objects come back"
     else:
         risk = (
             f"disks of this node are missing, empty or out of date ({missing}), and the others may be out of date too"
         )
         loss = "objects that are only on the missing disks cannot be read, and what was written last may be lost"
-    remedy = f"mount them and start again. If they are lost for good, add --accept-data-loss {number}: {loss}"
+    remedy = (
+        f"mount the current ones and start again. If they are lost for good, add --accept-data-loss {number}: {loss}"
+    )
     if config.state is not None and found.records and evidence_of(list(found.records.values()), None).is_proven:
         note = finding.note_path(config.state, config.named_data)
         remedy += f". If you have put back copies of all disks on all nodes, delete {note} instead"

@@ -50,7 +50,7 @@ def refuse_mixture(config: NodeConfig, survey: Survey) -> None:
 def _refuse_shared(config: NodeConfig, survey: Survey) -> None:
     remedy = f"name only the disks of the copy, or only those of the original; {HOW_TO_MOVE}"
     if survey.uncopied:
-        raise Unproven(f"{describe_copy(survey)}, but {names_of(survey.uncopied)} belongs to the original", remedy)
+        raise Unproven(f"{describe_copy(survey)}, but the original uses {names_of(survey.uncopied)}", remedy)
     for copy, original in survey.originals.items():
         for name in _SHARABLE:
             with suppress(OSError):  # one of them lacks it, so they do not share it
@@ -79,7 +79,8 @@ def refuse_foreign_registry(config: NodeConfig, mirror: Directory) -> None:
 def _incomplete(survey: Survey, other: Directory) -> Unproven:
     if survey.is_copy:
         risk = f"{describe_copy(survey)}, and no copy of {other.path} was named"
-        return Unproven(risk, f"name a copy of every disk, or read these with `mys3d export`; {HOW_TO_MOVE}")
+        remedy = "name a copy of every disk, or list all copied blob directories in MYS3D_BLOBS"
+        return Unproven(risk, f"{remedy}; `mys3d export` also reads a part of a copy; {HOW_TO_MOVE}")
     risk = f"{other.path} was a disk of the node in {survey.home}, but may belong to another copy of that node now"
     remedy = "name all disks of this node in the command, with `mys3d server DISK...` or --blobs and --registry"
     return Unproven(risk, f"{remedy}; to start without that one, unmount or rename it")

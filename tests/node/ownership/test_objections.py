@@ -5,6 +5,9 @@ import shutil
 
 import pytest
 
+from mys3d import devices
+from mys3d.cli.configuration import config_of
+from mys3d.node import doctor
 from tests.node.ownership.machine import listing
 
 
@@ -118,3 +121,17 @@ async def test_the_registry_of_another_node_is_refused(machine) -> None:
     await machine.write("d1", "restored", is_new=True, registry=registry)
     assert "the registry of another node" in str(await machine.refusal("old1"))
     assert (await machine.write("old1", registry=str(machine.root / "oldreg"))).writes == ("old",)
+
+
+async def test_a_copy_that_cannot_be_used_is_told_why_and_is_not_called_damaged(machine, monkeypatch) -> None:
+    machine.survive = 1
+    await machine.write("d1 d2 d3", "old", is_new=True)
+    machine.copy("d1 d2 d3", "c1 c2 c3")
+    assert "and has no metadata" in str(await machine.refusal("c3", is_new=True))
+    (finding,) = doctor.examine(config_of({"data": str(machine.root / "c1")}))
+    assert "MYS3D_BLOBS" in finding
+    monkeypatch.setattr(devices, "is_read_only", lambda _: True)
+    assert "and read-only" in str(await machine.refusal("c1 c2 c3"))
+    monkeypatch.setenv("MYS3D_BLOBS", ",".join(f"{disk}/blobs" for disk in machine.paths("c1 c2 c3")))
+    (finding,) = doctor.examine(config_of({"data": str(machine.root / "c1")}))
+    assert "is read-only" in finding
