@@ -26,6 +26,7 @@ from mys3d.errors import Unavailable, Unproven
 from mys3d.model.units import counted, size
 from mys3d.node import recovering, refounding, rejoining
 from mys3d.node.mirrors import starting
+from mys3d.node.ownership import objections
 from mys3d.node.recovering import Holdings
 from mys3d.node.world import MachineClock, MachineEntropy
 
@@ -33,6 +34,14 @@ _DIAL_SECONDS: Final = 3.0
 _ON_A_WITNESS: Final = (
     "start it and one storage machine, which are a majority, or recover on a storage machine; if both have lost their "
     "metadata, --from-witness makes this a storage node, to which they bring their blobs"
+)
+_ON_A_COPY: Final = (
+    "read this copy with `mys3d export`, and leave its cluster running; only if that cluster is lost for good, stop "
+    "its remaining nodes first; to make a separate cluster of this copy: --force"
+)
+_AFTER_A_COPY: Final = (
+    "a member that rejoins this copy loses everything written since the copy was made; only if the cluster of the "
+    "original is lost for good"
 )
 
 
@@ -58,6 +67,10 @@ def recover(data: str | None, dry_run: bool, force: bool, from_witness: bool, ye
     modes.keep_private()
     with as_failures(Unavailable, OSError, ExceptionGroup):
         held = None if refounding.has_rows(directory) else trio.run(recovering.look, config)
+        survey = None if held is None else starting.newest(config).survey
+        is_copy = survey is not None and survey.is_copy
+        if survey is not None and is_copy:
+            echo(f"{objections.describe_copy(survey)}; `mys3d export` reads it without a recovery", err=True)
         if held is not None:
             _say(config.name, held)
             _say_doubt(config)
@@ -67,14 +80,17 @@ def recover(data: str | None, dry_run: bool, force: bool, from_witness: bool, ye
         if held is not None and held.is_witness and not from_witness:
             raise Failure(f"{config.name} is a witness, and holds no objects", _ON_A_WITNESS, Exit.REFUSED)
         if held is not None and not force:
-            _refuse_company(held)
+            _refuse_company(held, is_copy)
         _confirm(config.name, yes)
         node = recovering.recover(config, MachineClock(), MachineEntropy())
     facts = {"node": node, "name": config.name, **({} if held is None else asdict(held))}
     start = f"{config.name} is a cluster of its own; start it: mys3d start {data_words(directory)}"
     echo(json.dumps(facts) if as_json else start)
     if held is None or held.others:
-        echo(with_data(f"then, before you give up any object, {HOW_TO_REJOIN}"), err=True)
+        when = _AFTER_A_COPY if is_copy else "then, before you give up any object"
+        if held is None:  # a recovery that was interrupted may have been that of a copy
+            when = "if the former cluster is lost for good, and before you give up any object"
+        echo(with_data(f"{when}, {HOW_TO_REJOIN}"), err=True)
 
 
 def _refuse(directory: Path) -> None:
@@ -90,7 +106,7 @@ def _refuse(directory: Path) -> None:
         raise Failure(f"{directory} belongs to no node", "name the survivor's directory: --data DIR", Exit.NOT_FOUND)
 
 
-def _refuse_company(held: Holdings) -> None:
+def _refuse_company(held: Holdings, is_copy: bool) -> None:
     """Refuse while another member runs: there would be two clusters with different data."""
     for name, address in held.others.items():
         host, _, port = address.rpartition(":")
@@ -102,7 +118,7 @@ def _refuse_company(held: Holdings) -> None:
             f"start this node if both are a majority, else stop {name} first; if {name} was recovered already, "
             "let this node return to it: `mys3d join - --rejoin`; if that is something else: --force"
         )
-        raise Failure(f"{name} listens at {address}", hint, Exit.REFUSED)
+        raise Failure(f"{name} listens at {address}", _ON_A_COPY if is_copy else hint, Exit.REFUSED)
 
 
 def _say(name: str, held: Holdings) -> None:
@@ -110,20 +126,24 @@ def _say(name: str, held: Holdings) -> None:
     lines = [
         f"{name} knows {held.objects_count:,} objects; the last change that it knows is of {last}",
         f"it holds {held.blobs_count:,} blobs, {size(held.blobs_bytes)}",
-        f"it lacks {held.missing_count:,} blobs, {size(held.missing_bytes)}: objects with them cannot be read until "
-        + ("enough former members rejoin" if held.uses_coding else "a former member rejoins that holds them"),
         *_needs(held),
-        f"lost with {', '.join(held.others) or 'no other node'}: what was written later than that, if anything was",
+        "the recovered cluster will lack anything that was written after that change",
     ]
+    if held.others:
+        lines.append(f"the other members are: {', '.join(sorted(held.others))}")
     echo(*lines, err=True)
 
 
 def _needs(held: Holdings) -> list[str]:
     """Which disks the rest is on, as far as this node knows."""
     if not held.missing_count:
-        return []
+        return ["it lacks no blobs"]
     complete_count = held.objects_count - held.incomplete_count
-    lines = [f"objects that are complete here: {complete_count:,}; that need other disks: {held.incomplete_count:,}"]
+    lines = [
+        f"it lacks {counted(held.missing_count, 'blob')}, {size(held.missing_bytes)}: the affected objects cannot be "
+        + f"read until {'enough former members rejoin' if held.uses_coding else 'a member with that data rejoins'}",
+        f"objects that are complete here: {complete_count:,}; that need other disks: {held.incomplete_count:,}",
+    ]
     lines += [f"  {name} has data of {counted(count, 'object')}" for name, count in held.holders.items()]
     if held.enough_count is None:
         lines.append("some data was on no other member when this node last heard of them, and may be lost")

@@ -2,6 +2,7 @@
 
 import json
 import socket
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -30,7 +31,7 @@ def test_a_report_changes_nothing(mys3d: Any, survivor: Path, monkeypatch: pytes
     monkeypatch.delattr(recover.recovering, "recover")
     result = mys3d("recover", "--data", survivor, "--dry-run", "--json")
     assert json.loads(result.stdout)["missing_count"] == 1
-    assert "it lacks 1 blobs, 1.0 KB" in result.stderr and "lost with n1" in result.stderr
+    assert "it lacks 1 blob, 1.0 KB" in result.stderr and "members are: n1" in result.stderr
 
 
 def test_the_name_of_the_node_confirms(mys3d: Any, survivor: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -70,3 +71,21 @@ def test_a_witness_is_recovered_only_on_request(mys3d: Any, survivor: Path, monk
     refused = mys3d("recover", "--data", survivor, "--yes", "--force")
     assert (refused.exit_code, "is a witness, and holds no objects" in refused.output) == (Exit.REFUSED, True)
     assert mys3d("recover", "--data", survivor, "--yes", "--from-witness").exit_code == Exit.OK
+
+
+def test_the_advice_for_a_copy_spares_its_cluster(mys3d: Any, survivor: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    start = recover.starting.newest(recover.config_of({"data": str(survivor)}))
+    survey = replace(start.survey, is_copy=True)
+    monkeypatch.setattr(recover.objections, "describe_copy", lambda _: "n3 is a copy of another")
+    monkeypatch.setattr(recover.starting, "newest", lambda _: replace(start, survey=survey))
+    with socket.create_server(("127.0.0.1", 0)) as other:
+
+        async def look(_: object) -> Holdings:
+            return Holdings({"n1": f"127.0.0.1:{other.getsockname()[1]}"}, Instant(0), 5, 6, 7000, 0, 0)
+
+        monkeypatch.setattr(recover.recovering, "look", look)
+        refused = mys3d("recover", "--data", survivor, "--yes")
+        forced = mys3d("recover", "--data", survivor, "--yes", "--force").stderr
+    assert refused.exit_code == Exit.REFUSED and "--rejoin" not in refused.output
+    assert "is a copy of" in refused.output and "read this copy with `mys3d export" in refused.output
+    assert "only if the cluster of the original is lost for good, bring back" in forced and "lacks no blobs" in forced
