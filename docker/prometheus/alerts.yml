@@ -88,8 +88,8 @@ groups:
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} is out of service."
           description: >-
-            Its disk failed or is not mounted. `mys3d disk list` gives the reason and the next step: mount it and restart
-            the node, or replace or remove it.
+            Its disk failed or is not mounted. `mys3d disk list` gives the reason and the next step: mount it or a new one
+            and run `mys3d disk replace`, or remove it.
 
       - alert: Mys3dDiskCopiesMissing
         expr: mys3d_disk_copies_least < mys3d_disk_copies_wanted

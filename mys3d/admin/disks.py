@@ -52,7 +52,7 @@ AT_CAPACITY_OF_FEW: Final = replace(
     remedy="Raise node.capacity, or delete objects and their snapshots and run `mys3d reclaim`.",
 )
 _REPLACE: Final = (
-    "If the disk is only unmounted, mount it and restart {node}. If it has failed, mount a new one in its place and "
+    "If the disk is only unmounted, mount it. If it has failed, mount a new one in its place. In either case, "
     "run `mys3d disk replace {path}` on {node}."
 )
 _OR_REMOVE: Final = " To continue without it, run `mys3d disk remove {path}` there."
