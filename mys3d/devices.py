@@ -80,7 +80,7 @@ def drives_in(disk: str) -> frozenset[str]:
     """The drives that the name of a disk stands for. A declaration overrides what namespaces suggest, because clouds
     and storage arrays attach separate volumes as namespaces of one controller."""
     parts = disk.split(_JOINT)
-    if _is_declared(disk):
+    if is_declared(disk):
         return frozenset(parts)
     return frozenset(found[1] if (found := _NAMESPACE.fullmatch(part)) else part for part in parts)
 
@@ -91,8 +91,13 @@ def spans_namespaces(disk: str) -> bool:
 
 
 def has_unknown_drives(disk: str) -> bool:
-    """True for a disk that is named only by the device number of its file system, as with FUSE, overlayfs and NFS."""
-    return ":" in disk and not disk.startswith((*_IN_MEMORY, "zfs-")) and not _is_declared(disk)
+    """True for a disk that is named only by the device number of its file system, as with FUSE, overlayfs and NFS.
+    Declared names are ignored."""
+    return any(":" in part and not part.startswith((*_IN_MEMORY, "zfs-", _DECLARED)) for part in disk.split(_JOINT))
+
+
+def is_declared(disk: str) -> bool:
+    return any(part.startswith(_DECLARED) for part in disk.split(_JOINT))
 
 
 def overlap(one: str, other: str) -> bool:
@@ -161,10 +166,6 @@ def is_private_tmp(point: Path, mounted: Path = MOUNTED) -> bool:
 def nearest_existing(path: Path) -> Path:
     """`path`, or else the directory in which it would be created. Raises OSError."""
     return next(place for place in (path, *path.parents) if place.exists())
-
-
-def _is_declared(disk: str) -> bool:
-    return any(part.startswith(_DECLARED) for part in disk.split(_JOINT))
 
 
 def _file_system_of(path: Path, mounted: Path) -> tuple[str, _Mount | None]:

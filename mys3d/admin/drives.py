@@ -7,6 +7,7 @@ Source: docs/decisions/0102-drives-are-known-or-declared.md.
 
 from collections import Counter
 from collections.abc import Collection
+from dataclasses import replace
 from typing import Final
 
 from mys3d import devices
@@ -21,6 +22,11 @@ UNKNOWN_DRIVES: Final = Template(
     "If they share a drive with another directory, its failure takes several copies at once.",
     "Declare the drives of all directories in node.drives, or as MYS3D_DRIVES=PATH=NAME,PATH=NAME, and restart the "
     "node. Directories with a name in common then count as one disk, so add a disk first if too few would remain.",
+)
+UNDECLARED_DRIVES: Final = replace(
+    UNKNOWN_DRIVES,
+    name="undeclared-drives",
+    text="Drives are declared for some directories of {subject}, but not for these: {paths}.",
 )
 SHARED_DRIVE: Final = Template(
     "shared-drive",
@@ -42,7 +48,8 @@ def drive_problems(name: str, usage: DiskUsage, mirrors: Mirrors) -> list[Proble
     names = devices.merged(disk for _, disk in places)
     disks = set(names.values())
     problems = []
-    for template, found in ((UNKNOWN_DRIVES, _unknown(disks)), (SHARED_DRIVE, _sharing(disks))):
+    unknown = UNDECLARED_DRIVES if any(map(devices.is_declared, disks)) else UNKNOWN_DRIVES
+    for template, found in ((unknown, _unknown(disks)), (SHARED_DRIVE, _sharing(disks))):
         if paths := dict.fromkeys(path for path, disk in places if names[disk] in found):
             problems.append(template.problem(name, node=name, paths=", ".join(paths)))
     return problems
@@ -54,7 +61,10 @@ def may_share_drives(disks: Collection[str]) -> bool:
 
 
 def _unknown(disks: Collection[str]) -> set[str]:
-    return set(filter(devices.has_unknown_drives, disks)) if len(disks) > 1 else set()
+    """A declared name can be compared only with other declared names, so a pool may lie on any undeclared disk."""
+    unknown = set(filter(devices.has_unknown_drives, disks)) if len(disks) > 1 else set()
+    declared = set(filter(devices.is_declared, disks))
+    return set(disks) - declared if unknown and declared else unknown
 
 
 def _sharing(disks: Collection[str]) -> set[str]:

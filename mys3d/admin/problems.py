@@ -52,12 +52,30 @@ NO_MAJORITY_ELSEWHERE: Final = replace(
     remedy="Start the other nodes, or repair the network. If they are lost for good, stop the nodes that still run, "
     "and run `mys3d recover --data DIR` on {best}." + _RECOVERED,
 )
+# The log index of a node without its journal may count writes that diverged from those of the cluster.
+_UNDECIDED: Final = (
+    "run `mys3d recover --data DIR` on one of them. Status cannot tell which, because these nodes lost their journals: "
+    "{reset}. Avoid a node that was started with --accept-data-loss, even if its last change is later. Among the "
+    "others, choose the one for which --dry-run shows the latest change."
+)
+_ALL_RUN: Final = "All voters run, but too few have kept their journals. Stop all nodes, and "
+NO_MAJORITY_UNDECIDED: Final = replace(
+    NO_MAJORITY,
+    name="no-majority-undecided",
+    remedy="Start {nodes}, or repair the network. If that is impossible, stop the nodes that still run, and "
+    f"{_UNDECIDED}{_RECOVERED}",
+)
+JOURNALS_LOST: Final = replace(
+    NO_MAJORITY, name="journals-lost", remedy=_ALL_RUN + "run `mys3d recover --data DIR` on {best}."
+)
+JOURNALS_LOST_UNDECIDED: Final = replace(NO_MAJORITY, name="journals-lost-undecided", remedy=_ALL_RUN + _UNDECIDED)
 _KEEP_DISKS: Final = (
     f"{_NO_REQUESTS} Erasure-coded data also needs the disks of the other nodes, even after a recovery: do not erase "
     "them."
 )
 _WITH_SHARDS: Final = {
-    each: replace(each, name=f"{each.name}-coded", risk=_KEEP_DISKS) for each in (NO_MAJORITY, NO_MAJORITY_ELSEWHERE)
+    each: replace(each, name=f"{each.name}-coded", risk=_KEEP_DISKS)
+    for each in (NO_MAJORITY, NO_MAJORITY_ELSEWHERE, NO_MAJORITY_UNDECIDED, JOURNALS_LOST, JOURNALS_LOST_UNDECIDED)
 }
 NO_LEADER: Final = Template(
     "no-leader",
@@ -319,20 +337,34 @@ def troubles_of(reports: Reports, problems: list[Problem]) -> tuple[Trouble, ...
 
 def _standstill(reports: Reports) -> Iterator[Problem]:
     """A node that is left behind has its record among the followers."""
-    resources = reports.resources
     match reports.standstill:
         case Trouble.NO_MAJORITY:
-            best = max(reports.answers, key=lambda node: (reports.answers[node].raft.last_index, node == reports.node))
-            counts = {"up": len(reports.voters_up), "count": resources.voters_count, "needed": resources.majority}
-            template = NO_MAJORITY if best == reports.node else NO_MAJORITY_ELSEWHERE
-            template = _WITH_SHARDS[template] if reports.coded.blobs_count else template
-            yield template.problem("", 0, best=reports.named([best]), **counts)
+            yield _no_majority(reports)
         case Trouble.NO_LEADER:
             yield NO_LEADER.problem()
         case Trouble.STALLED if reports.leader is not None:
             yield LEADER_STALLED.problem(reports.named([reports.leader]))
         case Trouble.FEW_TAKERS:
             yield _no_write_quorum(reports)
+
+
+def _no_majority(reports: Reports) -> Problem:
+    """A node is named for the recovery only if it has kept its journal, and no other is ahead of it."""
+    logs = {node: answer.raft for node, answer in reports.answers.items()}
+    reset = {node for node, log in logs.items() if log.awaits_promotion}
+    best = max(logs, key=lambda node: (logs[node].last_index, node not in reset, node == reports.node))
+    silent = set(reports.voters).difference(logs)
+    if reset and not silent:
+        template = JOURNALS_LOST_UNDECIDED if best in reset else JOURNALS_LOST
+    elif best in reset:
+        template = NO_MAJORITY_UNDECIDED
+    else:
+        template = NO_MAJORITY if best == reports.node else NO_MAJORITY_ELSEWHERE
+    template = _WITH_SHARDS[template] if reports.coded.blobs_count else template
+    nodes = {"reset": reset, "nodes": silent} if best in reset else {"best": {best}}
+    names, resources = {key: reports.named(each) for key, each in nodes.items()}, reports.resources
+    counts = {"up": len(reports.voters_up), "count": resources.voters_count, "needed": resources.majority}
+    return template.problem("", 0, **names, **counts)
 
 
 def _no_write_quorum(reports: Reports) -> Problem:

@@ -26,6 +26,7 @@ def protected_on(names):
     ("names", "kind", "paths"),
     [
         (("sda", "fuse.mergerfs-0:45"), "drives-unknown", "/d2/blobs"),
+        (("sda", "drive-a+fuse.mergerfs-0:45"), "drives-unknown", "/d1/blobs"),
         (("nfs4-0:50", "1:4"), "drives-unknown", "/d1/blobs, /d2/blobs"),
         (("nvme0n1", "nvme0n2+sda"), "drive-shared", "/d1/blobs, /d2/blobs"),
     ],
@@ -44,7 +45,8 @@ def test_doubtful_drives_are_a_warning_and_no_loss_is_promised(names, kind, path
     "names",
     [
         ("nvme0n1+nvme0n2", "nvme1n1"),
-        ("sda", "drive-nas+nfs4-0:50"),
+        ("drive-a+sda", "drive-nas+nfs4-0:50"),
+        ("sda", "drive-b+sdb"),
         ("drive-a+nvme0n1", "drive-b+nvme0n2"),
         ("tmpfs-0:50", "tmpfs-0:51"),
     ],

@@ -91,6 +91,26 @@ def test_recover_is_suggested_on_the_survivor_with_the_longest_log():
     assert "`mys3d recover --data DIR` on n3." in problem.remedy
 
 
+@pytest.mark.parametrize(
+    ("reset", "down", "lead", "start", "choice"),
+    [
+        (["n1"], [2], 0, "Start the other", " on n3."),
+        (["n1"], [2], 9, "Start n2,", "lost their journals: n1."),
+        (["n1", "n2"], [], 0, "All voters run", " on n3."),
+        (["n1", "n2"], [], 9, "All voters run", "lost their journals: n1, n2."),
+        (["n1", "n2", "n3"], [], 0, "All voters run", "lost their journals: n1, n2, n3."),
+    ],
+)
+def test_recover_is_never_suggested_on_a_node_that_lost_its_journal(reset, down, lead, start, choice):
+    state = reports(3, down=down)
+    answers = dict(state.answers)
+    for node in reset:
+        raft = replace(answers[node].raft, awaits_promotion=True, last_index=answers[node].raft.last_index + lead)
+        answers[node] = replace(answers[node], raft=raft)
+    remedy = problems_of(replace(state, answers=answers, is_confirmed=False), NOW)[0].remedy
+    assert remedy.startswith(start) and choice in remedy and " on n1" not in remedy
+
+
 def test_a_node_that_is_cut_off_from_the_leader_alone_does_not_suggest_recover():
     assert not [problem for problem in problems_of(reports(3, cuts=[(1, 2)], at=2), NOW) if problem.commands]
 

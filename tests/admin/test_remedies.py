@@ -57,6 +57,10 @@ ON_REAL_PROCESSES = {
     "no-majority": test_suggestions.test_without_a_majority_all_advice_is_recover_and_the_survivor_comes_back,
     "no-majority-elsewhere": test_suggestions.test_of_two_survivors_the_one_that_status_names_is_recovered,
     **dict.fromkeys(
+        ("no-majority-undecided", "journals-lost", "journals-lost-undecided"),
+        test_suggestions.test_a_cluster_that_lost_most_journals_is_recovered,
+    ),
+    **dict.fromkeys(
         ("one-disk", "unprotected", "disk-offline", "disk-offline-needed"),
         on_disks.test_one_machine_is_protected_and_its_disks_are_replaced_and_removed,
     ),

@@ -105,6 +105,30 @@ def test_without_a_majority_all_advice_is_recover_and_the_survivor_comes_back(si
     site.verify(n2)
 
 
+@pytest.mark.parametrize("has_newest_journal", [True, False])
+def test_a_cluster_that_lost_most_journals_is_recovered(site: Site, has_newest_journal: bool) -> None:
+    n1, n2, n3 = site.form(3)
+
+    def wait_for(template: str) -> None:
+        n3.wait_until(lambda status: template in [each["template"] for each in status["problems"]], template)
+
+    n3.stop()
+    site.fill(n1, 3)
+    n2.stop()
+    n1.stop()
+    for node in (n2, n3 if has_newest_journal else n1):
+        shutil.rmtree(node.data / "journal")
+    n3.launch("start")
+    n1.launch("start")
+    wait_for("no-majority-elsewhere" if has_newest_journal else "no-majority-undecided")
+    n2.launch("start")
+    wait_for("journals-lost" if has_newest_journal else "journals-lost-undecided")
+    words = [str(n1.data) if word == "DIR" else word for word in suggested(n3.refusal("status"), "recover")]
+    site.end()
+    n1.serve(*suggested(done(*words, "--yes"), "start"))
+    site.verify(n1)
+
+
 def test_of_two_survivors_the_one_that_status_names_is_recovered(site: Site) -> None:
     n1, n2, *others = site.form(5)
     n2.stop()
