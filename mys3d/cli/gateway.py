@@ -23,12 +23,14 @@ def main() -> None:
 
         crt()  # now, so that no request waits for it
 
-    setup = sys.stdin.buffer.read()
+    setup, refusal = sys.stdin.buffer.read(), None
     try:
         if setup:  # else the node has gone already
             run_child(lambda: run_gateway(setup))
     except* Unavailable as refused:
-        sys.exit(f"a gateway cannot start: {refused.exceptions[0]}")
+        refusal = refused.exceptions[0]
+    if refusal is not None:  # within `except*`, Python before 3.11.4 would wrap the exit in a group
+        sys.exit(f"a gateway cannot start: {refusal}")
 
 
 if __name__ == "__main__":
