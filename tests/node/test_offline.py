@@ -149,4 +149,4 @@ def test_changes_on_the_other_side_of_a_recovery_are_a_doubt(original: Path, nod
         store.write(changes.writes())
     _, metadata, _ = read(former, node)
     assert metadata.directory == (node if later_ms == 1 else former)
-    assert "has split this cluster" in metadata.doubts[0]
+    assert "has split this cluster" in metadata.doubts[-1]

@@ -159,13 +159,12 @@ def test_a_release_says_that_it_is_too_old_for_what_newer_software_left(release:
     node = Node("n1", tmp_path / STOPPED)
     try:
         start(node)
-        if release.release.level < 3:  # an upgrade from a later one keeps the keys
-            eventually(lambda: not (node.data / "tls" / "ca.key").read_bytes(), 30, "the keys are rotated")
+        eventually(lambda: not (node.data / "tls" / "ca.key").read_bytes(), 30, "the keys are rotated")
         eventually(lambda: "serves S3" in node.log.read_text(), 30, "the node has announced its software")
         node.kill()
         node.start(release)
         assert node.process is not None
-        assert node.process.wait(60) == 4
+        assert node.process.wait(180) == 4  # the release may have to compile all its modules first
         assert "this node ran newer software before" in node.log_tail()
         node.kill()
         start(node)

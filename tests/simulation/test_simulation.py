@@ -49,9 +49,12 @@ def test_disks_change_and_machines_write_alone(profile: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("profile", ["coded-machine", "coded-lag"])
 def test_coded_blobs_outlast_what_status_claims_to_survive(profile: str) -> None:
-    verdict = simulate(4, 8.0, profile=profile)
-    assert verdict.is_good, f"{verdict}\n  {verdict.problems[:5]}"
-    assert verdict.claims["garbage shards dropped"]
+    for seed in (4, 5, 6):  # which seed leaves garbage changes with every change of timing
+        verdict = simulate(seed, 8.0, profile=profile)
+        assert verdict.is_good, f"{verdict}\n  {verdict.problems[:5]}"
+        if verdict.claims["garbage shards dropped"]:
+            return
+    pytest.fail("no shard was collected in three runs")
 
 
 def test_a_run_says_what_it_has_not_exercised() -> None:

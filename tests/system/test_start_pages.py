@@ -65,7 +65,7 @@ class Machines:
 
     def _spawn(self, machine: str, commands: str, **pipes) -> subprocess.Popen[str]:
         home = self.home(machine)
-        ours = ("MYS3D_", "MAKE", "XDG_")
+        ours = ("MYS3D_", "MAKE", "XDG_", "ARGS")  # make exports the ARGS that were meant for pytest
         environment = {name: value for name, value in clean_environment().items() if not name.startswith(ours)}
         environment |= {"HOME": str(home), "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
         words = [*inside(machine), "unshare", "--uts", "sh", "-c", ENTER, "sh", machine.lower(), commands]
