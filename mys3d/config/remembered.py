@@ -55,6 +55,6 @@ def absolute(value: Any, data: Path) -> Any:
     """A setting as it was kept and read again: paths start from the directory."""
     if isinstance(value, Path):
         return data / value
-    if isinstance(value, tuple):
-        return tuple((data / path, capacity) for path, capacity in value)
+    if isinstance(value, tuple):  # two coincide if the data directory is mounted in the place of another disk
+        return tuple({data / path: capacity for path, capacity in value}.items())
     return value

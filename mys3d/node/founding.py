@@ -48,7 +48,6 @@ def open_identity(config: NodeConfig, entropy: Entropy, clock: Clock) -> Identit
         identities.check_writable(config.data)
         identity = identities.create_cluster(config.data, entropy, clock.now(), addresses_of(config).peers)
     settle_in(config)
-    keep_settings(config)
     return identity
 
 
@@ -56,6 +55,7 @@ def settle_in(config: NodeConfig) -> None:
     """Close the directories to other accounts, and remember them. The node has proven that they are its own."""
     belongings.close(config)
     known_directories.remember(config)
+    keep_settings(config)
 
 
 def refuse_unfinished(config: NodeConfig) -> None:

@@ -180,6 +180,12 @@ class Keeper:
             if self.listed is not None:
                 self._keep([path if path in self.current else self.current[0]])
 
+    def give_up(self, paths: Sequence[Path], why: str) -> None:
+        """Take these mirrors out of the list. Raises OSError, also if no other one is left."""
+        with self._lock:
+            others = tuple(self.place_of(path) for path in self.current if path not in paths)
+            self.record(others, dict.fromkeys(map(self.place_of, paths), why))
+
     def forgive(self, path: Path) -> None:
         """A lost mirror may be filled again."""
         with self._lock:

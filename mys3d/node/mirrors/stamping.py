@@ -69,22 +69,22 @@ class Stamper:
             inherited = sorted({one.hex() for each in survey.own for one in each.roster.values()})
             history = replace(history, lineage=history.lineage.forked(), inherited=tuple(inherited))
         if start.config.named_data in start.mirrors and has_outer_registry(start.config):
-            mount = devices.mount_of(start.config.named_registry.resolve())
-            history = replace(history, registry_mount=str(mount))
+            registry = start.config.named_registry.resolve()
+            if survey.at(start.config.named_registry) or not devices.vacated_mount(
+                registry, Path(history.registry_mount)
+            ):
+                history = replace(history, registry_mount=str(devices.mount_of(registry)))
         try:
             self._advance(history)
         except OSError as error:
             if adopted or distrusted != self.history.distrusted or start.is_forced or self._keeper.failure is not None:
                 raise
             log.warning("history.not_written", why=str(error))  # a node on a full disk must still serve reads
-        # First, because a remembered path that the roster has forgotten would become a new directory after a crash.
-        founding.keep_settings(self._keeper.config)
-        self._keeper.copy_files()
-        survey.relocate(self._keeper, start.config.blobs)
+        self._save_paths()
         known, places = Roster(self._keeper).directories().values(), (*self._keeper.current, *self._keeper.disks)
         for each in directories:  # any other one may be foreign, which shows when it is opened
-            is_removed_home = each.path == start.config.named_data and each.record and not each.node
-            if each.blobs_id in known or each.path in places or (each.is_registry and each.stamp) or is_removed_home:
+            is_former_home = each.record and not each.node
+            if each.blobs_id in known or each.path in places or (each.is_registry and each.stamp) or is_former_home:
                 self._taken[each.path] = each.file_id
         self._stamp_all(list(self._taken))
         self._drop_exceptions()
@@ -133,6 +133,14 @@ class Stamper:
         except OSError as error:  # the blob store deals with a full or failing disk
             log.warning("stamp.not_written", path=str(folder), why=str(error))
 
+    def _save_paths(self) -> None:
+        """The settings come first: a path in them that the roster has forgotten would become a new directory."""
+        start, roster = self._start, Roster(self._keeper)
+        if any(each.blobs_id and roster.path_of(each.blobs_id) not in (None, each.path) for each in start.directories):
+            founding.keep_settings(finding.located(start.config, self._keeper.current[0]))
+            self._keeper.copy_files()
+        start.survey.relocate(self._keeper, start.config.blobs)
+
     def _is_of_stranger(self, stamp: Stamp | None) -> bool:
         """`recover` and `join --rejoin` change the id of a node, but continue its lineage."""
         return stamp is not None and stamp.node != self._node and stamp.lineage.origin != self.history.lineage.origin
@@ -166,9 +174,13 @@ class Stamper:
         """An old copy that was put in a mirror's place during this run must not get the current history."""
         places = self._keeper.current
         histories = at_once([partial(stamps.read_history, place) for place in places], limits.mirror_files_seconds)
-        for place, found in zip(places, histories, strict=True):
-            if isinstance(found, History) and not found.lineage.contains(self.history.lineage.mark):
-                raise FileNotFoundError(f"{place} was replaced by a copy while this node was running")
+        why, mark = "it was replaced by a copy while this node was running", self.history.lineage.mark
+        pairs = zip(places, histories, strict=True)
+        replaced = [place for place, found in pairs if isinstance(found, History) and not found.lineage.contains(mark)]
+        if len(replaced) == len(places):
+            raise FileNotFoundError(f"{places[0]}: {why}")
+        if replaced:
+            self._keeper.give_up(replaced, why)
 
     def _stamp_all(self, directories: Iterable[Path], *, is_stopped: bool = False) -> None:
         paths = list(dict.fromkeys(directories))

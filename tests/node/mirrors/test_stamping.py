@@ -148,3 +148,16 @@ async def test_a_removed_data_directory_leads_to_its_node_after_any_number_of_st
         await run.remove(machine.root / "d1")
     for names in ["d1", "d1 d2 d3"] * 3:
         assert (await machine.write(names)).writes == ("old",)
+
+
+async def test_the_history_continues_without_a_mirror_that_a_copy_has_replaced(machine) -> None:
+    machine.survive = 1
+    await machine.write("d1 d2 d3", "old", is_new=True)
+    machine.copy("d1", "image")
+    async with machine.server("d1 d2 d3") as run:
+        run.write("new")
+        machine.remount("d1 image", "newer d1")
+        run.metadata.stamper.step([], {})
+        (mirror,) = run.metadata.keeper.current
+        assert stamps.read_history(mirror) == run.metadata.stamper.history
+    assert (await machine.write("d1 d2 d3")).writes == ("old", "new")

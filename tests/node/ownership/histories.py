@@ -42,6 +42,10 @@ class Store:
     has_moved: bool = False  # since its last start, so the command must name every disk
 
 
+class NewDirectory(Exception):
+    """The command named an empty path that the node has never used, which is a way to add a disk."""
+
+
 class History:
     def __init__(self, machine: Machine, seed: int) -> None:
         self.machine, self.dice, self.counts = machine, Random(seed), Counter[str]()
@@ -51,6 +55,7 @@ class History:
         self.is_member = self.dice.random() < 0.2
         self.noted: dict[Path, Writes] = {}  # what the machine's notes can know, by data directory
         self.peer_saw: tuple[Mark, Writes] | None = None
+        self.used_at: dict[str, set[str]] = {}  # the mount points of the node at each write
         self._numbers = itertools.count(1)
 
     async def play(self) -> None:
@@ -130,7 +135,7 @@ class History:
         disk = self.dice.choice(store.disks)
         point, named = disk.at, [replace(each, writes=()) if each is disk else each for each in store.disks]
         self._remount(disk, self._name("x"))
-        await self._start(store, named)
+        await self._start(store, named, empty=point)
         self._remount(disk, point)
 
     async def start_mixture(self, store: Store) -> None:
@@ -143,7 +148,7 @@ class History:
         if await self._start(mixture, named, also=[*store.disks, *other.disks]):
             self.stores = [mixture, *(each for each in self.stores if each not in (store, other))]
 
-    async def _start(self, store: Store, named: list[Disk], *, must_start: bool = False, also=()) -> bool:
+    async def _start(self, store: Store, named: list[Disk], *, must_start: bool = False, also=(), empty="") -> bool:
         self.story.append(f"server {names(named)}")
         before, knew = self._listings(), {each: each.writes for each in self.disks}
         async with AsyncExitStack() as stack:
@@ -157,7 +162,13 @@ class History:
                 return False
             self.story.append(f"  serves {run.writes} from {[each.parent.name for each in run.folders]} {run.warnings}")
             served, allowed = run.writes, [*store.disks, *also]
+            is_unknown = bool(empty) and not any(empty in self.used_at[word] for word in served)
+            if is_new := is_unknown and self.machine.root / empty / "blobs" in run.folders:
+                self.disks.append(new := Disk(empty, empty))
+                knew[new], allowed = (), [*allowed, new]
             self._check_changes(before, knew, allowed, served)
+            if is_new:
+                raise NewDirectory
             if self.peer_saw and run.metadata.stamper.history.lineage.is_refuted_by(self.peer_saw[0]):
                 assert not must_start, "a peer refused an intact member"
                 self.counts["starts that a peer refused"] += 1
@@ -232,6 +243,7 @@ class History:
     def _write(self, run: Run) -> None:
         run.write(self._name("w"))
         used = {each.parent.name for each in run.folders}
+        self.used_at[run.writes[-1]] = used
         for disk in (each for each in self.disks if each.at in used):
             disk.writes = run.writes
         self.noted[run.metadata.config.named_data] = run.writes
@@ -281,6 +293,8 @@ def play(seed: int, parent: Path | None = None) -> Counter[str]:
         history = History(machine, seed)
         try:
             trio.run(history.play)
+        except NewDirectory:  # the missing disk cannot be mounted there again
+            history.counts["ended by a new directory"] += 1
         except Exception as error:
             story = "\n".join([f"seed {seed}: {error!r}", *history.story])
             raise AssertionError(story.replace(f"{machine.root}/", "")) from error

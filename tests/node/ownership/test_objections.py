@@ -8,6 +8,7 @@ import pytest
 from mys3d import devices
 from mys3d.cli.configuration import config_of
 from mys3d.node import doctor
+from mys3d.node.mirrors.metadata import only_mirror
 from tests.node.ownership.machine import listing
 
 
@@ -108,6 +109,7 @@ async def test_no_registry_is_created_where_its_disk_is_not_mounted(machine, mon
         async with machine.server("d1 d2") as run:
             assert run.metadata.keeper.current == (machine.root / "d2/blobs/mirror",)
     else:
+        only_mirror(config_of({"data": str(machine.root / "d1")}))  # as a rejoin does
         assert f"nothing is mounted at {point}" in str(await machine.refusal("d1 d2"))
     assert listing(point) == {}
     mounted.append(point)

@@ -174,3 +174,11 @@ async def test_an_export_reads_the_blobs_that_were_moved_out_and_not_those_left_
     await machine.write("d1", "new", blobs=str(big))
     with closing(StoppedNodes([(data, config_of({"data": str(data)}))], pytest.fail)) as nodes:
         assert list(nodes._folders) == [big]
+
+
+async def test_the_remembered_paths_outlast_a_swap_of_the_data_directory_with_another_disk(machine) -> None:
+    await machine.write("d1 d2", "old", is_new=True)
+    machine.remount("d1 d2 away", "away d1 d2")
+    for _ in range(2):
+        run = await machine.write("d2")
+        assert (run.writes, len(run.folders), run.missing) == (("old",), 2, [])
