@@ -174,7 +174,8 @@ class _Search:
 
     def read_stored_paths(self, hints: Sequence[Path]) -> None:
         self.reached_from(self.named, [*hints, *filter(None, map(self._last_path, self.named))])
-        if self.named and not any(map(self.is_in_place, self.named)):  # the original may have moved since the copy
+        if self.named and not any(each.has_stamped_inode or self.is_in_place(each) for each in self.named):
+            # These may be copies of a node that has moved since.
             notes = [note for note in stamps.read_notes(self._state) if note.node in self._nodes]
             later = [note for note in notes if all(note.lineage.is_newer_than(each.lineage) for each in self.named)]
             self.reached_from(self.named, [Path(note.path) for note in later])
