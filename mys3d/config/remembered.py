@@ -56,5 +56,6 @@ def absolute(value: Any, data: Path) -> Any:
     if isinstance(value, Path):
         return data / value
     if isinstance(value, tuple):  # two coincide if the data directory is mounted in the place of another disk
-        return tuple({data / path: capacity for path, capacity in value}.items())
+        inner = {data / path for path, _ in value if not path.is_absolute()}
+        return tuple((data / path, capacity) for path, capacity in value if path not in inner)
     return value

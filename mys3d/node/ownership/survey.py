@@ -174,11 +174,19 @@ class _Search:
 
     def read_stored_paths(self, hints: Sequence[Path]) -> None:
         self.reached_from(self.named, [*hints, *filter(None, map(self._last_path, self.named))])
-        if self.named and not any(each.has_stamped_inode or self.is_in_place(each) for each in self.named):
-            # These may be copies of a node that has moved since.
-            notes = [note for note in stamps.read_notes(self._state) if note.node in self._nodes]
-            later = [note for note in notes if all(note.lineage.is_newer_than(each.lineage) for each in self.named)]
-            self.reached_from(self.named, [Path(note.path) for note in later])
+        if self.named and not any(map(self.is_in_place, self.named)):
+            self.reached_from(self.named, self._moved_originals())
+
+    def _moved_originals(self) -> list[Path]:
+        """Where the machine's notes place a later state of the named directories, which may be copies of it.
+
+        If these have their stamped inodes and that state has others, then that one is the copy.
+        """
+        notes = [note for note in stamps.read_notes(self._state) if note.node in self._nodes]
+        later = [note for note in notes if all(note.lineage.is_newer_than(each.lineage) for each in self.named)]
+        inodes = {each.stamp.inode for each in self.named if each.stamp and each.has_stamped_inode}
+        found = probe_all([Path(note.path) for note in later], limits.mirror_files_seconds)
+        return [path for path, it in found.items() if not inodes or (it and it.stamp and it.stamp.inode in inodes)]
 
     def reached_from(self, start: Sequence[Directory], hints: Sequence[Path]) -> list[Directory]:
         """The directories of the node to which the stored paths of `start` lead, also indirectly."""

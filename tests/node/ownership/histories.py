@@ -46,6 +46,11 @@ class NewDirectory(Exception):
     """The command named an empty path that the node has never used, which is a way to add a disk."""
 
 
+def _end_unless_failed(kind, *_) -> None:
+    if kind is None:
+        raise NewDirectory
+
+
 class History:
     def __init__(self, machine: Machine, seed: int) -> None:
         self.machine, self.dice, self.counts = machine, Random(seed), Counter[str]()
@@ -162,19 +167,20 @@ class History:
                 return False
             self.story.append(f"  serves {run.writes} from {[each.parent.name for each in run.folders]} {run.warnings}")
             served, allowed = run.writes, [*store.disks, *also]
-            is_unknown = bool(empty) and not any(empty in self.used_at[word] for word in served)
-            if is_new := is_unknown and self.machine.root / empty / "blobs" in run.folders:
+            if is_new := self._may_be_new(run, empty):
                 self.disks.append(new := Disk(empty, empty))
                 knew[new], allowed = (), [*allowed, new]
             self._check_changes(before, knew, allowed, served)
             if is_new:
-                raise NewDirectory
+                stack.push(_end_unless_failed)
             if self.peer_saw and run.metadata.stamper.history.lineage.is_refuted_by(self.peer_saw[0]):
                 assert not must_start, "a peer refused an intact member"
                 self.counts["starts that a peer refused"] += 1
                 run.crashes = True
                 return True
             self._check_state(run, named, must_start)
+            if is_new:
+                return True
             used = {each.parent.name for each in run.folders}
             store.disks += [each for each in also if each.at in used and each not in store.disks]
             self._write(run)
@@ -183,6 +189,12 @@ class History:
         if self.dice.random() < 0.3:
             store.images.append(self._copies(store.disks))
         return True
+
+    def _may_be_new(self, run: Run, empty: str) -> bool:
+        """The node has never used this path, and no other disk has moved to suggest that a missing one is meant."""
+        known = {point for word in run.writes for point in self.used_at[word]}
+        new = {each.parent.name for each in run.folders} - known
+        return bool(known) and empty in new and (new == {empty} or not run.missing)
 
     def _check_changes(self, before: dict, knew: dict[Disk, Writes], allowed: list[Disk], served: Writes) -> None:
         for point in (point for point, files in self._listings().items() if files != before.get(point)):

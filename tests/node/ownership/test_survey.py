@@ -158,7 +158,18 @@ def test_the_histories_find_a_copy_that_follows_stored_paths_into_its_original(t
     pytest.fail("the planted fault was not found")
 
 
-async def test_a_snapshot_from_before_a_move_is_a_copy(machine) -> None:
+async def test_moved_disks_are_not_a_copy_of_their_copy_that_ran_meanwhile(machine) -> None:
+    await machine.write("d1 d2", "old", is_new=True)
+    machine.copy("d1", "c1")
+    machine.remount("d1 d2", "e1 e2")
+    await machine.write("c1", "other")
+    assert (await machine.write("e1 e2")).warnings == ["this is an old copy of a node: it lacks later writes"]
+
+
+@pytest.mark.parametrize("is_image", [False, True])
+async def test_a_snapshot_from_before_a_move_is_a_copy(machine, monkeypatch, is_image) -> None:
+    if is_image:
+        monkeypatch.setattr("mys3d.node.ownership.stamps.inode_of", lambda _: "the same in a block-level snapshot")
     await machine.write("d1", "old", is_new=True)
     machine.copy("d1", "c1")
     machine.remount("d1", "e1")
