@@ -128,6 +128,12 @@ def test_objects_are_lost_only_when_their_members_are_given_up_and_return_from_a
     first, second, third = machines = coded_cluster(site)
     done("backup", tmp_path / "backup", "--data", first.data)
     done("backup", "verify", tmp_path / "backup", "--read-data")
+    eventually(  # an export scans the volumes, and would use a deleted copy whose space is not free yet
+        lambda: not any(site.bodies["a"] in path.read_bytes() for path in first.data.rglob("*.volume")),
+        180,
+        "the former copy is erased",
+        0.5,
+    )
     for machine in machines:
         machine.stop()
     alone = typed("export", first.data, tmp_path / "alone")
