@@ -307,8 +307,8 @@ async def test_the_reported_count_is_never_too_high_and_nothing_is_lost(
                 storm.check()
             nursery.cancel_scope.cancel()
         machine.full = set()
-        count = ports.blobs.usage().copies_count
-        await until(lambda: ports.copies.least_count == count and not ports.copies.is_checking)
+        usage = ports.blobs.usage  # a setting that was lowered last may not have taken effect yet
+        await until(lambda: usage().copies_count == ports.copies.least_count and not ports.copies.is_checking)
         storm.check()
         assert storm.acknowledged
         assert all([await machine.read(number) == data_of(number) for number in storm.acknowledged])
