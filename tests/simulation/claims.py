@@ -279,7 +279,7 @@ class Claims:
     # --- the other direction
 
     async def expect_health(self) -> None:
-        """There is no fault: every node must come to say "healthy", and how much such a cluster can lose.
+        """Without faults, every node must eventually report "healthy" and the expected fault tolerance.
 
         Connections still break at random, and status rightly reports that, so a single answer proves nothing.
         """

@@ -39,7 +39,8 @@ def test_the_remaining_mirror_stands_in_for_the_data_directory(make_box) -> None
 
 def test_a_stale_disk_alone_is_refused_with_and_without_the_note(make_box) -> None:
     box = stale_first_disk(make_box)
-    assert f"the current metadata is on the disks that were at {box.disks[1] / 'blobs'}" in str(refusal_of(box))
+    expected = f"out of date: the current metadata is on the disks that were at {box.disks[1] / 'blobs'}"
+    assert expected in str(refusal_of(box))
     box.lose_note()
     assert "may be out of date" in str(refusal_of(box))
 
