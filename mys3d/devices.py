@@ -138,10 +138,16 @@ def mount_of(path: Path, mounted: Path = MOUNTED) -> Path:
 
 
 def missing_mount(path: Path, mounted: Path = MOUNTED, wanted: Path = WANTED) -> Path | None:
-    """The mount point that fstab lists for `path` and where nothing is mounted. None: all is as in fstab."""
+    """The mount point that fstab lists for `path`, or for the target of its links, and where nothing is mounted.
+
+    None: all is as in fstab.
+    """
     points = {_path_in(row[1]) for row in _rows(wanted, 2) if row[1].startswith("/")} - {_ROOT}
-    point = next((place for place in (path, *path.parents) if place in points), None)
-    return None if point is None or mount_of(path, mounted).is_relative_to(point) else point
+    for spelling in (path, Path(os.path.realpath(path))):
+        point = next((place for place in (spelling, *spelling.parents) if place in points), None)
+        if point is not None and not mount_of(spelling, mounted).is_relative_to(point):
+            return point
+    return None
 
 
 def vacated_mount(path: Path, former: Path) -> Path | None:

@@ -203,6 +203,11 @@ def test_an_unmounted_disk_of_fstab_is_missing(tables: tuple[Path, Path], path: 
     assert missing_mount(Path(path), *tables) == (None if point is None else Path(point))
 
 
+def test_a_link_does_not_hide_a_missing_disk(tables: tuple[Path, Path], tmp_path: Path) -> None:
+    (tmp_path / "link").symlink_to("/srv/s3")
+    assert missing_mount(tmp_path / "link" / "data", *tables) == Path("/srv/s3")
+
+
 def test_a_system_without_tables_misses_nothing(tmp_path: Path) -> None:
     assert missing_mount(Path("/srv/s3"), tmp_path / "absent", tmp_path / "absent") is None
     assert mount_of(Path("/srv/s3"), tmp_path / "absent") == Path("/")

@@ -158,9 +158,7 @@ class Roster:
         if identity.is_there(folder):
             return known
         if known is None:
-            if (
-                point := devices.missing_mount(folder) or devices.missing_mount(Path(os.path.realpath(folder)))
-            ) is not None:
+            if (point := devices.missing_mount(folder)) is not None:
                 raise Absent(f"nothing is mounted at {point}, where its disk belongs")
             return None
         if data is not None and _is_wiped(folder, data):

@@ -108,7 +108,7 @@ def _refuse_content(folder: Path, *allowed: str) -> None:
 
 
 def _doubts_of_disk(depots: Depots, folder: Path, disk: str, replaced: Path | None) -> list[str]:
-    if (point := devices.missing_mount(Path(os.path.realpath(folder)))) is not None:
+    if (point := devices.missing_mount(folder)) is not None:
         return [f"nothing is mounted at {point}, where /etc/fstab has the disk of {folder}"]
     others = [depot for depot in depots.each if depot.offline is None and depot.directory.folder != replaced]
     names = devices.merged([disk, *(depot.own_disk for depot in others)])
