@@ -11,9 +11,9 @@ from mys3d.admin.reports import Reports
 from mys3d.auth.admission import name_or_id
 from mys3d.duties.membership import holds_nothing
 from mys3d.duties.rebuilds import Rebuild, Stage
+from mys3d.messages.units import size, span
 from mys3d.model.members import Intent, Member, MemberState
 from mys3d.model.problems import Kind, Problem, Severity, Template
-from mys3d.model.units import size, span
 
 _START: Final = "Start it, or check its network."
 _JOIN: Final = (

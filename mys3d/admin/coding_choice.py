@@ -15,7 +15,7 @@ from mys3d.admin.reports import Reports, tolerance_of
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.durability import risk_of_copies, risk_of_shards
 from mys3d.duties.shard_planning import without_shards
-from mys3d.model.units import counted, size
+from mys3d.messages.units import counted, size
 
 
 def obstacle_to_coding(reports: Reports, after: Setup, stored: Stored, *, is_asked_for: bool) -> str:

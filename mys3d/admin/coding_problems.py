@@ -11,10 +11,10 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.admin.reports import Reports
+from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.shards import Goal, ShardPlace
-from mys3d.model.units import size
 from mys3d.ports.shards import NO_ROOM, REBALANCING, ROOM_COMING, SILENT
 
 _CRITICAL, _DEGRADED, _WARNING = Severity

@@ -18,9 +18,9 @@ from mys3d.cluster_settings import ClusterSettings, ErasureCoding, WriteQuorum
 from mys3d.duties.duty import is_witness
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.shard_planning import places_of_node
+from mys3d.messages.units import counted, size
 from mys3d.model.members import Member
 from mys3d.model.shards import Goal, ShardTable, Slots
-from mys3d.model.units import counted, size
 from mys3d.placement import copies_per_node, default_survive
 from mys3d.ports import DiskUsage, Mirrors, Ports
 from mys3d.registry import queries, single_machine

@@ -15,9 +15,9 @@ from mys3d.admin.reports import Reports
 from mys3d.admin.survive import advice_on_disks, how_to_add
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.errors import Reason, Rejected
+from mys3d.messages.units import size
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
-from mys3d.model.units import size
 from mys3d.registry import queries
 from mys3d.registry.transaction import Reader
 

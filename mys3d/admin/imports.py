@@ -21,11 +21,11 @@ from mys3d.auth.vault import Vault
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages.units import size
 from mys3d.model.authors import Author
 from mys3d.model.imports import Import, Options, Phase
 from mys3d.model.names import AccessKey, NodeId
 from mys3d.model.problems import Problem
-from mys3d.model.units import size
 from mys3d.policy.decide import admin_resource
 from mys3d.ports import Ports
 from mys3d.registry import imports, members, queries

@@ -21,9 +21,9 @@ from mys3d.admin.space import capacities_of, capacity_bytes, fitting_bytes, room
 from mys3d.admin.tolerance import Tolerance, planned_tolerance
 from mys3d.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
 from mys3d.duties.layouts import nodes_of
+from mys3d.messages.units import counted, size
 from mys3d.model.names import NodeId
 from mys3d.model.shards import FailureDomains, Goal, ShardTable
-from mys3d.model.units import counted, size
 from mys3d.placement import copies_per_node, replicas_count
 from mys3d.ports import Mirror, NodeStatus
 

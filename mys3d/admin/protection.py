@@ -14,9 +14,9 @@ from mys3d.admin.plans import setup_of
 from mys3d.admin.redundancy import mirrored_count, staying_disks
 from mys3d.admin.reports import Reports
 from mys3d.duties.layouts import nodes_of
+from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
-from mys3d.model.units import size
 from mys3d.placement import copies_per_node, default_survive
 from mys3d.ports import NodeStatus
 

@@ -16,10 +16,10 @@ from mys3d.admin.plans import Coded, Setup, Stored, setup_of, stored_of
 from mys3d.admin.reports import Reports, tolerance_of
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.duties.shard_planning import holders_of, places_of_members
+from mys3d.messages.units import size
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
 from mys3d.model.shards import FailureDomains, Goal, ShardPlace, places_of
-from mys3d.model.units import size
 from mys3d.ports import DiskUsage, Ports
 from mys3d.registry import queries
 from mys3d.shard_placement import Shape, best_shape, goal_of, next_table, traffic_between

@@ -20,13 +20,13 @@ from mys3d.auth import authors, needs
 from mys3d.auth.vault import Vault
 from mys3d.duties.restores import problem_of
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages.units import counted, size
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import Instant, LogIndex
 from mys3d.model.problems import Problem
 from mys3d.model.restores import Action, Restore, RestoreScope, State
 from mys3d.model.snapshots import Snapshot
-from mys3d.model.units import counted, size
 from mys3d.objects.restore import Amount, Tally, plan_page
 from mys3d.ports import Ports
 from mys3d.registry import members, queries, quotas, restores, snapshots, users

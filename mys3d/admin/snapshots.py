@@ -13,11 +13,11 @@ from mys3d.admin.contents import bucket_of
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
 from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.messages.units import span
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.snapshot_schedules import Retention, Schedule, fault_of_manual_name
 from mys3d.model.snapshots import Snapshot, bucket_name_of, fault_of_name
-from mys3d.model.units import span
 from mys3d.model.usage import Held
 from mys3d.policy.decide import admin_resource
 from mys3d.ports import Ports

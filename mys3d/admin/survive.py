@@ -23,8 +23,8 @@ from mys3d.cluster_settings import ErasureCoding, WriteQuorum
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected
+from mys3d.messages.units import counted, size
 from mys3d.model.names import NodeId
-from mys3d.model.units import counted, size
 from mys3d.placement import default_survive
 from mys3d.ports import Ports
 from mys3d.registry import queries

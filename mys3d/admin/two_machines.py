@@ -11,8 +11,8 @@ from typing import Final
 from mys3d.admin.reports import Reports
 from mys3d.auth.admission import name_or_id
 from mys3d.duties.layouts import nodes_of
+from mys3d.messages.units import size
 from mys3d.model.problems import Kind, Problem, Severity, Template
-from mys3d.model.units import size
 from mys3d.registry.members import WITNESSES
 
 _CRITICAL, _DEGRADED, _WARNING = Severity

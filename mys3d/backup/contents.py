@@ -19,10 +19,10 @@ from mys3d.backup.files import Renew
 from mys3d.backup.format import Manifest, Row
 from mys3d.backup.manifests import readable_rows, rows_in
 from mys3d.backup.places import Place
+from mys3d.messages.units import counted
 from mys3d.model.body import BlobRef
 from mys3d.model.names import BucketId, ObjectKey, VersionId
 from mys3d.model.objects import Version
-from mys3d.model.units import counted
 from mys3d.node import stopped
 from mys3d.registry import buckets, carried, deleted_buckets, keys, naming, references, snapshots
 from mys3d.registry.transaction import Reader, Transaction

@@ -24,9 +24,9 @@ from mys3d.blobs.vetting import vet
 from mys3d.blobs.writer import Writer
 from mys3d.config import BlobsFolder
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages.units import size
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch, Partition
-from mys3d.model.units import size
 from mys3d.placement import usable_bytes
 from mys3d.ports import Misplaced, NewDisk
 from mys3d.ports.disks import Suspicion

@@ -24,8 +24,8 @@ from mys3d.cli.output import ask, echo, echo_export, echo_result, json_option
 from mys3d.cli.rights import add_rights, limit
 from mys3d.config import Credentials, read_credentials, write_credentials
 from mys3d.config.credentials import CREDENTIALS_NAME
+from mys3d.messages.units import parse_span
 from mys3d.model.access import ReadyMade
-from mys3d.model.units import parse_span
 
 
 @click.group()

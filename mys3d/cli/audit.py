@@ -18,8 +18,8 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_option
 from mys3d.cli.suggestions import with_data
+from mys3d.messages.units import parse_span
 from mys3d.model.audit import REFUSED_KEY
-from mys3d.model.units import parse_span
 
 
 @click.command()

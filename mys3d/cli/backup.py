@@ -37,8 +37,8 @@ from mys3d.cli.subcommands import WithSubcommands, subcommand_names
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.verify import verify
 from mys3d.errors import Unavailable
+from mys3d.messages.units import counted, size
 from mys3d.model.body import BlobRef
-from mys3d.model.units import counted, size
 from mys3d.node import stopped
 from mys3d.registry import queries
 

@@ -4,8 +4,8 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+from mys3d.messages.units import counted, size, span
 from mys3d.model.schedules import MANUAL
-from mys3d.model.units import counted, size, span
 
 
 def summary_line(backup: dict[str, Any], now: float) -> str:

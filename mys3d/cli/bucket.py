@@ -14,7 +14,7 @@ from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, echo_result, json_option, progress_display
-from mys3d.model.units import size
+from mys3d.messages.units import size
 
 
 @click.group()

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from mys3d.model.units import odds, size, span
+from mys3d.messages.units import odds, size, span
 
 Answer = dict[str, Any]
 

@@ -21,9 +21,9 @@ from mys3d.cli.output import ask_yes, echo
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.times import local_time
 from mys3d.errors import Unavailable
+from mys3d.messages.units import counted, size
 from mys3d.model.names import VersionId
 from mys3d.model.snapshots import where_held
-from mys3d.model.units import counted, size
 from mys3d.s3.version_ids import text_of
 
 

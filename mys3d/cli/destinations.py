@@ -21,7 +21,7 @@ from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.output import ShowProgress, echo
 from mys3d.cli.times import parse_instant
 from mys3d.errors import Unavailable
-from mys3d.model.units import counted, size, span
+from mys3d.messages.units import counted, size, span
 from mys3d.remote.address import Credentials
 from mys3d.remote.environment import Location, NoCredentials, resolve
 from mys3d.remote.errors import Refused

@@ -25,7 +25,7 @@ from mys3d.cli.output import echo, progress_display, rich_console
 from mys3d.cli.suggestions import with_data
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.config.minio_server import expanded
-from mys3d.model.units import counted, size, span
+from mys3d.messages.units import counted, size, span
 
 Answer = dict[str, Any]
 _force_option = click.option("--force", is_flag=True, help="Use a path that does not seem to be a disk of its own.")

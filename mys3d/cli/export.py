@@ -40,7 +40,7 @@ from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory
 from mys3d.cli.output import echo, progress_display
 from mys3d.cli.restore import choose_backup, open_secrets
 from mys3d.config import NodeConfig
-from mys3d.model.units import size
+from mys3d.messages.units import size
 from mys3d.node import offline
 from mys3d.node.logs import set_up_logging
 from mys3d.node.mirror_lists import finding

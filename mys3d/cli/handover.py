@@ -11,8 +11,8 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, echo_document, json_option
+from mys3d.messages.units import parse_span
 from mys3d.model.access import ReadyMade
-from mys3d.model.units import parse_span
 
 
 @click.command()

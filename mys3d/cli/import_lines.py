@@ -9,8 +9,8 @@ from typing import Any, Final
 
 from mys3d import limits
 from mys3d.cli.suggestions import with_data
+from mys3d.messages.units import counted, size, span
 from mys3d.model.imports import Phase, Verdict
-from mys3d.model.units import counted, size, span
 
 Job = dict[str, Any]  # an admin.imports.ImportState
 Finding = dict[str, str]

@@ -44,8 +44,8 @@ from mys3d.cli.output import echo, json_option, progress_display
 from mys3d.cli.subcommands import WithSubcommands, subcommand_names
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.times import local_time
+from mys3d.messages.units import counted, span
 from mys3d.model.imports import WRONG_KEY, WRONG_SECRET, Phase
-from mys3d.model.units import counted, span
 
 Status = dict[str, Any]  # an admin.imports.ImportStatus
 _COME_BACK: Final = "repeat this command, or run `mys3d import status --wait`; `mys3d import cancel` cancels the import"

@@ -14,8 +14,8 @@ import click
 
 from mys3d import limits
 from mys3d.backup.contents import Contents, LostObject, LostRange
+from mys3d.messages.units import size
 from mys3d.model.snapshots import where_held
-from mys3d.model.units import size
 
 list_option: Final = click.option(
     "--list",

@@ -28,7 +28,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, echo_result, json_option, progress_display
 from mys3d.cli.suggestions import with_data
-from mys3d.model.units import size, span
+from mys3d.messages.units import size, span
 
 _WORDS: Final = {
     "drain": "everything is moved off {name}; it stays a member without a vote, and may then be stopped or removed",

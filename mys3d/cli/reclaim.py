@@ -17,7 +17,7 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, progress_display
-from mys3d.model.units import counted, size
+from mys3d.messages.units import counted, size
 
 Progress = dict[str, Any]  # of duties.reclaim.Progress
 

@@ -23,7 +23,7 @@ from mys3d.cli.output import ask, echo
 from mys3d.cli.suggestions import data_words, with_data
 from mys3d.config import NodeConfig
 from mys3d.errors import Unavailable, Unproven
-from mys3d.model.units import counted, size
+from mys3d.messages.units import counted, size
 from mys3d.node import recovering, refounding, rejoining
 from mys3d.node.mirrors import starting
 from mys3d.node.ownership import objections

@@ -19,8 +19,8 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask, echo, echo_result, json_option, progress_display
 from mys3d.cli.suggestions import with_data
+from mys3d.messages.units import size, span
 from mys3d.model.capabilities import KEY_SHAPES, OPTIONAL, Feature, Support
-from mys3d.model.units import size, span
 
 _TEXT: Final = click.File(errors="replace")
 _name_option: Final = click.option("--name", default="", help="The name of the target [that of the bucket].")

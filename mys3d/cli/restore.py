@@ -32,7 +32,7 @@ from mys3d.cli.output import ask, echo, progress_display
 from mys3d.cli.suggestions import data_words, with_data
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.config import NodeConfig
-from mys3d.model.units import counted, span
+from mys3d.messages.units import counted, span
 from mys3d.node import bootstrap, refounding
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.placement import default_survive

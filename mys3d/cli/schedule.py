@@ -22,8 +22,8 @@ from mys3d.cli.destinations import failing_plainly, location_of, scheduled
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, escape, json_option, progress_display
 from mys3d.cli.suggestions import with_data
+from mys3d.messages.units import parse_span
 from mys3d.model.schedules import DEFAULT, is_bucket, mistake
-from mys3d.model.units import parse_span
 
 _TEST_SECONDS: Final = limits.schedule_test_seconds + 45  # the node also ends the test, and commits the schedule
 _KEEP_THE_KEY: Final = "keep root's secret key outside the cluster, because a restore needs it: `mys3d key root`"

@@ -34,9 +34,9 @@ from mys3d.cli.failure import Exit
 from mys3d.config.sources import IDENTITY_NAME
 from mys3d.durable import require_mounted
 from mys3d.errors import Unavailable
+from mys3d.messages.units import size
 from mys3d.model.alerts import plain
 from mys3d.model.schedules import Report, Result, Task, is_bucket
-from mys3d.model.units import size
 from mys3d.node.backup_processes import Job, Message, empty
 from mys3d.remote.address import Address, Credentials
 from mys3d.remote.environment import Location, resolve

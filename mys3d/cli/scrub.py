@@ -15,8 +15,8 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit
 from mys3d.cli.output import echo
+from mys3d.messages.units import size, span
 from mys3d.model.scrub import ScrubAction
-from mys3d.model.units import size, span
 
 
 @click.command()

@@ -21,9 +21,9 @@ from mys3d.cli.snapshot_restore import bucket_argument, find_snapshot
 from mys3d.cli.times import local_time
 from mys3d.cli.trash import pages
 from mys3d.cli.usage import print_table
+from mys3d.messages.units import counted, size
 from mys3d.model.snapshot_schedules import Period, Retention, fault_of_manual_name
 from mys3d.model.snapshots import fault_of_name
-from mys3d.model.units import counted, size
 
 _KEPT: Final = click.IntRange(0, limits.scheduled_snapshots_max)
 

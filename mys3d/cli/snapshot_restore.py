@@ -30,7 +30,7 @@ from mys3d.cli.output import echo, json_option, progress_display
 from mys3d.cli.suggestions import data_words, named_directory, with_data
 from mys3d.cli.times import local_time
 from mys3d.cli.trash import pages
-from mys3d.model.units import counted, size
+from mys3d.messages.units import counted, size
 
 Answer = dict[str, Any]  # of admin.restores.RestorePlan or RestoreStatus
 _PLANNED: Final = {

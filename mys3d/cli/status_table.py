@@ -16,7 +16,7 @@ from mys3d.cli.output import rich_text
 from mys3d.cli.scrub import summary
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.targets import backlog_line
-from mys3d.model.units import counted, size, span
+from mys3d.messages.units import counted, size, span
 
 _MARKS = {"healthy": ("●", "green"), "degraded": ("▲", "yellow"), "unavailable": ("✗", "red")}
 _SEVERITIES = {"critical": ("✗", "red"), "degraded": ("▲", "yellow"), "warning": ("!", "yellow")}

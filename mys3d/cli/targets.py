@@ -13,8 +13,8 @@ from mys3d.cli.calling import call_node, confirm, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, echo_result, json_option
+from mys3d.messages.units import span
 from mys3d.model.targets import FORMS, Kind, mistake
-from mys3d.model.units import span
 
 _TEXT: Final = click.File(errors="replace")
 _KINDS: Final = "\b\nKinds, their addresses and their options:\n" + "\n".join(

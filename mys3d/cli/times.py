@@ -9,7 +9,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 
 from mys3d.cli.failure import Exit, Failure
-from mys3d.model.units import parse_span
+from mys3d.messages.units import parse_span
 
 
 def local_time(instant: int, timespec: str = "seconds") -> str:

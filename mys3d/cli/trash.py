@@ -21,7 +21,7 @@ from mys3d.cli.output import echo, echo_result, json_option, progress_display
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.times import local_time, parse_instant
 from mys3d.cli.usage import print_table
-from mys3d.model.units import size
+from mys3d.messages.units import size
 
 
 @click.group()

@@ -14,7 +14,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, escape, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.config.values import read_size
-from mys3d.model.units import size
+from mys3d.messages.units import size
 
 _NONE: Final = "none"
 _user_option = click.option("--user", metavar="USER", default="", help="Apply to all buckets of this user together.")

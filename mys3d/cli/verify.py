@@ -23,7 +23,7 @@ from mys3d.cli.destinations import Telling, at_option, backup_names, failing_pla
 from mys3d.cli.failure import Exit
 from mys3d.cli.losses import Losses, list_file, list_option, losses_of
 from mys3d.cli.output import ShowProgress, echo, progress_display
-from mys3d.model.units import counted, size
+from mys3d.messages.units import counted, size
 
 
 @click.command()

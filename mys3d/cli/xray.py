@@ -14,8 +14,8 @@ from mys3d.cli.calling import call_node, data_option
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_option
+from mys3d.messages.units import counted, size
 from mys3d.model.copies import CopyState
-from mys3d.model.units import counted, size
 
 
 @click.command()

@@ -12,10 +12,10 @@ from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
 from mys3d import limits
+from mys3d.messages.units import size
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
 from mys3d.model.shards import CodedTotals, CodingPlan, DirectoryId, FailureDomains, Goal, ShardPlace, ShardTable
-from mys3d.model.units import size
 from mys3d.registry.coding_plans import packed
 from mys3d.registry.commands import DropCodingPlan, SetCodingGoal, SetCodingPlan
 from mys3d.shard_placement import best_shape, gains_of, goal_of, held_table, loads_of, next_table, present_shape

@@ -23,8 +23,8 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.consensus.mirrors import Place
+from mys3d.messages.units import span
 from mys3d.model.schedules import Report, Result, Schedule, Task
-from mys3d.model.units import span
 from mys3d.ports.backups import Lease
 
 PROGRAM: Final = "mys3d.cli.scheduled_run"

@@ -16,11 +16,11 @@ from mys3d import limits
 from mys3d.blobs import examine
 from mys3d.blobs.identity import directory_of
 from mys3d.engine.scheme import scheme_of
+from mys3d.messages.units import counted
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import NodeId
 from mys3d.model.shards import Form, Slots
 from mys3d.model.snapshots import where_held
-from mys3d.model.units import counted
 from mys3d.registry import carried, keys, queries, references
 from mys3d.registry.naming import namings
 from mys3d.registry.transaction import Reader

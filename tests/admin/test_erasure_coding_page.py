@@ -10,8 +10,8 @@ from mys3d.admin.plans import Stored
 from mys3d.admin.survive import plan_survive
 from mys3d.cli.disks import plan_lines
 from mys3d.duties.shard_planning import places_of_members
+from mys3d.messages.units import odds
 from mys3d.model.shards import Goal
-from mys3d.model.units import odds
 from mys3d.shard_placement import best_shape, goal_of, usable_as_copies
 from tests.admin.coded_setups import ON, TB, hardware
 

@@ -43,7 +43,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.output import ShowProgress, echo, echo_document, progress_display
 from mys3d.errors import Unavailable
-from mys3d.model.units import span
+from mys3d.messages.units import span
 
 _SLICES_COUNT = 8  # unless --interleave is given
 _ERRORS_TOLD_MAX = 5

@@ -11,7 +11,7 @@ from typing import Final
 
 from mys3d.admin.plans import Comparison, Plan
 from mys3d.errors import Rejected
-from mys3d.model.units import odds
+from mys3d.messages.units import odds
 from mys3d.web.console.drawing import count, size
 from mys3d.web.console.durations import estimate
 from mys3d.web.console.forms import FieldError

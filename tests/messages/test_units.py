@@ -2,7 +2,7 @@
 
 import pytest
 
-from mys3d.model.units import parse_span, size, span
+from mys3d.messages.units import parse_span, size, span
 
 
 @pytest.mark.parametrize(

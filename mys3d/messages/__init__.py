@@ -1,0 +1,1 @@
+"""What mys3d says to people."""
