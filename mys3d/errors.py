@@ -14,6 +14,8 @@ Law: the kind of an error says what the caller may do next, so no caller has to 
 import enum
 from typing import Final
 
+from mys3d.messages import Message, verbatim
+
 
 class Reason(enum.StrEnum):
     """Why the registry's rules refused a command. The value is stored in outcome rows: never rename one."""
@@ -82,7 +84,10 @@ class Reason(enum.StrEnum):
 class Rejected(Exception):
     """The rules say no and nothing changed. Rules return it as a value; `Registry.propose` raises it."""
 
-    def __init__(self, reason: Reason, detail: str = "") -> None:
+    def __init__(self, reason: Reason, detail: str | Message = "") -> None:
+        """`detail`: the rules of the registry give text, because it is stored in a row. Others give a record."""
+        self.record = detail if isinstance(detail, Message) else None
+        detail = str(detail)
         super().__init__(f"{reason}: {detail}" if detail else str(reason))
         self.reason = reason
         self.detail = detail
@@ -100,7 +105,9 @@ class S3Error(Exception):
     `headers` go with the answer, by their names on the wire; `fields` are elements of its document.
     """
 
-    def __init__(self, code: str, message: str = "", **fields: str) -> None:
+    def __init__(self, code: str, message: str | Message = "", **fields: str) -> None:
+        self.record = message if isinstance(message, Message) else None
+        message = str(message)
         super().__init__(f"{code}: {message}" if message else code)
         self.code = code
         self.message = message
@@ -141,7 +148,7 @@ class OutcomeUnknown(Exception):
     """It may have happened. Only a command with the same `operation_id` may be proposed again."""
 
     def __init__(self, operation_id: bytes) -> None:
-        super().__init__(f"outcome of operation {operation_id.hex()} is unknown")
+        super().__init__(Message("general.unknown-outcome", operation=operation_id.hex()))
         self.operation_id = operation_id
 
 
@@ -152,3 +159,16 @@ class Damaged(Exception):
         super().__init__(f"blob {digest.hex()} on node {node or 'local'} is damaged: {found}")
         self.digest = digest
         self.node = node
+
+
+def message_of(error: BaseException) -> Message:
+    """The record that an error carries. One of ours that has only text came from a row or from another node."""
+    from mys3d.messages.adapter import recognize
+
+    if isinstance(error, Rejected):
+        return error.record or recognize(error.detail)
+    if isinstance(error, S3Error):
+        return error.record or verbatim(error.message)
+    if error.args and isinstance(error.args[0], Message):
+        return error.args[0]
+    return recognize(str(error)) if isinstance(error, Unavailable) else verbatim(str(error))

@@ -20,6 +20,8 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.messages import Message, units
+from mys3d.messages.records import Style
 from mys3d.model.admin_calls import is_loopback
 from mys3d.web.console import words
 from mys3d.web.console.forms import exact_size
@@ -74,7 +76,24 @@ def draw(template: str, visit: Drawn, values: Mapping[str, Any]) -> Iterator[str
     """The text of a page, or of a part of one, piece by piece."""
     found = _templates().get_template(template)
     formats = {"size": partial(size, language=visit.language), "number": partial(count, language=visit.language)}
-    return found.generate(values, visit=visit, t=visit.t, tn=visit.tn, **formats)
+    return found.generate(values, visit=visit, say=partial(say, visit.language), t=visit.t, tn=visit.tn, **formats)
+
+
+def say(language: str, message: Message) -> str:
+    """The sentence of a record in the console. Commands stand in backticks."""
+    return message.render(_style(language))
+
+
+@cache
+def _style(language: str) -> Style:
+    is_french = language == words.FRENCH
+    return Style(
+        lambda entry: (is_french and entry.fr) or entry.console or entry.line,
+        partial(size, language=language),
+        partial(count, language=language),
+        lambda seconds: units.span(seconds).replace("d", "j") if is_french else units.span(seconds),
+        lambda number: words.is_singular(language, int(number)),
+    )
 
 
 def count(number: int, language: str = words.ENGLISH) -> str:

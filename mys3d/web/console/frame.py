@@ -33,6 +33,7 @@ from werkzeug.exceptions import RequestEntityTooLarge
 
 from mys3d import limits
 from mys3d.errors import Rejected, S3Error
+from mys3d.messages import Message
 from mys3d.ports import Event
 from mys3d.registry import queries
 from mys3d.web.console import drawing, entry, messages
@@ -112,6 +113,10 @@ class Visit:
     def t(self, text: str, **values: object) -> str:
         """A text in the language of the reader."""
         return translate(self.language, text, values)
+
+    def say(self, message: Message) -> str:
+        """A record of a lower layer in the language of the reader."""
+        return drawing.say(self.language, message)
 
     def tn(self, count: int, one: str, many: str, **values: object) -> str:
         """The singular or the plural of a text. `{count}` in it becomes the number."""

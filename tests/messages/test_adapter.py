@@ -1,0 +1,30 @@
+"""Stored sentences become records again."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from mys3d.messages import Message, verbatim
+from mys3d.messages.adapter import recognize
+from tests.messages.nonsense import nonsense
+
+
+@pytest.mark.parametrize("count", [1, 1200])
+def test_a_sentence_gives_its_values(examples: None, count: int) -> None:
+    crates = Message("general.crates", path="/it's {here}", count=count, size="5.0 KB")
+    assert recognize(str(crates)) == crates
+
+
+def test_inner_messages_are_recognized(examples: None) -> None:
+    message = recognize("the ship Ada cannot sail, as 3 boxes of 1 B lie in /a; fog")
+    assert message.values["causes"] == (Message("general.crates", count=3, size="1 B", path="/a"), verbatim("fog"))
+
+
+def test_a_stored_wording_outlives_a_rewording(examples: None) -> None:
+    with nonsense():
+        assert recognize("3 boxes of 1 B lie in /a").id == "general.crates"
+
+
+@given(st.text())
+def test_any_text_is_kept(text: str) -> None:
+    assert str(recognize(text)) == text
