@@ -10,10 +10,12 @@ import pytest
 import trio
 from click.testing import CliRunner, Result
 
+import mys3d.admin.services  # noqa: F401 (it imports all handlers)
 from mys3d.admin.calls import CALLS
-from mys3d.admin.services import FUNCTIONS
+from mys3d.admin.handlers import HANDLERS
 from mys3d.cli import admin_client, calling
 from mys3d.cli.root import root
+from mys3d.messages.wire import to_plain
 
 
 class _Unanswered(Exception):
@@ -53,6 +55,6 @@ async def type_in(command: str, given: str = "", **parts: Any) -> Result:
         if name in ("reclaim", "snapshot-restore-status", "import-status"):  # the command polls, and the run needs time
             await trio.sleep(2.0)
         request = msgspec.convert(fields, CALLS[name].record)
-        function, names = FUNCTIONS[type(request)]
+        function, names = HANDLERS[type(request)]
         offered = {"request": request, "caller": None, **parts}
-        answers.append(msgspec.json.decode(msgspec.json.encode(await function(**{n: offered[n] for n in names}))))
+        answers.append(to_plain(await function(**{n: offered[n] for n in names})))

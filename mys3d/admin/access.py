@@ -15,6 +15,7 @@ from typing import Any, Final, TypedDict
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.admin.rights import NONE, checked_buckets, checked_policy, find_user, name_of, names_of
 from mys3d.auth.data_keys import RING_PREFIX
 from mys3d.auth.decisions import decide_at_once
@@ -108,6 +109,7 @@ class NewSecrets(TypedDict):
     after: str  # where the next call continues; empty: these were the last
 
 
+@handles(calls.CreateUser)
 async def create_user(ports: Ports, request: calls.CreateUser) -> UserAnswer:
     """Raises Rejected (USER_EXISTS, TOO_LARGE, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     check_user(request)
@@ -136,6 +138,7 @@ def _check_room(users: Sequence[User], account: UserId) -> None:
         raise Rejected(Reason.TOO_LARGE, f"the last {limits.users_reserved} users of the cluster are reserved for root")
 
 
+@handles(calls.ListUsers)
 async def list_users(ports: Ports, request: calls.ListUsers) -> list[UserAnswer]:
     """Raises Rejected NO_SUCH_USER, Unavailable."""
     await ports.registry.barrier()
@@ -152,6 +155,7 @@ def _fitting(reader: Reader, request: calls.ListUsers) -> Iterator[User]:
     return islice(found, request.limit or None)
 
 
+@handles(calls.DeleteUser)
 async def delete_user(ports: Ports, request: calls.DeleteUser) -> UserAnswer:
     """Remove a user and its keys. Raises Rejected (NO_SUCH_USER, USER_OWNS_BUCKETS), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
@@ -161,6 +165,7 @@ async def delete_user(ports: Ports, request: calls.DeleteUser) -> UserAnswer:
     return shown
 
 
+@handles(calls.CreateKey)
 async def create_key(ports: ObjectPorts, vault: Vault, request: calls.CreateKey) -> NewKey:
     """Raises Rejected (NO_SUCH_USER, ACCESS_KEY_EXISTS, TOO_LARGE, KEYS_ROTATED, INVALID_COMMAND), Unavailable,
     OutcomeUnknown."""
@@ -266,6 +271,7 @@ def _shown_time(time: Instant) -> str:
     return datetime.fromtimestamp(time / 1000, UTC).strftime("%Y-%m-%d %H:%M UTC")
 
 
+@handles(calls.ChangeKey)
 async def change_key(ports: Ports, request: calls.ChangeKey) -> ChangedKey:
     """Raises Rejected (NO_SUCH_ACCESS_KEY, RIGHTS_CHANGED, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
@@ -305,6 +311,7 @@ def _key_of_user(reader: Reader, access_key: str) -> Credential | None:
     return found
 
 
+@handles(calls.DeleteKey)
 async def delete_key(ports: Ports, request: calls.DeleteKey) -> KeyName:
     """Raises Rejected NO_SUCH_ACCESS_KEY, Unavailable, OutcomeUnknown."""
     _key_of_user(ports.registry.view(), request.access_key)
@@ -371,6 +378,7 @@ def new_secret(entropy: Entropy) -> str:
     return base64.b32encode(entropy.token(SECRET_BYTES)).decode().lower()
 
 
+@handles(calls.ShowRootKey)
 async def root_key(ports: Ports, vault: Vault, region: str, request: calls.ShowRootKey) -> RootKey:
     """Return a key that S3 accepts here now. Raises Rejected NO_SUCH_ACCESS_KEY, Unavailable."""
     await ports.registry.barrier()
@@ -405,6 +413,7 @@ async def _check_keyring(ports: Ports) -> None:
         raise Unavailable("the cluster's own keys are rotated first: try again in a moment")
 
 
+@handles(calls.RotateSecrets)
 async def rotate_secrets(ports: Ports, vault: Vault, request: calls.RotateSecrets) -> NewSecrets:
     """Raises Rejected (NO_SUCH_ACCESS_KEY, TOO_LARGE, KEYS_ROTATED), Unavailable, OutcomeUnknown."""
     if request.keep_seconds > limits.former_secret_seconds_max:

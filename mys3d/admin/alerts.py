@@ -13,6 +13,7 @@ import trio
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.coding_state import CodingState
+from mys3d.admin.handlers import handles
 from mys3d.admin.status import cluster_status
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.admin.tolerance import Tolerance
@@ -76,6 +77,7 @@ class Tried(TypedDict):
     trouble: str  # empty: it was accepted
 
 
+@handles(calls.SetAlerts)
 async def set_webhook(ports: Ports, vault: Vault, request: calls.SetAlerts) -> Shown:
     """Raises Rejected (INVALID_COMMAND, TOO_MANY, KEYS_ROTATED), Unavailable, OutcomeUnknown."""
     if wrong := _mistake(request):
@@ -103,6 +105,7 @@ def _mistake(request: calls.SetAlerts) -> str:
     return mistake_in_authority(request.authority)
 
 
+@handles(calls.ShowAlerts)
 async def show(ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.ShowAlerts) -> Shown:
     """Raises as `_last_known`."""
     row = await _last_known(ports)
@@ -115,6 +118,7 @@ def _shown(row: Target, trouble: str) -> Shown:
     return Shown(server=row.address, format=row.option("format"), label=row.option("label"), trouble=trouble)
 
 
+@handles(calls.TryAlerts)
 async def try_out(ports: Ports, vault: Vault, request: calls.TryAlerts) -> Tried:
     """Raises Rejected NO_SUCH_TARGET, and as `_last_known`."""
     row = _required(await _last_known(ports))
@@ -125,6 +129,7 @@ async def try_out(ports: Ports, vault: Vault, request: calls.TryAlerts) -> Tried
     return Tried(node=own_name(ports), trouble="")
 
 
+@handles(calls.RemoveAlerts)
 async def remove(ports: Ports, request: calls.RemoveAlerts) -> Shown:
     """Returns what was removed. Raises Rejected NO_SUCH_TARGET, Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()

@@ -21,6 +21,7 @@ from mys3d.admin import calls
 from mys3d.admin.access import KeyName, add_user, create_key
 from mys3d.admin.declared import Bucket, Fault, Group, Key, Policy, State, Thing, User, read_state
 from mys3d.admin.differences import Difference, access_text, differences, found
+from mys3d.admin.handlers import handles
 from mys3d.admin.rights import change_rights, create_group, put_policy
 from mys3d.auth.principals import EXPECTED, named_in, unknown_among
 from mys3d.auth.vault import Vault
@@ -83,6 +84,7 @@ class _Plan:
 Save = Callable[[Key, str], Awaitable[None]]  # keeps the secret of a key that got a random one
 
 
+@handles(calls.Apply)
 async def apply_document(ports: Ports, vault: Vault, request: calls.Apply) -> Applied:
     """Add what is missing, also what was deleted before. Raises Rejected, Unavailable, OutcomeUnknown."""
     try:

@@ -11,6 +11,7 @@ from typing import Any, Final
 import msgspec
 
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.auth import needs
 from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import acting_as, principal_of
@@ -57,11 +58,13 @@ class Checked(msgspec.Struct, frozen=True):
     left_out_count: int = 0
 
 
+@handles(calls.Why)
 async def why(ports: Ports, request: calls.Why) -> Found:
     """The lines of a request: none when its reason is not kept."""
     return await _search(ports, Question(request=request.request.strip().upper(), limit=1))
 
 
+@handles(calls.SearchAudit)
 async def search(ports: Ports, request: calls.SearchAudit) -> Found:
     """Raises Rejected INVALID_COMMAND."""
     if request.key and not request.bucket:
@@ -92,6 +95,7 @@ async def _search(ports: Ports, question: Question) -> Found:
     return Found(lines[: question.limit], away, is_cut)
 
 
+@handles(calls.VerifyAudit)
 async def verify(ports: Ports) -> list[Checked]:
     """Have every node check its own files."""
     return [_checked(name, answer) for name, answer in (await _ask_all(ports, Question(is_check=True))).items()]
@@ -118,6 +122,7 @@ async def _ask_all(ports: Ports, question: Question) -> dict[str, Answer | str]:
     return dict(sorted((member.name, answer) for member, answer in (answers | errors).items()))
 
 
+@handles(calls.Simulate)
 async def simulate(ports: Ports, request: calls.Simulate) -> Reasons:
     """Decide as for a request to S3. Raises Rejected (NO_SUCH_USER, NO_SUCH_BUCKET, NO_SUCH_SNAPSHOT,
     INVALID_COMMAND), Unavailable."""

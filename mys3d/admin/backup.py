@@ -9,6 +9,7 @@ from typing import NotRequired, TypedDict
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.engine.get import read_blob
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import BlobRef
@@ -26,6 +27,7 @@ class Held(TypedDict):
     files: NotRequired[list[tuple[str, int]]]  # name and length
 
 
+@handles(calls.HoldBackup)
 async def hold(ports: Ports, rows: WireListener, request: calls.HoldBackup) -> Held:
     """Pause garbage collection, then freeze the rows if the request says so. Raises Unavailable, OutcomeUnknown."""
     until = Instant(ports.clock.now() + limits.gc_hold_ms_max)
@@ -38,11 +40,13 @@ async def hold(ports: Ports, rows: WireListener, request: calls.HoldBackup) -> H
     return {"seconds": limits.gc_hold_ms_max // 1000, "snapshot": offer.id, "index": offer.index, "files": files}
 
 
+@handles(calls.ReadRows)
 async def read_piece(rows: WireListener, request: calls.ReadRows) -> bytes:
     """Raises Unavailable: that copy is not kept any more."""
     return await rows.on_snapshot_piece(request.snapshot, request.file, request.start, request.stop)
 
 
+@handles(calls.ReadBlobs)
 async def read_blobs(ports: Ports, request: calls.ReadBlobs) -> bytes:
     """Return the bytes of some blobs concatenated, from any node that holds them. Raises Rejected, Unavailable: names
     one."""

@@ -10,6 +10,7 @@ import msgspec
 
 from mys3d.admin import calls
 from mys3d.admin.growth import joining_notes
+from mys3d.admin.handlers import handles
 from mys3d.admin.survive import refuse_without_plan
 from mys3d.auth.admission import create_token, refuse_if_reached, replaceable
 from mys3d.auth.keychain import Keychain
@@ -23,7 +24,10 @@ from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
 
 
-async def settings(ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.Request) -> dict[str, object]:
+@handles(calls.Settings)
+async def settings(
+    ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.Request[object]
+) -> dict[str, object]:
     """As `change_settings`. Raises Rejected DISKS_UNFIT too: `survive` and `erasure_coding` may need a plan."""
     given = msgspec.structs.asdict(request)
     if given["survive"] is not None or given["erasure_coding"] is not None:
@@ -31,7 +35,7 @@ async def settings(ports: Ports, missing: MissingCopies, scrub: Scrub, request: 
     return await change_settings(ports, request)
 
 
-async def change_settings(ports: Ports, request: calls.Request) -> dict[str, object]:
+async def change_settings(ports: Ports, request: calls.Request[object]) -> dict[str, object]:
     """Change those that are given; return all. Raises Rejected (out of bounds), Unavailable, OutcomeUnknown."""
     if request == calls.Settings():
         await ports.registry.barrier()
@@ -47,6 +51,7 @@ class TokenAnswer(TypedDict):
     notes: tuple[str, ...]  # what to know before a machine joins with it
 
 
+@handles(calls.NewToken)
 async def new_token(
     ports: Ports, keys: Keychain, join_token: Callable[[bytes], str], request: calls.NewToken
 ) -> TokenAnswer:
@@ -68,6 +73,7 @@ class Rotated(TypedDict):
     away: list[str]  # names of members that will get the keys later
 
 
+@handles(calls.RotateKeys)
 async def rotate_keys(ports: Ports, keys: Keychain, new_authority: Callable[[], Authority]) -> Rotated:
     """Raises as `renew`."""
     generation = await renew(ports, keys, new_authority)

@@ -11,6 +11,8 @@ from typing import Final, TypedDict
 from blake3 import blake3
 
 from mys3d import limits
+from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.model.names import Instant
 from mys3d.ports import Ports
 from mys3d.registry import queries
@@ -46,6 +48,7 @@ class NewLink(TypedDict):
     link: str
 
 
+@handles(calls.NewConsoleLink)
 async def new_link(ports: Ports, links: Links) -> NewLink:
     """A link for someone who can already administer the cluster."""
     secret = urlsafe_b64encode(ports.entropy.token(_SECRET_BYTES)).decode()

@@ -15,6 +15,7 @@ from blake3 import blake3
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.admin.rights import find_user, name_of
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
@@ -73,6 +74,7 @@ class Emptied(msgspec.Struct, frozen=True):
     is_bucket_deleted: bool = False
 
 
+@handles(calls.ListBuckets)
 async def list_buckets(ports: Ports, request: calls.ListBuckets) -> list[BucketAnswer]:
     """At most `limits.buckets_listed_max`. Raises Unavailable."""
     await ports.registry.barrier()
@@ -94,6 +96,7 @@ async def list_buckets(ports: Ports, request: calls.ListBuckets) -> list[BucketA
     return await ports.registry.scan(shown)
 
 
+@handles(calls.BucketTrend)
 async def bucket_trend(ports: Ports, usage: Usage, request: calls.BucketTrend) -> Trend:
     """Raises Rejected NO_SUCH_BUCKET, Unavailable."""
     await ports.registry.barrier()
@@ -102,6 +105,7 @@ async def bucket_trend(ports: Ports, usage: Usage, request: calls.BucketTrend) -
     return usage.trends.of(bucket.name, bucket.created_at)
 
 
+@handles(calls.CreateBucket)
 async def create_bucket(ports: Ports, request: calls.CreateBucket) -> BucketAnswer:
     """Raises Rejected (BUCKET_EXISTS, BUCKET_OWNED_BY_YOU, NO_SUCH_USER, INVALID_COMMAND), Unavailable,
     OutcomeUnknown."""
@@ -146,6 +150,7 @@ class _Counting(msgspec.Struct, array_like=True):
 State = TypeVar("State", bound=msgspec.Struct)
 
 
+@handles(calls.CountContents)
 async def count_contents(ports: Ports, request: calls.CountContents, caller: Author | None = None) -> Contents:
     """Count for about a second. Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable."""
     until_seconds = ports.clock.monotonic() + limits.contents_call_seconds
@@ -182,6 +187,7 @@ async def count_contents(ports: Ports, request: calls.CountContents, caller: Aut
     )
 
 
+@handles(calls.EmptyBucket)
 async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author | None = None) -> Emptied:
     """Delete for about a second. Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable, OutcomeUnknown: what
     was deleted is deleted, and the same call goes on."""

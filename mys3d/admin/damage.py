@@ -14,6 +14,7 @@ import trio
 from mys3d.admin import calls
 from mys3d.admin.audience_warnings import audience_warnings
 from mys3d.admin.deny_warnings import deny_warnings
+from mys3d.admin.handlers import handles
 from mys3d.admin.members import Presence, if_lost
 from mys3d.admin.tag_warnings import tag_warnings
 from mys3d.duties.comparison import Comparison, Finding
@@ -75,6 +76,7 @@ class Report(msgspec.Struct, frozen=True):
     lost: LostReport | None = None  # objects without a good copy
 
 
+@handles(calls.Examine)
 async def examine(ports: Ports, missing: MissingCopies, advice: Callable[[], Iterable[str]] = tuple) -> Report:
     """Read all rows of this node from its disk, check them and compare those of all. `advice` may wait for the disk.
 
@@ -108,6 +110,7 @@ def _differences(findings: list[Finding], names: dict[NodeId, str]) -> list[str]
     return silences + [f"the registry of {names[node]} is not that of most nodes: {what}" for node in sorted(differing)]
 
 
+@handles(calls.Lost)
 async def lost_objects(ports: Ports, missing: MissingCopies, request: calls.Lost) -> LostReport:
     """Find them, and remove them if the request says so. Raises Rejected, Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
@@ -241,6 +244,7 @@ class ScrubAnswer(msgspec.Struct, frozen=True):
     error: str = ""
 
 
+@handles(calls.Scrub)
 async def scrub_nodes(ports: Ports, scrub: Scrub, request: calls.Scrub) -> list[ScrubAnswer]:
     """Ask the selected nodes; answers by name. Raises Unavailable when no node has this name."""
     members = [m for m in queries.members(ports.registry.view()) if request.node in (None, m.name, m.id)]

@@ -22,6 +22,7 @@ from mys3d import devices, limits
 from mys3d.admin import calls
 from mys3d.admin.capacity import Configured, announce_capacity, capacity_of, layout_for
 from mys3d.admin.disks import DiskState, disk_states
+from mys3d.admin.handlers import handles
 from mys3d.admin.plans import Plan, Progress, Stored, in_words, plan_of, progress_of, setup_of
 from mys3d.admin.redundancy import staying_disks
 from mys3d.admin.replanning import (
@@ -73,6 +74,7 @@ class _Change:
     is_back: bool = False  # `removed` is out of service, and `added` is the same directory
 
 
+@handles(calls.ListDisks)
 async def list_disks(ports: Ports, missing: MissingCopies, scrub: Scrub) -> DiskList:
     """Raises Unavailable before this node knows its cluster."""
     reports = await collect_reports(ports, missing, scrub)
@@ -82,6 +84,7 @@ async def list_disks(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Disk
     return DiskList(tuple(nodes), in_words(tolerance_of(reports)), progress_of(reports, [ports.node]))
 
 
+@handles(calls.AddDisks)
 async def add_disks(
     ports: Ports,
     missing: MissingCopies,
@@ -112,6 +115,7 @@ async def add_disks(
     return await _carry_out(ports, reports, configured, _Change(action, begin, added, notes=notes), request.dry_run)
 
 
+@handles(calls.ReplaceDisk)
 async def replace_disk(
     ports: Ports,
     missing: MissingCopies,
@@ -136,6 +140,7 @@ async def replace_disk(
     return await _carry_out(ports, reports, configured, change, request.dry_run)
 
 
+@handles(calls.RemoveDisk)
 async def remove_disk(
     ports: Ports,
     missing: MissingCopies,

@@ -6,6 +6,7 @@ Law: a key is made here and is never shown, to no one.
 from typing import TypedDict
 
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
 from mys3d.duties.rotation import check_software
@@ -23,6 +24,7 @@ class Shown(TypedDict):
     changed_at: int  # milliseconds since 1970
 
 
+@handles(calls.AddEncryptionKey)
 async def add(ports: Ports, vault: Vault, request: calls.AddEncryptionKey) -> Shown:
     """Raises Rejected (NAME_TAKEN, TOO_LARGE), Unavailable, OutcomeUnknown."""
     await _check(ports)
@@ -31,6 +33,7 @@ async def add(ports: Ports, vault: Vault, request: calls.AddEncryptionKey) -> Sh
     return _shown(await data_keys.add_key(ports, vault, request.name, 1))
 
 
+@handles(calls.RotateEncryptionKey)
 async def rotate(ports: Ports, vault: Vault, request: calls.RotateEncryptionKey) -> Shown:
     """Raises Rejected (INVALID_COMMAND: there is no such key; TOO_LARGE), Unavailable, OutcomeUnknown."""
     await _check(ports)
@@ -40,6 +43,7 @@ async def rotate(ports: Ports, vault: Vault, request: calls.RotateEncryptionKey)
     return _shown(await data_keys.add_key(ports, vault, request.name, found.number + 1))
 
 
+@handles(calls.ListEncryptionKeys)
 async def list_all(ports: Ports, request: calls.ListEncryptionKeys) -> list[Shown]:
     """Raises Unavailable."""
     await ports.registry.barrier()

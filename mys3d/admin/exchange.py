@@ -6,7 +6,7 @@ the two shows them in its own way. Calls that only read get a line in the audit 
 
 from collections.abc import Awaitable, Callable, Mapping
 from http import HTTPStatus
-from typing import Final
+from typing import Final, NoReturn, TypeVar
 
 import msgspec
 
@@ -17,8 +17,10 @@ from mys3d.errors import OutcomeUnknown, Rejected, S3Error, Unavailable
 from mys3d.ports import Event
 from mys3d.s3 import errors
 
+_Response = TypeVar("_Response")
 
-class AdminExchange(Exchange[object]):
+
+class AdminExchange(Exchange[_Response]):
     """One call, whose caller the admin port or the console has authenticated: it is `event.caller`.
 
     `visitor`: what a visitor of the console needs. None: the caller has the cluster key.
@@ -27,9 +29,9 @@ class AdminExchange(Exchange[object]):
     def __init__(
         self,
         call: Call,
-        request: Request,
+        request: Request[_Response],
         event: Event,
-        answer: Callable[[Request], Awaitable[object]],
+        answer: Callable[[Request[_Response]], Awaitable[_Response]],
         note: Callable[[Event], None],
         visitor: tuple[Services, Demand] | None = None,
     ) -> None:
@@ -51,12 +53,12 @@ class AdminExchange(Exchange[object]):
     def demand(self) -> Demand | None:
         return self._demand
 
-    async def run(self) -> object:
+    async def run(self) -> _Response:
         answer = await self._answer(self._request)
         self.event.status = HTTPStatus.OK
         return answer
 
-    def refuse(self, error: Exception) -> object:
+    def refuse(self, error: Exception) -> NoReturn:
         event = self.event
         if isinstance(error, S3Error):
             event.status, event.code, event.message = errors.status_of(error), error.code, error.message

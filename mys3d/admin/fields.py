@@ -12,7 +12,7 @@ from msgspec import inspect
 from mys3d.admin.calls import Request
 
 
-def fields_of(record: type[Request]) -> tuple[inspect.Field, ...]:
+def fields_of(record: type[Request[object]]) -> tuple[inspect.Field, ...]:
     found = inspect.type_info(record)
     assert isinstance(found, inspect.StructType)
     return found.fields
@@ -52,7 +52,7 @@ def expected(kind: inspect.Type) -> str:
     raise TypeError(f"{kind} has no words")
 
 
-def refusal(record: type[Request], error: msgspec.ValidationError) -> str:
+def refusal(record: type[Request[object]], error: msgspec.ValidationError) -> str:
     """Why a request is not one of `record`, with what was expected."""
     found = _PLACE.search(str(error))
     field = next((each for each in fields_of(record) if found and each.name == found[1]), None)

@@ -15,6 +15,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.access import NewKey, add_user, check_user, create_key, new_access_key
 from mys3d.admin.contents import add_bucket, bucket_of
+from mys3d.admin.handlers import handles
 from mys3d.admin.rights import change_rights, find_user
 from mys3d.auth.vault import Vault
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
@@ -44,6 +45,7 @@ class HandedOver(msgspec.Struct, frozen=True):
 Step = Callable[[], Awaitable[object]]
 
 
+@handles(calls.HandOver)
 async def hand_over(ports: Ports, vault: Vault, region: str, request: calls.HandOver) -> HandedOver:
     """Raises Rejected (BUCKET_EXISTS, USER_EXISTS, INVALID_COMMAND and those of `create_key`), Unavailable,
     OutcomeUnknown."""

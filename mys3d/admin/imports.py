@@ -12,6 +12,7 @@ from msgspec.structs import asdict, replace
 
 from mys3d import limits
 from mys3d.admin import calls, import_control
+from mys3d.admin.handlers import handles
 from mys3d.admin.import_problems import obstacle_of, paused_buckets
 from mys3d.admin.reports import Reports, collect_reports
 from mys3d.admin.space import needed_bytes, usable_bytes
@@ -82,6 +83,7 @@ class FindingsPage(msgspec.Struct, frozen=True):
     after: int  # 0: this is the last page
 
 
+@handles(calls.BeginImport)
 async def begin_import(
     ports: Ports,
     vault: Vault,
@@ -106,11 +108,13 @@ async def begin_import(
     return await show_import(ports, missing, scrub)
 
 
+@handles(calls.CheckImportKey)
 async def check_key(ports: Ports, request: calls.CheckImportKey) -> KeyCheck:
     await ports.registry.barrier()
     return KeyCheck(queries.credential(ports.registry.view(), AccessKey(request.access_key)) is not None)
 
 
+@handles(calls.ConfirmImport)
 async def confirm_import(
     ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.ConfirmImport, caller: Author | None = None
 ) -> ImportStatus:
@@ -127,6 +131,7 @@ async def confirm_import(
     return await show_import(ports, missing, scrub)
 
 
+@handles(calls.ShowImport)
 async def show_import(ports: Ports, missing: MissingCopies, scrub: Scrub) -> ImportStatus:
     await ports.registry.barrier()
     job = imports.current(ports.registry.view())
@@ -137,6 +142,7 @@ async def show_import(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Imp
     return ImportStatus(state_of(ports.registry.view(), job, reports), await paused_buckets(ports))
 
 
+@handles(calls.ListImportFindings)
 async def list_findings(ports: Ports, request: calls.ListImportFindings) -> FindingsPage:
     await ports.registry.barrier()
     view = ports.registry.view()
@@ -146,6 +152,7 @@ async def list_findings(ports: Ports, request: calls.ListImportFindings) -> Find
     return FindingsPage([asdict(each) for each in page], end if page and end < job.findings_count else 0)
 
 
+@handles(calls.CancelImport)
 async def cancel_import(
     ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.CancelImport
 ) -> ImportStatus:
@@ -156,6 +163,7 @@ async def cancel_import(
     return await show_import(ports, missing, scrub)
 
 
+@handles(calls.FinishImport)
 async def finish_import(ports: Ports, missing: MissingCopies, scrub: Scrub) -> ImportStatus:
     await import_control.finish(ports)
     return await show_import(ports, missing, scrub)

@@ -6,6 +6,7 @@ Law: the figures come from the registry, so every node gives the same ones.
 import msgspec
 
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import BucketName
 from mys3d.ports import Ports
@@ -23,6 +24,7 @@ class LifecycleAnswer(msgspec.Struct, frozen=True):
     paused_by_import: bool  # until an import ends without differences, or is finished
 
 
+@handles(calls.LifecycleStatus)
 async def status(ports: Ports, request: calls.LifecycleStatus) -> LifecycleAnswer:
     """Raises Rejected NO_SUCH_BUCKET, Unavailable."""
     await ports.registry.barrier()

@@ -16,6 +16,7 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.charts import Chart, chart_of, together
+from mys3d.admin.handlers import handles
 from mys3d.admin.space import usable_for_shards
 from mys3d.auth.admission import member_called
 from mys3d.duties.filling import room_bytes
@@ -64,6 +65,7 @@ class Fullness(msgspec.Struct, frozen=True):
     first_full: str  # its name; empty: as above
 
 
+@handles(calls.History)
 async def history(ports: Ports, steps: History, request: calls.History) -> Chart:
     """Raises Rejected NO_SUCH_MEMBER, Unavailable."""
     behind = limits.history_behind_steps * step_seconds(request.seconds, request.points)
@@ -76,6 +78,7 @@ async def _chart(steps: History, request: calls.History) -> Chart:
     return chart_of(await steps.over(request.seconds, request.points, request.after))
 
 
+@handles(calls.RecentRequests)
 async def requests(ports: Ports, recent: Recent, request: calls.RecentRequests) -> Requests:
     """Raises Rejected NO_SUCH_MEMBER, Unavailable."""
     parts, away = await _parts(ports, request, request.node, partial(_requests, ports, recent, request), Requests)
@@ -119,6 +122,7 @@ def _places(text: str) -> dict[str, int]:
 _NUMBER: Final = re.compile("[0-9]{1,18}")
 
 
+@handles(calls.Forecast)
 async def forecast(ports: Ports, steps: History, request: calls.Forecast) -> Fullness:
     """Raises Unavailable."""
     parts, away = await _parts(ports, request, None, partial(_fullness, ports, steps), Fullness)
@@ -179,7 +183,7 @@ async def own_part(ports: Ports, steps: History, recent: Recent, question: bytes
 
 
 async def _parts(
-    ports: Ports, request: calls.Request, node: str | None, own: Callable[[], Awaitable[Part]], kind: type[Part]
+    ports: Ports, request: calls.Request[object], node: str | None, own: Callable[[], Awaitable[Part]], kind: type[Part]
 ) -> tuple[Mapping[str, Part], tuple[str, ...]]:
     """The part of one node, or of each, by its name; and the names of those that did not tell theirs.
 

@@ -17,6 +17,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
 from mys3d.admin.growth import Shrinking, shrinking
+from mys3d.admin.handlers import handles
 from mys3d.admin.replanning import computed, has_coding, stored_now
 from mys3d.admin.reports import Reports, collect_reports
 from mys3d.admin.tolerance import Nodes, losses_survived, obstacles
@@ -104,6 +105,7 @@ OTHERS_MIN: Final = 3  # as many members as a blob has copies
 _INTENTS: Final = {Act.DRAIN: Intent.DRAIN, Act.LEAVE: Intent.LEAVE, Act.PAUSE: Intent.PAUSE, Act.STAY: Intent.STAY}
 
 
+@handles(calls.Depart)
 async def depart(
     ports: Ports,
     missing: MissingCopies,
@@ -213,6 +215,7 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
     )
 
 
+@handles(calls.Remove)
 async def expel_member(
     ports: Ports, keys: Keychain, new_authority: Callable[[], Authority], request: calls.Remove
 ) -> Removal:
@@ -292,6 +295,7 @@ class StopVerdict(msgspec.Struct, frozen=True):
     reasons: tuple[Trouble, ...] = ()
 
 
+@handles(calls.MayStop)
 async def may_stop(ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.MayStop) -> StopVerdict:
     """Decide from what all nodes report now. Raises Rejected when no member has this name, Unavailable."""
     return stop_verdict(await collect_reports(ports, missing, scrub), request.node or ports.node)

@@ -13,6 +13,7 @@ import trio
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.contents import bucket_of
+from mys3d.admin.handlers import handles
 from mys3d.admin.object_shards import FoundShards, NodeShard, examine_shards, spare_count
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.service import examined
@@ -68,6 +69,7 @@ class Xrayed(msgspec.Struct, frozen=True):
     next_start: int | None
 
 
+@handles(calls.Xray)
 async def xray(ports: Ports, missing: MissingCopies, request: calls.Xray) -> Xrayed:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_KEY, NO_SUCH_VERSION, INVALID_COMMAND), Unavailable."""
     await ports.registry.barrier()

@@ -6,6 +6,7 @@ Law: another password ends the sessions that the one before began, on every node
 from typing import TypedDict
 
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.auth.passwords import SALT_BYTES, digest_of
 from mys3d.errors import Reason, Rejected
 from mys3d.model.names import UserId
@@ -20,6 +21,7 @@ class PasswordAnswer(TypedDict):
     has_password: bool
 
 
+@handles(calls.ChangePassword)
 async def change_password(ports: Ports, request: calls.ChangePassword) -> PasswordAnswer:
     """Raises Rejected (NO_SUCH_USER, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     if bool(request.secret_password) == request.remove:

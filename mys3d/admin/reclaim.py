@@ -6,9 +6,11 @@ Law: the call returns at once; the run goes on whether or not anyone asks again.
 import trio
 
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.duties.reclaim import Progress, Reclaimer
 
 
+@handles(calls.Reclaim)
 async def reclaim(reclaimer: Reclaimer, request: calls.Reclaim) -> Progress:
     await trio.lowlevel.checkpoint()
     if not request.only_show:

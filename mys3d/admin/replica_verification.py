@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.admin.replication import route_to
 from mys3d.auth.vault import Vault
 from mys3d.duties import probing
@@ -57,6 +58,7 @@ class _Cursor(msgspec.Struct, frozen=True, omit_defaults=True):
     token: str | None = None  # of the target's listing; None: the versions here come first
 
 
+@handles(calls.VerifyReplication)
 async def verify(ports: Ports, vault: Vault, request: calls.VerifyReplication) -> Verified:
     """Raises Rejected, Unavailable, OutcomeUnknown."""
     cursor = _parse(request.cursor)

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Final, TypedDict
 
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.admin.targets import target_of
 from mys3d.auth import authors
 from mys3d.auth.targets import secret_of
@@ -82,6 +83,7 @@ class Progress(Probed):
     failures: list[Failure]
 
 
+@handles(calls.AddReplication)
 async def add(ports: Ports, vault: Vault, request: calls.AddReplication, caller: Author | None = None) -> Added:
     """Raises Rejected, S3Error AccessDenied, Unavailable, OutcomeUnknown."""
     bucket = await bucket_named(ports, request.bucket)
@@ -245,6 +247,7 @@ async def route_to(ports: Ports, vault: Vault, bucket_name: str, name: str) -> R
     return Route(ports, vault, bucket.id, link, rules, remote)
 
 
+@handles(calls.RetryReplication)
 async def retry(ports: Ports, vault: Vault, request: calls.RetryReplication) -> Probed:
     """New results of a probe make all failed jobs due. Raises Rejected, Unavailable, OutcomeUnknown."""
     route = await route_to(ports, vault, request.bucket, request.name)
@@ -268,6 +271,7 @@ def _supported(reader: Reader, bucket: BucketId, name: str) -> Supported | None:
     }
 
 
+@handles(calls.ResyncReplication)
 async def resync(ports: Ports, request: calls.ResyncReplication) -> Named:
     """Raises Rejected, Unavailable, OutcomeUnknown."""
     bucket, found = await _replicated(ports, request.bucket, request.name)
@@ -275,6 +279,7 @@ async def resync(ports: Ports, request: calls.ResyncReplication) -> Named:
     return {"bucket": bucket.name, "target": request.name}
 
 
+@handles(calls.RemoveReplication)
 async def remove(ports: Ports, request: calls.RemoveReplication) -> Named:
     """Raises Rejected, Unavailable, OutcomeUnknown."""
     bucket, _ = await _replicated(ports, request.bucket, request.name)
@@ -282,6 +287,7 @@ async def remove(ports: Ports, request: calls.RemoveReplication) -> Named:
     return {"bucket": bucket.name, "target": request.name}
 
 
+@handles(calls.ReplicationStatus)
 async def status(ports: Ports, request: calls.ReplicationStatus) -> list[Progress]:
     """Raises Rejected NO_SUCH_BUCKET, Unavailable."""
     await (bucket_named(ports, request.bucket) if request.bucket else ports.registry.barrier())

@@ -15,6 +15,7 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.contents import bucket_of, open_state, seal_state
+from mys3d.admin.handlers import handles
 from mys3d.admin.snapshots import snapshot_of
 from mys3d.auth import authors, needs
 from mys3d.auth.vault import Vault
@@ -81,6 +82,7 @@ class RestoreStatus(msgspec.Struct, frozen=True):
     undo_command: str  # empty: the undo snapshot was deleted
 
 
+@handles(calls.RestoreSnapshot)
 async def restore_snapshot(
     ports: Ports, vault: Vault, request: calls.RestoreSnapshot, caller: Author | None = None
 ) -> RestorePlan | RestoreStatus:
@@ -108,12 +110,14 @@ async def restore_snapshot(
     return _status(ports.registry.view(), bucket, job_id)
 
 
+@handles(calls.ShowRestore)
 async def show_restore(ports: Ports, request: calls.ShowRestore, caller: Author | None = None) -> RestoreStatus:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_RESTORE), Unavailable."""
     bucket, job = await _named(ports, request.bucket, request.id, caller)
     return _status(ports.registry.view(), bucket, job.id)
 
 
+@handles(calls.ResumeRestore)
 async def resume_restore(ports: Ports, request: calls.ResumeRestore, caller: Author | None = None) -> RestoreStatus:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_RESTORE, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     bucket, job = await _named(ports, request.bucket, 0, caller)
@@ -123,6 +127,7 @@ async def resume_restore(ports: Ports, request: calls.ResumeRestore, caller: Aut
     return _status(ports.registry.view(), bucket, job.id)
 
 
+@handles(calls.CancelRestore)
 async def cancel_restore(ports: Ports, request: calls.CancelRestore, caller: Author | None = None) -> RestoreStatus:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_RESTORE), Unavailable, OutcomeUnknown."""
     bucket, job = await _named(ports, request.bucket, request.id, caller)

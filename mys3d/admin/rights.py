@@ -9,6 +9,7 @@ from typing import Final, TypedDict
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.admin.policy_sizes import propose_within_limit
 from mys3d.auth.identities import acting_as, identified
 from mys3d.errors import Reason, Rejected
@@ -41,6 +42,7 @@ class PolicyAnswer(TypedDict):
     is_ready_made: bool
 
 
+@handles(calls.ChangeRights)
 async def change_rights(ports: Ports, request: calls.ChangeRights) -> RightsAnswer:
     """Raises Rejected (NO_SUCH_USER, NO_SUCH_GROUP, NO_SUCH_POLICY, RIGHTS_CHANGED, INVALID_COMMAND), Unavailable,
     OutcomeUnknown."""
@@ -143,6 +145,7 @@ def _arn_of(reader: Reader, user: UserId, name: str) -> str:
     return arn_of(identified(reader, acting_as(reader, user)), bare(name)) or ""
 
 
+@handles(calls.CreateGroup)
 async def create_group(ports: Ports, request: calls.CreateGroup) -> RightsAnswer:
     """Raises Rejected (NAME_TAKEN, TOO_LARGE, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     _check_name(request.group)
@@ -158,12 +161,14 @@ async def create_group(ports: Ports, request: calls.CreateGroup) -> RightsAnswer
     return _shown(ports.registry.view(), holder)
 
 
+@handles(calls.ListGroups)
 async def list_groups(ports: Ports) -> list[RightsAnswer]:
     """Raises Unavailable."""
     await ports.registry.barrier()
     return await ports.registry.scan(lambda reader: [_shown(reader, of_group(name)) for name in queries.groups(reader)])
 
 
+@handles(calls.DeleteGroup)
 async def delete_group(ports: Ports, request: calls.DeleteGroup) -> RightsAnswer:
     """Raises Rejected (NO_SUCH_GROUP, STILL_NEEDED, RIGHTS_CHANGED), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
@@ -173,6 +178,7 @@ async def delete_group(ports: Ports, request: calls.DeleteGroup) -> RightsAnswer
     return shown
 
 
+@handles(calls.PutPolicy)
 async def put_policy(ports: Ports, request: calls.PutPolicy) -> PolicyAnswer:
     """Raises Rejected (NAME_TAKEN, TOO_LARGE, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     if request.policy in ACTIONS and queries.policy(ports.registry.view(), request.policy) is None:
@@ -190,6 +196,7 @@ async def store_policy(ports: Ports, command: PutPolicy) -> None:
     await propose_within_limit(ports, command)
 
 
+@handles(calls.ListPolicies)
 async def list_policies(ports: Ports) -> list[PolicyAnswer]:
     """Raises Unavailable."""
     await ports.registry.barrier()
@@ -204,6 +211,7 @@ class DeletedPolicy(TypedDict):
     name: str
 
 
+@handles(calls.DeletePolicy)
 async def delete_policy(ports: Ports, request: calls.DeletePolicy) -> DeletedPolicy:
     """Raises Rejected (NO_SUCH_POLICY, STILL_NEEDED), Unavailable, OutcomeUnknown."""
     _check_name(bare(request.policy))

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.backup_status import BackupState, backup_states, state_of
+from mys3d.admin.handlers import handles
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.auth.schedules import seal
 from mys3d.auth.vault import Vault
@@ -37,6 +38,7 @@ class Recorded(TypedDict):
     is_recorded: bool  # False: some member runs software that could not apply it
 
 
+@handles(calls.SetBackupSchedule)
 async def set_schedule(ports: Ports, vault: Vault, request: calls.SetBackupSchedule) -> Changed:
     """Raises Rejected (INVALID_COMMAND, DESTINATION_UNFIT, NAME_TAKEN, TOO_MANY, KEYS_ROTATED), Unavailable,
     OutcomeUnknown."""
@@ -93,12 +95,14 @@ async def _test_and_put(ports: Ports, vault: Vault, schedule: Schedule, secret: 
     return _changed(ports, schedule.name, report.detail)
 
 
+@handles(calls.ListBackupSchedules)
 async def list_all(ports: Ports, request: calls.ListBackupSchedules) -> tuple[BackupState, ...]:
     """Raises Unavailable."""
     await ports.registry.barrier()
     return backup_states(ports)
 
 
+@handles(calls.RunBackupSchedule)
 async def run_now(ports: Ports, request: calls.RunBackupSchedule) -> Changed:
     """Raises Rejected (NO_SUCH_SCHEDULE, DESTINATION_UNFIT), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
@@ -110,12 +114,14 @@ async def run_now(ports: Ports, request: calls.RunBackupSchedule) -> Changed:
     return _changed(ports, request.name)
 
 
+@handles(calls.PauseBackupSchedule)
 async def pause(ports: Ports, request: calls.PauseBackupSchedule) -> Changed:
     """Raises Rejected NO_SUCH_SCHEDULE, Unavailable, OutcomeUnknown."""
     await ports.registry.propose(PauseSchedule(request.name, is_paused=True))
     return _changed(ports, request.name)
 
 
+@handles(calls.ResumeBackupSchedule)
 async def resume(ports: Ports, vault: Vault, request: calls.ResumeBackupSchedule) -> Changed:
     """Raises Rejected NO_SUCH_SCHEDULE, and as `set_schedule`."""
     await ports.registry.barrier()
@@ -128,12 +134,14 @@ async def resume(ports: Ports, vault: Vault, request: calls.ResumeBackupSchedule
     return await _test_and_put(ports, vault, moved, "", request.allow_root_disk or schedule.mount == "/")
 
 
+@handles(calls.RemoveBackupSchedule)
 async def remove(ports: Ports, request: calls.RemoveBackupSchedule) -> Removed:
     """Raises Rejected NO_SUCH_SCHEDULE, Unavailable, OutcomeUnknown."""
     await ports.registry.propose(RemoveSchedule(request.name))
     return {"name": request.name}
 
 
+@handles(calls.RecordManualBackup)
 async def record(ports: Ports, request: calls.RecordManualBackup) -> Recorded:
     """Raises Unavailable, OutcomeUnknown."""
     if members.below(ports.registry.view(), members.SCHEDULES):

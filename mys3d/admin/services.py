@@ -4,16 +4,46 @@ Law: a function receives what its parameters name, and nothing else. A row that 
 mistake: the node stops serving, and the caller gets Unavailable.
 """
 
-import inspect
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from importlib import import_module
-from typing import Any, Final
+from typing import Final, TypeVar
 
-from mys3d.admin.calls import CALLS, Call, Request
+from mys3d.admin import (  # noqa: F401 # their handlers register themselves
+    access,
+    alerts,
+    apply,
+    audit,
+    backup,
+    cluster,
+    console,
+    contents,
+    damage,
+    disk_changes,
+    encryption_keys,
+    handover,
+    imports,
+    lifecycle,
+    live,
+    members,
+    objects,
+    passwords,
+    reclaim,
+    replica_verification,
+    replication,
+    restores,
+    rights,
+    schedules,
+    snapshots,
+    status,
+    survive,
+    targets,
+    trash,
+)
+from mys3d.admin.calls import Request
 from mys3d.admin.capacity import Configured
 from mys3d.admin.console import Links
 from mys3d.admin.disk_changes import UseData
+from mys3d.admin.handlers import handler_of
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
 from mys3d.duties.history import History
@@ -30,6 +60,7 @@ from mys3d.registry.codec import RowDamaged
 
 REQUEST: Final = "request"
 CALLER: Final = "caller"
+_Response = TypeVar("_Response")
 
 
 async def _keep_data_directory(_is_used: bool) -> None:
@@ -62,27 +93,15 @@ class Services:
     def vault(self) -> Vault:
         return self.keys.vault
 
-    async def answer(self, request: Request, caller: Author | None = None) -> object:
+    async def answer(self, request: Request[_Response], caller: Author | None = None) -> _Response:
         """Run a call. `caller`: a visitor of the console, whose S3 permissions count too; None: an operator.
 
         Raises Rejected, Unavailable, OutcomeUnknown; for a visitor S3Error AccessDenied.
         """
-        function, names = FUNCTIONS[type(request)]
+        function, names = handler_of(request)
         own = {REQUEST: request, CALLER: caller}
         given = {name: own[name] if name in own else getattr(self, name) for name in names}
         try:
             return await function(**given)
         except RowDamaged as error:
             raise self.ports.registry.report_corruption(error) from error
-
-
-def _function_of(call: Call) -> Callable[..., Any]:
-    module, _, name = call.function.partition(".")
-    found: Callable[..., Any] = getattr(import_module(f"mys3d.admin.{module}"), name)
-    return found
-
-
-FUNCTIONS: Final = {
-    call.record: (function := _function_of(call), tuple(inspect.signature(function).parameters))
-    for call in CALLS.values()
-}

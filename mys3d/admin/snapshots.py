@@ -10,6 +10,7 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.contents import bucket_of
+from mys3d.admin.handlers import handles
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
 from mys3d.errors import Reason, Rejected, S3Error
@@ -54,6 +55,7 @@ class SnapshotPage(msgspec.Struct, frozen=True):
     after: str = ""  # empty: these were the last
 
 
+@handles(calls.CreateSnapshot)
 async def create_snapshot(ports: Ports, request: calls.CreateSnapshot) -> SnapshotInfo:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND, NAME_TAKEN, TOO_MANY), Unavailable, OutcomeUnknown."""
     if fault := fault_of_name(request.name) or fault_of_manual_name(request.name):
@@ -67,6 +69,7 @@ async def create_snapshot(ports: Ports, request: calls.CreateSnapshot) -> Snapsh
     return _info(bucket, snapshot_of(ports.registry.view(), bucket, request.name))
 
 
+@handles(calls.ListSnapshots)
 async def list_snapshots(ports: Ports, request: calls.ListSnapshots, caller: Author | None = None) -> SnapshotPage:
     """A visitor sees only the buckets for which it has the permission. Raises Rejected NO_SUCH_BUCKET, Unavailable."""
 
@@ -96,6 +99,7 @@ async def _may_list(ports: Ports, caller: Author | None, bucket: str) -> bool:
     return True
 
 
+@handles(calls.DeleteSnapshot)
 async def delete_snapshot(ports: Ports, request: calls.DeleteSnapshot) -> SnapshotInfo:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_SNAPSHOT), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
@@ -107,6 +111,7 @@ async def delete_snapshot(ports: Ports, request: calls.DeleteSnapshot) -> Snapsh
     return _info(bucket, snapshot)
 
 
+@handles(calls.ScheduleSnapshots)
 async def schedule_snapshots(
     ports: Ports, request: calls.ScheduleSnapshots, caller: Author | None = None
 ) -> BucketSnapshots:

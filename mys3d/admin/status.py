@@ -11,9 +11,11 @@ from typing import Final, Literal
 import msgspec
 
 from mys3d import limits
+from mys3d.admin import calls
 from mys3d.admin.backup_status import BackupState, backup_states
 from mys3d.admin.coding_state import CodingState, NodeCoding, node_coding
 from mys3d.admin.disks import DiskState, disk_states
+from mys3d.admin.handlers import handles
 from mys3d.admin.import_problems import import_warnings
 from mys3d.admin.imports import ImportState, state_of
 from mys3d.admin.moving import Progress, progress_of
@@ -130,6 +132,7 @@ class ClusterStatus(msgspec.Struct, frozen=True):
     coding: CodingState | None = None  # None: erasure coding is off, and no blob is coded
 
 
+@handles(calls.Status)
 async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> ClusterStatus:
     """Ask every member at once and sum up. Raises Unavailable before this node knows its cluster."""
     reports = await collect_reports(ports, missing, scrub)

@@ -14,6 +14,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.coding_choice import coding_notes, comparison, converted_bytes, obstacle_to_coding, without_survive
 from mys3d.admin.coding_state import CodingState
+from mys3d.admin.handlers import handles
 from mys3d.admin.plans import Plan, Progress, Setup, Stored, in_words, plan_of, progress_of, setup_of
 from mys3d.admin.replanning import computed, has_coding, replanned, stored_now, written_bytes
 from mys3d.admin.reports import Reports, collect_reports, tolerance_of
@@ -49,6 +50,7 @@ class Protection(msgspec.Struct, frozen=True):
     free_small_bytes: int = 0  # of further objects that keep their copies
 
 
+@handles(calls.ShowProtection)
 async def protection(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Protection:
     """Raises Unavailable before this node knows its cluster."""
     return protection_of(await collect_reports(ports, missing, scrub))
@@ -72,6 +74,7 @@ def protection_of(reports: Reports) -> Protection:
     )
 
 
+@handles(calls.Survive)
 async def set_survive(ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.Survive) -> Plan:
     """Plan it, and begin it unless `dry_run` is set. Raises Rejected DISKS_UNFIT, Unavailable, OutcomeUnknown."""
     plan = await _plan_now(ports, missing, scrub, request.failures, request.erasure_coding)

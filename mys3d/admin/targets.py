@@ -10,6 +10,7 @@ from typing import Final, TypedDict
 from msgspec.structs import replace
 
 from mys3d.admin import calls
+from mys3d.admin.handlers import handles
 from mys3d.auth.targets import seal, secret_of
 from mys3d.auth.vault import Vault
 from mys3d.duties.events import discard_oldest, publisher_for
@@ -75,6 +76,7 @@ class Shown(Named):
     dropped: Loss | None  # None: none since the last acknowledgement
 
 
+@handles(calls.AddTarget)
 async def add(ports: Ports, vault: Vault, request: calls.AddTarget) -> Shown:
     """Raises Rejected (INVALID_COMMAND, NAME_TAKEN, TOO_MANY, KEYS_ROTATED), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
@@ -123,12 +125,14 @@ def target_of(ports: Ports, vault: Vault, request: calls.AddTarget) -> Target:
     )
 
 
+@handles(calls.ListTargets)
 async def list_all(ports: Ports, request: calls.ListTargets) -> list[Shown]:
     """Raises Unavailable."""
     await ports.registry.barrier()
     return [_shown(ports, each) for each in await ports.registry.scan(targets.targets)]
 
 
+@handles(calls.RemoveTarget)
 async def remove(ports: Ports, request: calls.RemoveTarget) -> Named:
     """Raises Rejected NO_SUCH_TARGET, Unavailable, OutcomeUnknown."""
     if request.name in INTERNAL:
@@ -148,6 +152,7 @@ async def _receiver(ports: Ports, name: str) -> Target:
     return target
 
 
+@handles(calls.SkipEvents)
 async def skip(ports: Ports, request: calls.SkipEvents, caller: Author | None = None) -> Skipped:
     """Raises as `_receiver`, and OutcomeUnknown; S3Error AccessDenied for a visitor other than root.
 
@@ -159,6 +164,7 @@ async def skip(ports: Ports, request: calls.SkipEvents, caller: Author | None = 
     return {"name": request.name, "messages": [each.body.decode() for each in skipped]}
 
 
+@handles(calls.AcknowledgeDropped)
 async def acknowledge(ports: Ports, request: calls.AcknowledgeDropped) -> Acknowledged:
     """Raises as `_receiver`, and OutcomeUnknown."""
     queue = queue_of(await _receiver(ports, request.name))
@@ -175,6 +181,7 @@ def _loss(dropped: Dropped | None) -> Loss | None:
     return {"events_count": dropped.count, "refused_count": dropped.refused_count, "first": first, "last": last}
 
 
+@handles(calls.TryTarget)
 async def try_out(ports: Ports, vault: Vault, request: calls.TryTarget) -> Tried:
     """Raises as `_receiver`."""
     target = await _receiver(ports, request.name)

@@ -14,6 +14,7 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.contents import bucket_of
+from mys3d.admin.handlers import handles
 from mys3d.admin.usage import Used, used_by
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
@@ -78,6 +79,7 @@ class Undone(msgspec.Struct, frozen=True):
     after: str = ""  # empty: there is nothing more to do
 
 
+@handles(calls.SetTrash)
 async def set_trash(ports: Ports, request: calls.SetTrash) -> Used:
     """Raises Rejected NO_SUCH_BUCKET, Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
@@ -85,6 +87,7 @@ async def set_trash(ports: Ports, request: calls.SetTrash) -> Used:
     return used_by(ports.registry.view(), bucket_of(ports.registry.view(), request.bucket))
 
 
+@handles(calls.ListTrash)
 async def list_trash(ports: Ports, request: calls.ListTrash, caller: Author | None = None) -> TrashPage:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable."""
 
@@ -101,6 +104,7 @@ async def list_trash(ports: Ports, request: calls.ListTrash, caller: Author | No
     return await ports.registry.scan(look)
 
 
+@handles(calls.ListDeletedBuckets)
 async def list_deleted(ports: Ports) -> list[Deleted]:
     """The newest first. Raises Unavailable."""
 
@@ -115,6 +119,7 @@ async def list_deleted(ports: Ports) -> list[Deleted]:
     return await ports.registry.scan(look)
 
 
+@handles(calls.EmptyTrash)
 async def empty_trash(ports: Ports, request: calls.EmptyTrash, caller: Author | None = None) -> Purged:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
@@ -136,6 +141,7 @@ async def empty_trash(ports: Ports, request: calls.EmptyTrash, caller: Author | 
     return Purged(len(items), "", is_bucket_removed=True)
 
 
+@handles(calls.UndoObject)
 async def undo_object(ports: Ports, request: calls.UndoObject, caller: Author | None = None) -> Undone:
     """Raises Rejected (NO_SUCH_BUCKET, NOT_IN_TRASH, KEY_CHANGED, STILL_NEEDED), Unavailable, OutcomeUnknown."""
 
@@ -158,6 +164,7 @@ async def undo_object(ports: Ports, request: calls.UndoObject, caller: Author | 
     return Undone([_shown(found)], [])
 
 
+@handles(calls.UndoObjects)
 async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author | None = None) -> Undone:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable, OutcomeUnknown: what was restored stays."""
 
@@ -197,6 +204,7 @@ async def _check_undo(ports: Ports, caller: Author | None, bucket: Bucket, entry
         await authors.check(ports, caller, [*needs.to_read(*place), *needs.to_write(*place, caller.user)])
 
 
+@handles(calls.UndoBucket)
 async def undo_bucket(ports: Ports, request: calls.UndoBucket, caller: Author | None = None) -> Used:
     """Raises Rejected (NO_SUCH_BUCKET, BUCKET_EXISTS, NOT_IN_TRASH, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()

@@ -10,6 +10,7 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.contents import bucket_of
+from mys3d.admin.handlers import handles
 from mys3d.admin.rights import find_user
 from mys3d.errors import Reason, Rejected
 from mys3d.model.buckets import Bucket
@@ -58,6 +59,7 @@ def used_by(reader: Reader, bucket: Bucket) -> Used:
     return msgspec.structs.replace(used, owner=owner, trash_days=bucket.trash_days, compression=bucket.compresses)
 
 
+@handles(calls.BucketUsage)
 async def of_buckets(ports: Ports, request: calls.BucketUsage) -> list[Used]:
     """Raises Rejected NO_SUCH_BUCKET, Unavailable."""
 
@@ -70,6 +72,7 @@ async def of_buckets(ports: Ports, request: calls.BucketUsage) -> list[Used]:
     return await ports.registry.scan(look)
 
 
+@handles(calls.UserUsage)
 async def of_users(ports: Ports, request: calls.UserUsage) -> list[Used]:
     """Raises Rejected NO_SUCH_USER, Unavailable."""
     await ports.registry.barrier()
@@ -97,6 +100,7 @@ def _of_all_users(reader: Reader) -> list[Used]:
     return [_used("root", rest, None, is_counted=found.is_whole), *shown]
 
 
+@handles(calls.SetQuota)
 async def set_quota(ports: Ports, request: calls.SetQuota) -> Used:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_USER, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     if bool(request.bucket) == bool(request.user):
@@ -119,6 +123,7 @@ async def set_quota(ports: Ports, request: calls.SetQuota) -> Used:
     return (await of_users(ports, calls.UserUsage(request.user)))[0]
 
 
+@handles(calls.SetCompression)
 async def set_compression(ports: Ports, request: calls.SetCompression) -> Used:
     """Raises Rejected NO_SUCH_BUCKET, Unavailable (also while a node has an earlier release), OutcomeUnknown."""
     await ports.registry.barrier()

@@ -19,6 +19,7 @@ from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, with_advice
 from mys3d.cli.nodes import RunningNode, running_nodes
 from mys3d.cli.refusals import refusal_words, unavailable_words
 from mys3d.errors import NO_MAJORITY, Reason
+from mys3d.messages.wire import RECORDS, RECORDS_HEADER
 from mys3d.model.admin_calls import API_PATH, NONCE_BYTES, AdminCall, admin_token, digest_of, is_loopback
 from mys3d.model.names import Instant
 
@@ -30,12 +31,14 @@ class NotKnown(Failure):
     """The node runs software that does not know this call."""
 
 
-def ask_any(data: Path, method: str, path: str, fields: object = None, seconds: float = 15.0) -> Any:
+def ask_any(
+    data: Path, method: str, path: str, fields: object = None, seconds: float = 15.0, wants_records: bool = False
+) -> Any:
     """Ask the running nodes of a directory one after the other; return the first answer, or fail as the last did."""
     failure: Failure | None = None
     for node in running_nodes(data):
         try:
-            return ask(node, method, path, fields, seconds)
+            return ask(node, method, path, fields, seconds, wants_records)
         except Failure as error:
             failure = error
             if error.code == Exit.DENIED:
@@ -44,19 +47,31 @@ def ask_any(data: Path, method: str, path: str, fields: object = None, seconds: 
     raise failure
 
 
-def ask(node: RunningNode, method: str, path: str, fields: object = None, seconds: float = 15.0) -> Any:
+def ask(
+    node: RunningNode, method: str, path: str, fields: object = None, seconds: float = 15.0, wants_records: bool = False
+) -> Any:
     """Send one call, with `fields` as its JSON body; None: without a body. Returns the decoded answer."""
-    answer = ask_bytes(node, method, path, fields, seconds)
+    answer = ask_bytes(node, method, path, fields, seconds, wants_records=wants_records)
     try:
         return json.loads(answer)
     except ValueError as error:
         raise Failure(f"{node.name} at {node.admin} did not answer with JSON") from error
 
 
-def ask_bytes(node: RunningNode, method: str, path: str, fields: object = None, seconds: float = 15.0) -> bytes:
+def ask_bytes(
+    node: RunningNode,
+    method: str,
+    path: str,
+    fields: object = None,
+    seconds: float = 15.0,
+    *,
+    wants_records: bool = False,
+) -> bytes:
     """As `ask`, for an answer that is not JSON or takes longer."""
     target, body = API_PATH + path, b"" if fields is None else json.dumps(fields).encode()
     headers = {"Authorization": authorization(node, method, target, body)}
+    if wants_records:
+        headers[RECORDS_HEADER] = RECORDS
     is_token = node.run is None
     status, answer = exchange(
         places_of(node), node.certificate, method, target, headers, body, seconds, only_here=is_token

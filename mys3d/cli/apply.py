@@ -15,7 +15,8 @@ from mys3d.admin import calls
 from mys3d.admin.declared import Fault, Key
 from mys3d.admin.declared_file import DeclaredFile
 from mys3d.cli import admin_client
-from mys3d.cli.calling import data_option, wire_of
+from mys3d.cli.calling import data_option
+from mys3d.cli.client import wire_of
 from mys3d.cli.configuration import checked_declaration, data_directory, declaration_failure
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo

@@ -13,7 +13,8 @@ import click
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.cli import admin_client
-from mys3d.cli.calling import call_node, data_option, wire_of
+from mys3d.cli.calling import call_node, data_option
+from mys3d.cli.client import wire_of
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_option

@@ -26,7 +26,8 @@ from mys3d.backup.repairing import Repair
 from mys3d.backup.retention import Removal
 from mys3d.cli import admin_client
 from mys3d.cli.access import root_key
-from mys3d.cli.calling import data_option, wire_of
+from mys3d.cli.calling import data_option
+from mys3d.cli.client import wire_of
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.destinations import Telling, failing_plainly, place_of, say_plan, say_waiting
 from mys3d.cli.failure import Exit, Failure
@@ -171,7 +172,7 @@ class Source:
     def blobs(self, blobs: Sequence[BlobRef]) -> bytes:
         return self._call(calls.ReadBlobs(tuple((blob.digest.hex(), blob.length) for blob in blobs)))
 
-    def _call(self, request: calls.Request) -> bytes:
+    def _call(self, request: calls.Request[object]) -> bytes:
         try:
             return admin_client.ask_bytes(self.node, *wire_of(request), _READ_SECONDS)
         except Failure as failure:

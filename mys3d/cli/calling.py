@@ -16,9 +16,10 @@ import click
 import msgspec
 from msgspec import inspect
 
-from mys3d.admin.calls import CALLS, Call, Request, Right, call_of
+from mys3d.admin.calls import CALLS, Call, Request, Right
 from mys3d.admin.fields import fields_of, help_of, kind_of, refusal
 from mys3d.cli import admin_client
+from mys3d.cli.client import wire_of
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask_yes, echo, echo_result
@@ -33,17 +34,17 @@ CONTINUES: Final = "this continues if you press Ctrl-C"
 _PLANS: Final = "dry_run"  # the field of calls that can return a plan
 
 
-def call_node(data: Path, request: Request) -> Any:
+def call_node(data: Path, request: Request[object]) -> Any:
     """Call a running node of a directory; the next one if the first does not answer. Returns the decoded JSON."""
     return admin_client.ask_any(data, *wire_of(request))
 
 
-def call_patiently(data: Path, request: Request, seconds: float) -> Any:
+def call_patiently(data: Path, request: Request[object], seconds: float) -> Any:
     """As `call_node`, for a call that may take this long."""
     return admin_client.ask_any(data, *wire_of(request), seconds)
 
 
-def call_through_restarts(data: Path, request: Request, seconds: float, pause_seconds: float) -> Any:
+def call_through_restarts(data: Path, request: Request[object], seconds: float, pause_seconds: float) -> Any:
     """As `call_node`, for a call that is safe to repeat. It is retried for so long while no node can answer it."""
     deadline = time.monotonic() + seconds
     while True:
@@ -53,12 +54,6 @@ def call_through_restarts(data: Path, request: Request, seconds: float, pause_se
             if failure.code not in NO_ANSWER or time.monotonic() >= deadline:
                 raise
         time.sleep(pause_seconds)
-
-
-def wire_of(request: Request) -> tuple[str, str, object]:
-    """Method, path and JSON body."""
-    call = call_of(request)
-    return call.method, f"/{call.name}", None if call.method == "GET" else msgspec.to_builtins(request)
 
 
 def policy_text(file: IO[str]) -> str:

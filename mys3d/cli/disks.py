@@ -162,8 +162,8 @@ def _absolute(path: str) -> str:
 
 
 def _change(
-    request: calls.Request,
-    question: calls.Request,
+    request: calls.Request[object],
+    question: calls.Request[object],
     *,
     data: str | None,
     yes: bool,
@@ -173,7 +173,7 @@ def _change(
 ) -> None:
     """`question`: the call whose answer has the progress."""
 
-    def ask(wanted: calls.Request) -> Any:
+    def ask(wanted: calls.Request[object]) -> Any:
         return call_node(data_directory(data), wanted)  # the mirror with the node's keys may move meanwhile
 
     plan = ask(request)

@@ -67,7 +67,7 @@ class Run:
     ignore_space: bool = False
     no_wait: bool = False
 
-    def call(self, request: calls.Request) -> Any:
+    def call(self, request: calls.Request[object]) -> Any:
         return call_through_restarts(self.directory, request, limits.import_silence_seconds, limits.import_poll_seconds)
 
 

@@ -46,7 +46,14 @@ def echo(*lines: str, err: bool = False, file: IO[Any] | None = None) -> None:
 
 def echo_result(result: object, as_json: bool, *lines: str) -> None:
     """Print what a command has found or done: as one line of JSON, or else as these lines."""
-    echo(*[json.dumps(result)] if as_json else lines)
+    echo(*[json_of(result)] if as_json else lines)
+
+
+def json_of(result: object, indent: int | None = None) -> str:
+    """The JSON of responses, or of lists and dictionaries that contain them. Messages become their sentences."""
+    from mys3d.messages.wire import to_plain
+
+    return json.dumps(result, indent=indent, default=to_plain)
 
 
 def echo_document(text: str, *, err: bool = False, file: IO[Any] | None = None) -> None:

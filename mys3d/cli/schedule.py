@@ -16,7 +16,8 @@ from mys3d.admin import calls
 from mys3d.backup.format import Manifest
 from mys3d.cli import admin_client
 from mys3d.cli.backup_lines import detail_lines
-from mys3d.cli.calling import call_node, confirm, data_option, wire_of
+from mys3d.cli.calling import call_node, confirm, data_option
+from mys3d.cli.client import wire_of
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.destinations import failing_plainly, location_of, scheduled
 from mys3d.cli.failure import Exit, Failure
@@ -213,7 +214,7 @@ def _absolute(destination: str) -> str:
     return destination if is_bucket(destination) else str(Path(destination).expanduser().absolute())
 
 
-def _call_with_test(data: str | None, request: calls.Request) -> Any:
+def _call_with_test(data: str | None, request: calls.Request[object]) -> Any:
     return admin_client.ask_any(data_directory(data), *wire_of(request), _TEST_SECONDS)
 
 

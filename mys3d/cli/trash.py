@@ -141,7 +141,7 @@ def undo(
     start = None if since is None else parse_instant(since)
     is_key = bool(version) or not (is_prefix or not key or key.endswith("/"))
     name = _restored_bucket(directory, name, new_name, dry_run=dry_run)
-    request: calls.Request = calls.UndoObjects(name, key, start, is_key=is_key, only_list=dry_run)
+    request: calls.Request[object] = calls.UndoObjects(name, key, start, is_key=is_key, only_list=dry_run)
     if is_key and start is None:
         # By its id: a call is repeated at another node when one fails, and "the newest" would then swap them back.
         version = version or call_node(directory, calls.UndoObject(name, key, only_list=True))["objects"][0]["id"]
@@ -177,7 +177,7 @@ def _restored_bucket(directory: Path, name: str, new_name: str, *, dry_run: bool
     return name
 
 
-def pages(directory: Path, request: calls.Request) -> Iterator[dict[str, Any]]:
+def pages(directory: Path, request: calls.Request[object]) -> Iterator[dict[str, Any]]:
     """The answers to a call that is repeated until it has no `after`."""
     page = call_node(directory, request)
     yield page

@@ -14,13 +14,14 @@ from mys3d.admin.calls import CALLS, Call, Request
 from mys3d.admin.exchange import AdminExchange
 from mys3d.admin.fields import refusal
 from mys3d.api.pipeline import serve
-from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.errors import OutcomeUnknown, Rejected, Unavailable, message_of
+from mys3d.messages.wire import RECORDS, RECORDS_HEADER, as_record, as_sentence
 from mys3d.model.admin_calls import API_PATH
 from mys3d.ports import ADMIN, Event, NoAudit
 
 Note = Callable[[Event], None]
 NO_NOTE: Final[Note] = NoAudit().note
-Answer = Callable[[Request], Awaitable[object]]  # returns bytes, or what msgspec can write as JSON
+Answer = Callable[[Request[object]], Awaitable[object]]  # returns bytes, or what msgspec can write as JSON
 
 
 def admin_routes(answer: Answer, calls: Mapping[str, Call] = CALLS, note: Note = NO_NOTE) -> Blueprint:
@@ -45,13 +46,21 @@ def admin_routes(answer: Answer, calls: Mapping[str, Call] = CALLS, note: Note =
     return routes
 
 
-async def _run(exchange: AdminExchange) -> Response:
+async def _run(exchange: AdminExchange[object]) -> Response:
     try:
         return _answer(await serve(exchange))
     except Rejected as error:
-        return _json(HTTPStatus.CONFLICT, {"error": str(error)})
+        return _json(HTTPStatus.CONFLICT, _error(error, reason=error.reason))
     except (Unavailable, OutcomeUnknown) as error:
-        return _json(HTTPStatus.SERVICE_UNAVAILABLE, {"error": str(error)})
+        return _json(HTTPStatus.SERVICE_UNAVAILABLE, _error(error))
+
+
+def _error(error: Exception, **fields: str) -> dict[str, object]:
+    return {"error": str(error), **fields, "message": message_of(error)} if _wants_records() else {"error": str(error)}
+
+
+def _wants_records() -> bool:
+    return request.headers.get(RECORDS_HEADER) == RECORDS
 
 
 def _answer(value: object) -> Response:
@@ -63,7 +72,7 @@ def _answer(value: object) -> Response:
 
 def _json(status: HTTPStatus, value: object) -> Response:
     return Response(
-        msgspec.json.encode(value),
+        msgspec.json.encode(value, enc_hook=as_record if _wants_records() else as_sentence),
         status.value,
         headers={"cache-control": "no-store"},
         content_type="application/json",

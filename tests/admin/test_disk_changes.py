@@ -8,11 +8,12 @@ import msgspec
 import pytest
 import trio
 
+import mys3d.admin.services  # noqa: F401 (it imports all handlers)
 from mys3d import devices
 from mys3d.admin import calls
 from mys3d.admin.capacity import Configured
 from mys3d.admin.disk_changes import add_disks, list_disks
-from mys3d.admin.services import FUNCTIONS
+from mys3d.admin.handlers import HANDLERS
 from mys3d.duties.disk_copies import DiskCopying
 from mys3d.duties.duty import run_duties
 from mys3d.errors import Reason, Rejected, S3Error
@@ -65,7 +66,7 @@ class Operator:
         node = self.grid[0]
         parts = {"ports": self.ports, "missing": node.missing, "scrub": node.scrub, "request": request, "caller": None}
         parts |= {"configured": Configured(data), "use_data_directory": self._use}
-        function, names = FUNCTIONS[type(request)]
+        function, names = HANDLERS[type(request)]
         return await function(**{name: parts[name] for name in names})
 
     async def refusal(self, request, **more):

@@ -1,13 +1,14 @@
 """Each call of the table is answered by its function, with what that names."""
 
 from dataclasses import fields
-from typing import Any, get_type_hints
+from typing import Any, get_origin, get_type_hints
 
 import pytest
 
-from mys3d.admin import calls, services
+from mys3d.admin import calls
 from mys3d.admin.calls import CALLS
-from mys3d.admin.services import CALLER, FUNCTIONS, REQUEST, Services
+from mys3d.admin.handlers import HANDLERS
+from mys3d.admin.services import CALLER, REQUEST, Services
 from mys3d.duties.usage import Usage
 from mys3d.errors import Unavailable
 from mys3d.registry.codec import RowDamaged
@@ -16,10 +17,10 @@ from mys3d.registry.codec import RowDamaged
 @pytest.mark.parametrize("name", CALLS)
 def test_a_function_names_only_what_there_is_and_takes_the_record_of_its_call(name: str) -> None:
     record = CALLS[name].record
-    function, names = FUNCTIONS[record]
+    function, names = HANDLERS[record]
     assert set(names) <= {REQUEST, CALLER, "vault", *(field.name for field in fields(Services))}
     hints = get_type_hints(function)
-    assert issubclass(record, hints.get(REQUEST, record))
+    assert issubclass(record, get_origin(hints.get(REQUEST)) or hints.get(REQUEST, record))
     assert "return" in hints
 
 
@@ -43,7 +44,7 @@ async def test_a_node_stands_down_when_a_row_does_not_decode(node: Services, mon
     async def read() -> object:
         raise RowDamaged("row 7")
 
-    monkeypatch.setitem(services.FUNCTIONS, calls.Status, (read, ()))
+    monkeypatch.setitem(HANDLERS, calls.Status, (read, ()))
     with pytest.raises(Unavailable, match="row 7"):
         await node.answer(calls.Status())
     assert node.ports.registry.damage is not None  # type: ignore[attr-defined] # of the fake

@@ -8,10 +8,11 @@ from typing import Final, get_args, get_type_hints
 import click
 from msgspec import NODEFAULT, inspect, json
 
+import mys3d.admin.services  # noqa: F401 (it imports all handlers)
 from mys3d.admin.calls import CALLS, Call, Right
 from mys3d.admin.calls.table import right_to
 from mys3d.admin.fields import expected, fields_of, help_of, kind_of
-from mys3d.admin.services import FUNCTIONS
+from mys3d.admin.handlers import HANDLERS
 from mys3d.cli.calling import admin
 from mys3d.model.admin_calls import API_PATH
 from tests.manual.markdown import code, meaning, page, paragraph, table
@@ -77,6 +78,7 @@ _SCALARS: Final = {
     inspect.AnyType: "any",
     inspect.BoolType: "boolean",
     inspect.BytesType: "Base64 string",
+    inspect.CustomType: "message",
     inspect.FloatType: "number",
     inspect.IntType: "integer",
     inspect.NoneType: "null",
@@ -127,7 +129,7 @@ def _response(call: Call) -> Iterator[str]:
     if call.has_bytes:
         yield "The response is binary, so `mys3d admin` does not offer this call."
         return
-    returned = get_type_hints(FUNCTIONS[call.record][0])["return"]
+    returned = get_type_hints(HANDLERS[call.record][0])["return"]
     choices = get_args(returned) if isinstance(returned, UnionType) else [returned]  # msgspec refuses the union
     kind = inspect.UnionType(tuple(map(inspect.type_info, choices)))
     objects: dict[type, tuple[str, Record]] = {}

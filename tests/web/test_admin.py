@@ -49,7 +49,7 @@ class Number(Request, frozen=True):
 
 
 def table(*names: str) -> dict[str, Call]:
-    return {name: Call(name, Number, "", Right.READ, Right.READ) for name in names}
+    return {name: Call(name, Number, Right.READ, Right.READ) for name in names}
 
 
 async def double(request: Number) -> object:

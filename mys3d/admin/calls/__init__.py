@@ -1,11 +1,11 @@
 """The table of the admin API: what each call is named, takes, and needs.    Floor: admin (pure). Called by: web, cli.
 
 Law: a call is declared once, here: the HTTP API, the command line (`mys3d admin`) and its reference page read this
-table. It imports no engine, so that the command line prints the help of a call quickly; the function that answers a
-call is named by text, and services.py finds it.
+table. It imports no engine, so that the command line prints the help of a call quickly. The handler of a call
+registers itself with `handlers.handles`.
 
-    @call("scrub", "damage.scrub_nodes", Right.CHANGE, reads=lambda request: request.action is ScrubAction.STATUS)
-    class Scrub(Request, frozen=True):
+    @call("scrub", Right.CHANGE, reads=lambda request: request.action is ScrubAction.STATUS)
+    class Scrub(Request[ScrubStatus], frozen=True):
         \"""Verify all stored data, and repair bit rot.\"""
 
         node: Annotated[str | None, Meta(description="Its name or id. Default: every node.")] = None

@@ -1,7 +1,7 @@
 """Calls about users, keys, groups and policies.        Floor: admin (pure)."""
 
 import enum
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -11,8 +11,8 @@ from mys3d.model.access import ReadyMade
 from mys3d.model.declarations import hidden
 
 
-@call("user-create", "access.create_user", Right.ACCESS)
-class CreateUser(Request, frozen=True):
+@call("user-create", Right.ACCESS)
+class CreateUser(Request[Any], frozen=True):
     """Create a user."""
 
     name: Annotated[
@@ -28,8 +28,8 @@ class CreateUser(Request, frozen=True):
     ] = ""
 
 
-@call("user-list", "access.list_users", Right.READ)
-class ListUsers(Request, frozen=True):
+@call("user-list", Right.READ)
+class ListUsers(Request[Any], frozen=True):
     """List users and the names of their access keys."""
 
     user: Annotated[str, Meta(description="Only this one, by id, name or e-mail address.")] = ""
@@ -37,15 +37,15 @@ class ListUsers(Request, frozen=True):
     limit: Annotated[int, Meta(ge=0, description="The maximum number of entries. 0: all.")] = 0
 
 
-@call("user-delete", "access.delete_user", Right.CHANGE)
-class DeleteUser(Request, frozen=True):
+@call("user-delete", Right.CHANGE)
+class DeleteUser(Request[Any], frozen=True):
     """Delete a user and all its access keys. Refused while it owns buckets."""
 
     user: User
 
 
-@call("user-password", "passwords.change_password", Right.ACCESS, secrets=hidden("secret_password"))
-class ChangePassword(Request, frozen=True):
+@call("user-password", Right.ACCESS, secrets=hidden("secret_password"))
+class ChangePassword(Request[Any], frozen=True):
     """Give a user another password for the console, or none. It ends the sessions that the one before began."""
 
     user: User
@@ -61,8 +61,8 @@ KeyPolicy = Annotated[
 ]
 
 
-@call("key-create", "access.create_key", Right.SECRETS, secrets=hidden("secret_key"))
-class CreateKey(Request, frozen=True):
+@call("key-create", Right.SECRETS, secrets=hidden("secret_key"))
+class CreateKey(Request[Any], frozen=True):
     """Create an access key for a user. Its secret is not shown again."""
 
     user: User
@@ -78,8 +78,8 @@ class CreateKey(Request, frozen=True):
     ] = ""
 
 
-@call("handover", "handover.hand_over", Right.SECRETS)
-class HandOver(Request, frozen=True):
+@call("handover", Right.SECRETS)
+class HandOver(Request[Any], frozen=True):
     """Create a bucket, and an access key that is limited to it. Its secret is not shown again."""
 
     bucket: Bucket
@@ -99,11 +99,10 @@ class KeyState(enum.StrEnum):
 
 @call(
     "key-change",
-    "access.change_key",
     Right.ACCESS,
     revokes=lambda request: request == ChangeKey(request.access_key, KeyState.DISABLED),
 )
-class ChangeKey(Request, frozen=True):
+class ChangeKey(Request[Any], frozen=True):
     """Disable or enable an access key, or change its limits or expiry."""
 
     access_key: Annotated[str, Meta(description="The access key.")]
@@ -124,8 +123,8 @@ class ChangeKey(Request, frozen=True):
     ] = None
 
 
-@call("key-delete", "access.delete_key", Right.CHANGE)
-class DeleteKey(Request, frozen=True):
+@call("key-delete", Right.CHANGE)
+class DeleteKey(Request[Any], frozen=True):
     """Delete an access key."""
 
     access_key: Annotated[str, Meta(description="The access key.")]
@@ -135,8 +134,8 @@ Group = Annotated[str, Meta(description="The name of a group.")]
 PolicyName = Annotated[str, Meta(description="The name of a policy.")]
 
 
-@call("rights", "rights.change_rights", Right.ACCESS, reads=lambda request: not request.changes)
-class ChangeRights(Request, frozen=True):
+@call("rights", Right.ACCESS, reads=lambda request: not request.changes)
+class ChangeRights(Request[Any], frozen=True):
     """Show or change what a user or group may do beyond its own buckets."""
 
     user: Annotated[str, Meta(description="The id, name or e-mail address of a user.")] = ""
@@ -156,54 +155,54 @@ class ChangeRights(Request, frozen=True):
         return any((self.attach, self.detach, self.boundary is not None, self.join, self.leave))
 
 
-@call("group-create", "rights.create_group", Right.CHANGE)
-class CreateGroup(Request, frozen=True):
+@call("group-create", Right.CHANGE)
+class CreateGroup(Request[Any], frozen=True):
     """Create a group of users."""
 
     group: Group
 
 
-@call("group-list", "rights.list_groups", Right.READ)
-class ListGroups(Request, frozen=True):
+@call("group-list", Right.READ)
+class ListGroups(Request[Any], frozen=True):
     """List groups with their members and policies."""
 
 
-@call("group-delete", "rights.delete_group", Right.CHANGE)
-class DeleteGroup(Request, frozen=True):
+@call("group-delete", Right.CHANGE)
+class DeleteGroup(Request[Any], frozen=True):
     """Delete a group. Refused while it has members."""
 
     group: Group
 
 
-@call("policy-put", "rights.put_policy", Right.ACCESS)
-class PutPolicy(Request, frozen=True):
+@call("policy-put", Right.ACCESS)
+class PutPolicy(Request[Any], frozen=True):
     """Create a policy that users and groups can share, or replace its text."""
 
     policy: PolicyName
     text: Annotated[str, Meta(min_length=1, description="The policy document, in IAM's format.")]
 
 
-@call("policy-list", "rights.list_policies", Right.READ)
-class ListPolicies(Request, frozen=True):
+@call("policy-list", Right.READ)
+class ListPolicies(Request[Any], frozen=True):
     """List the policies that can be attached to users and groups."""
 
 
-@call("policy-delete", "rights.delete_policy", Right.CHANGE)
-class DeletePolicy(Request, frozen=True):
+@call("policy-delete", Right.CHANGE)
+class DeletePolicy(Request[Any], frozen=True):
     """Delete a policy. Refused while a user or group has it."""
 
     policy: PolicyName
 
 
-@call("key-root", "access.root_key", Right.SECRETS, reads=lambda _: True)
-class ShowRootKey(Request, frozen=True):
+@call("key-root", Right.SECRETS, reads=lambda _: True)
+class ShowRootKey(Request[Any], frozen=True):
     """Show root's access key and its secret."""
 
     access_key: Annotated[str, Meta(description="This one, if root has several.")] = ""
 
 
-@call("key-rotate", "access.rotate_secrets", Right.SECRETS)
-class RotateSecrets(Request, frozen=True):
+@call("key-rotate", Right.SECRETS)
+class RotateSecrets(Request[Any], frozen=True):
     """Give access keys other secrets: those that are named, or the next of all of them, root's too."""
 
     access_keys: Annotated[
@@ -223,12 +222,11 @@ class RotateSecrets(Request, frozen=True):
 
 @call(
     "apply",
-    "apply.apply_document",
     Right.SECRETS,
     secrets=hidden("secret_document"),
     reads=lambda request: request.dry_run,
 )
-class Apply(Request, frozen=True):
+class Apply(Request[Any], frozen=True):
     """Add the buckets, policies, groups, users and keys that a document declares and the cluster lacks."""
 
     secret_document: Annotated[

@@ -1,7 +1,7 @@
 """Calls that show what happened: refusals, the audit log, requests and load.        Floor: admin (pure)."""
 
 import enum
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -9,15 +9,15 @@ from mys3d import limits
 from mys3d.admin.calls.table import AnyNode, Request, Right, call
 
 
-@call("why", "audit.why", Right.READ)
-class Why(Request, frozen=True):
+@call("why", Right.READ)
+class Why(Request[Any], frozen=True):
     """Say why a request to S3 was refused, and what would allow it."""
 
     request: Annotated[str, Meta(min_length=1, description="The request id of the response, as in x-amz-request-id.")]
 
 
-@call("audit", "audit.search", Right.READ)
-class SearchAudit(Request, frozen=True):
+@call("audit", Right.READ)
+class SearchAudit(Request[Any], frozen=True):
     """Say who changed, deleted or was refused what, on all nodes, the newest first."""
 
     bucket: Annotated[str, Meta(description="Only requests about this bucket.")] = ""
@@ -30,13 +30,13 @@ class SearchAudit(Request, frozen=True):
     ] = 100
 
 
-@call("audit-verify", "audit.verify", Right.READ)
-class VerifyAudit(Request, frozen=True):
+@call("audit-verify", Right.READ)
+class VerifyAudit(Request[Any], frozen=True):
     """Read the audit logs of all nodes, and find removed and changed lines."""
 
 
-@call("policy-simulate", "audit.simulate", Right.READ)
-class Simulate(Request, frozen=True):
+@call("policy-simulate", Right.READ)
+class Simulate(Request[Any], frozen=True):
     """Say whether a user may do something, and why."""
 
     user: Annotated[
@@ -52,8 +52,8 @@ class Simulate(Request, frozen=True):
     prefix: Annotated[str, Meta(description="The prefix of a listing request.")] = ""
 
 
-@call("history", "live.history", Right.READ, needs_majority=False)
-class History(Request, frozen=True):
+@call("history", Right.READ, needs_majority=False)
+class History(Request[Any], frozen=True):
     """Show throughput, latency, errors and disk space of the last minutes or days, as columns of a chart."""
 
     seconds: Annotated[int, Meta(ge=2, le=60 * limits.history_minutes_max, description="How many seconds to show.")] = (
@@ -73,8 +73,8 @@ class Shown(enum.StrEnum):
     ALL = "all"
 
 
-@call("requests", "live.requests", Right.READ, needs_majority=False)
-class RecentRequests(Request, frozen=True):
+@call("requests", Right.READ, needs_majority=False)
+class RecentRequests(Request[Any], frozen=True):
     """Show the last slow requests to S3, or watch all of them."""
 
     show: Annotated[
@@ -85,6 +85,6 @@ class RecentRequests(Request, frozen=True):
     node: AnyNode = None
 
 
-@call("forecast", "live.forecast", Right.READ, needs_majority=False)
-class Forecast(Request, frozen=True):
+@call("forecast", Right.READ, needs_majority=False)
+class Forecast(Request[Any], frozen=True):
     """Say when the disks of the cluster will be full, if they fill as in the last days."""

@@ -1,6 +1,6 @@
 """Calls about the webhook that receives problems.        Floor: admin (pure). Called by: web, cli."""
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -9,8 +9,8 @@ from mys3d.model.declarations import hidden
 from mys3d.model.webhooks import Format
 
 
-@call("alerts-set", "alerts.set_webhook", Right.ACCESS, secrets=hidden("url", "token"))
-class SetAlerts(Request, frozen=True):
+@call("alerts-set", Right.ACCESS, secrets=hidden("url", "token"))
+class SetAlerts(Request[Any], frozen=True):
     """Send all problems, and their end, to this webhook from now on."""
 
     url: Annotated[str, Meta(max_length=2048, description="Its URL.")]
@@ -20,16 +20,16 @@ class SetAlerts(Request, frozen=True):
     authority: Annotated[str, Meta(description="PEM certificates to trust. Default: those of the system.")] = ""
 
 
-@call("alerts-show", "alerts.show", Right.READ, needs_majority=False)
-class ShowAlerts(Request, frozen=True):
+@call("alerts-show", Right.READ, needs_majority=False)
+class ShowAlerts(Request[Any], frozen=True):
     """Show the webhook for problems, without its secrets, and whether it fails."""
 
 
-@call("alerts-test", "alerts.try_out", Right.CHANGE)
-class TryAlerts(Request, frozen=True):
+@call("alerts-test", Right.CHANGE)
+class TryAlerts(Request[Any], frozen=True):
     """Send a test message to the webhook for problems, from the node that is called."""
 
 
-@call("alerts-remove", "alerts.remove", Right.CHANGE)
-class RemoveAlerts(Request, frozen=True):
+@call("alerts-remove", Right.CHANGE)
+class RemoveAlerts(Request[Any], frozen=True):
     """Remove the webhook for problems."""

@@ -1,14 +1,14 @@
 """Calls about buckets and what they hold.        Floor: admin (pure)."""
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
 from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
 
 
-@call("xray", "objects.xray", Right.READ)
-class Xray(Request, frozen=True):
+@call("xray", Right.READ)
+class Xray(Request[Any], frozen=True):
     """Read the copies and shards of an object on all nodes now, and say which are good."""
 
     bucket: Bucket
@@ -17,30 +17,30 @@ class Xray(Request, frozen=True):
     start: Annotated[int, Meta(ge=0, description="Begin at this byte: `next_start` of the previous response.")] = 0
 
 
-@call("bucket-list", "contents.list_buckets", Right.READ)
-class ListBuckets(Request, frozen=True):
+@call("bucket-list", Right.READ)
+class ListBuckets(Request[Any], frozen=True):
     """List buckets with their owners, and what they hold, sorted by name, 1,000 per call."""
 
     after: Annotated[str, Meta(description="Only those whose names sort after this one.")] = ""
 
 
-@call("bucket-trend", "contents.bucket_trend", Right.READ)
-class BucketTrend(Request, frozen=True):
+@call("bucket-trend", Right.READ)
+class BucketTrend(Request[Any], frozen=True):
     """Show the size of a bucket over time, since the start of the node that is called."""
 
     bucket: Bucket
 
 
-@call("bucket-create", "contents.create_bucket", Right.CHANGE)
-class CreateBucket(Request, frozen=True):
+@call("bucket-create", Right.CHANGE)
+class CreateBucket(Request[Any], frozen=True):
     """Create a bucket."""
 
     bucket: Bucket
     owner: Annotated[str, Meta(description="The user who owns the bucket. Default: root.")] = ""
 
 
-@call("bucket-count", "contents.count_contents", Right.READ)
-class CountContents(Request, frozen=True):
+@call("bucket-count", Right.READ)
+class CountContents(Request[Any], frozen=True):
     """Count what a bucket holds, all of it or a part with each call."""
 
     bucket: Bucket
@@ -48,8 +48,8 @@ class CountContents(Request, frozen=True):
     after: Annotated[str, Meta(description="Continue counting: `after` of the previous response.")] = ""
 
 
-@call("bucket-empty", "contents.empty_bucket", Right.CHANGE)
-class EmptyBucket(Request, frozen=True):
+@call("bucket-empty", Right.CHANGE)
+class EmptyBucket(Request[Any], frozen=True):
     """Delete what was counted in a bucket, a part of it with each call. What came later stays."""
 
     bucket: Bucket

@@ -1,7 +1,7 @@
 """Calls about the cluster: its nodes, settings, damage and backups.        Floor: admin (pure)."""
 
 import enum
-from typing import Annotated, Optional, cast
+from typing import Annotated, Any, Optional, cast
 
 import msgspec
 from msgspec import Meta
@@ -11,20 +11,20 @@ from mys3d.cluster_settings import CLUSTER_SETTINGS, ClusterSetting
 from mys3d.model.scrub import ScrubAction
 
 
-@call("status", "status.cluster_status", Right.READ, needs_majority=False, method="GET")
-class Status(Request, frozen=True):
+@call("status", Right.READ, needs_majority=False, method="GET")
+class Status(Request[Any], frozen=True):
     """Show the nodes, the copies, and what can be lost now."""
 
 
-@call("token", "cluster.new_token", Right.SECRETS)
-class NewToken(Request, frozen=True):
+@call("token", Right.SECRETS)
+class NewToken(Request[Any], frozen=True):
     """Make a join token, which admits one node within an hour."""
 
     replace: Annotated[str, Meta(description="The name or id of a dead member that the new node replaces.")] = ""
 
 
-@call("console-link", "console.new_link", Right.SECRETS)
-class NewConsoleLink(Request, frozen=True):
+@call("console-link", Right.SECRETS)
+class NewConsoleLink(Request[Any], frozen=True):
     """Make a link that signs in to the console once, as root, within a day."""
 
 
@@ -37,7 +37,7 @@ def _setting(setting: ClusterSetting) -> tuple[str, object, None]:
 
 
 Settings = cast(
-    "type[Request]",
+    "type[Request[Any]]",
     msgspec.defstruct(
         "Settings",
         [_setting(each) for each in CLUSTER_SETTINGS.values()],
@@ -46,21 +46,21 @@ Settings = cast(
         frozen=True,
     ),
 )
-call("settings", "cluster.settings", Right.CHANGE, reads=lambda request: request == Settings())(Settings)
+call("settings", Right.CHANGE, reads=lambda request: request == Settings())(Settings)
 
 
-@call("rotate", "cluster.rotate_keys", Right.CHANGE)
-class RotateKeys(Request, frozen=True):
+@call("rotate", Right.CHANGE)
+class RotateKeys(Request[Any], frozen=True):
     """Rotate the cluster key, admin token and certificate authority."""
 
 
-@call("doctor", "damage.examine", Right.READ)
-class Examine(Request, frozen=True):
+@call("doctor", Right.READ)
+class Examine(Request[Any], frozen=True):
     """Check the registry of this node, compare it with the others, and list objects without a good copy."""
 
 
-@call("lost", "damage.lost_objects", Right.CHANGE, reads=lambda request: not request.give_up)
-class Lost(Request, frozen=True):
+@call("lost", Right.CHANGE, reads=lambda request: not request.give_up)
+class Lost(Request[Any], frozen=True):
     """List the objects without a good copy, or give them up."""
 
     give_up: Annotated[
@@ -72,23 +72,23 @@ class Lost(Request, frozen=True):
     ] = ""
 
 
-@call("scrub", "damage.scrub_nodes", Right.CHANGE, reads=lambda request: request.action is ScrubAction.STATUS)
-class Scrub(Request, frozen=True):
+@call("scrub", Right.CHANGE, reads=lambda request: request.action is ScrubAction.STATUS)
+class Scrub(Request[Any], frozen=True):
     """Verify all stored data, and repair bit rot."""
 
     action: Annotated[ScrubAction, Meta(description="What to do. A pause ends after a day.")]
     node: Annotated[str | None, Meta(description="The name or id of a node. Default: every node.")] = None
 
 
-@call("backup-hold", "backup.hold", Right.READ)
-class HoldBackup(Request, frozen=True):
+@call("backup-hold", Right.READ)
+class HoldBackup(Request[Any], frozen=True):
     """Keep every blob for some minutes more, so that a backup can copy it."""
 
     freezes: Annotated[bool, Meta(description="Also take a snapshot of the registry.")] = False
 
 
-@call("backup-rows", "backup.read_piece", Right.SECRETS, reads=lambda _: True, has_bytes=True)
-class ReadRows(Request, frozen=True):
+@call("backup-rows", Right.SECRETS, reads=lambda _: True, has_bytes=True)
+class ReadRows(Request[Any], frozen=True):
     """Read bytes [start, stop) of a file of a registry snapshot."""
 
     snapshot: Annotated[int, Meta(description="The `snapshot` that backup-hold returned.")]
@@ -97,8 +97,8 @@ class ReadRows(Request, frozen=True):
     stop: Annotated[int, Meta(description="The byte after the last one.")]
 
 
-@call("backup-blobs", "backup.read_blobs", Right.READ, has_bytes=True)
-class ReadBlobs(Request, frozen=True):
+@call("backup-blobs", Right.READ, has_bytes=True)
+class ReadBlobs(Request[Any], frozen=True):
     """Read several blobs, concatenated."""
 
     blobs: Annotated[
@@ -116,8 +116,8 @@ class Act(enum.StrEnum):
     STAY = "stay"  # takes the others back, except for replace
 
 
-@call("depart", "members.depart", Right.CHANGE, reads=lambda request: request.dry_run)
-class Depart(Request, frozen=True):
+@call("depart", Right.CHANGE, reads=lambda request: request.dry_run)
+class Depart(Request[Any], frozen=True):
     """Drain, decommission or replace a node, start its maintenance, or undo that."""
 
     act: Annotated[
@@ -127,15 +127,15 @@ class Depart(Request, frozen=True):
     dry_run: Annotated[bool, Meta(description="Only return the plan.")] = True
 
 
-@call("may-stop", "members.may_stop", Right.READ)
-class MayStop(Request, frozen=True):
+@call("may-stop", Right.READ)
+class MayStop(Request[Any], frozen=True):
     """Ask whether a node may be stopped now."""
 
     node: ThisNode = None
 
 
-@call("remove", "members.expel_member", Right.CHANGE)
-class Remove(Request, frozen=True):
+@call("remove", Right.CHANGE)
+class Remove(Request[Any], frozen=True):
     """Remove a node that will not come back, and give the cluster other keys."""
 
     node: Node

@@ -4,7 +4,7 @@ A disk may get the keys of the cluster, so the calls that choose one grant acces
 the server. Only root may make them.
 """
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -22,13 +22,13 @@ DiskPath = Annotated[
 ]
 
 
-@call("protection", "survive.protection", Right.READ, needs_majority=False)
-class ShowProtection(Request, frozen=True):
+@call("protection", Right.READ, needs_majority=False)
+class ShowProtection(Request[Any], frozen=True):
     """Show how many failures are to be survived, how many are survived now, and what is still being copied."""
 
 
-@call("survive", "survive.set_survive", Right.CHANGE, reads=lambda request: request.dry_run)
-class Survive(Request, frozen=True):
+@call("survive", Right.CHANGE, reads=lambda request: request.dry_run)
+class Survive(Request[Any], frozen=True):
     """Set how many simultaneous failures lose no data, and whether erasure coding is used for that."""
 
     failures: Annotated[
@@ -44,13 +44,13 @@ class Survive(Request, frozen=True):
     ] = None
 
 
-@call("disk-list", "disk_changes.list_disks", Right.READ, needs_majority=False)
-class ListDisks(Request, frozen=True):
+@call("disk-list", Right.READ, needs_majority=False)
+class ListDisks(Request[Any], frozen=True):
     """List the disks of all nodes, each with its state and the next step."""
 
 
-@call("disk-add", "disk_changes.add_disks", Right.ACCESS)
-class AddDisks(Request, frozen=True):
+@call("disk-add", Right.ACCESS)
+class AddDisks(Request[Any], frozen=True):
     """Give the node that is called more disks."""
 
     paths: Annotated[
@@ -61,8 +61,8 @@ class AddDisks(Request, frozen=True):
     dry_run: DryRun = True
 
 
-@call("disk-replace", "disk_changes.replace_disk", Right.ACCESS)
-class ReplaceDisk(Request, frozen=True):
+@call("disk-replace", Right.ACCESS)
+class ReplaceDisk(Request[Any], frozen=True):
     """Replace a disk with another one."""
 
     path: DiskPath
@@ -72,8 +72,8 @@ class ReplaceDisk(Request, frozen=True):
     accept_data_loss: AcceptLoss = False
 
 
-@call("disk-remove", "disk_changes.remove_disk", Right.ACCESS)
-class RemoveDisk(Request, frozen=True):
+@call("disk-remove", Right.ACCESS)
+class RemoveDisk(Request[Any], frozen=True):
     """Move everything off a disk, and stop using it."""
 
     path: DiskPath

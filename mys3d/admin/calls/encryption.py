@@ -1,6 +1,6 @@
 """Calls about the keys that encrypt objects.        Floor: admin (pure)."""
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -12,20 +12,20 @@ EncryptionKeyName = Annotated[
 ]
 
 
-@call("encryption-key-add", "encryption_keys.add", Right.CHANGE)
-class AddEncryptionKey(Request, frozen=True):
+@call("encryption-key-add", Right.CHANGE)
+class AddEncryptionKey(Request[Any], frozen=True):
     """Create a key for SSE-KMS. The default one is called aws/s3."""
 
     name: EncryptionKeyName
 
 
-@call("encryption-key-rotate", "encryption_keys.rotate", Right.CHANGE)
-class RotateEncryptionKey(Request, frozen=True):
+@call("encryption-key-rotate", Right.CHANGE)
+class RotateEncryptionKey(Request[Any], frozen=True):
     """Give a key another version for new objects. Existing objects keep theirs."""
 
     name: EncryptionKeyName
 
 
-@call("encryption-key-list", "encryption_keys.list_all", Right.READ)
-class ListEncryptionKeys(Request, frozen=True):
+@call("encryption-key-list", Right.READ)
+class ListEncryptionKeys(Request[Any], frozen=True):
     """List the keys that encrypt objects, without their secrets."""

@@ -1,6 +1,6 @@
 """Calls that import another store.        Floor: admin (pure)."""
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -13,11 +13,10 @@ _Id = Annotated[int, Meta(ge=0, le=2**62, description="The id of the import. 0: 
 
 @call(
     "import-begin",
-    "imports.begin_import",
     Right.ACCESS,
     secrets=hidden("secret_key", "session_token") | {"url": Secrecy.URL},
 )
-class BeginImport(Request, frozen=True):
+class BeginImport(Request[Any], frozen=True):
     """Plan an import from another store, or compare both sides. Nothing is copied before `import-confirm`."""
 
     url: Annotated[
@@ -44,41 +43,41 @@ class BeginImport(Request, frozen=True):
     session_token: Annotated[str, Meta(max_length=16384, description="The token of temporary credentials.")] = ""
 
 
-@call("import-key-check", "imports.check_key", Right.READ)
-class CheckImportKey(Request, frozen=True):
+@call("import-key-check", Right.READ)
+class CheckImportKey(Request[Any], frozen=True):
     """Tell whether an access key belongs to this cluster, and so may have been given for the source by mistake."""
 
     access_key: Annotated[str, Meta(max_length=256, description="The access key.")]
 
 
-@call("import-confirm", "imports.confirm_import", Right.ACCESS)
-class ConfirmImport(Request, frozen=True):
+@call("import-confirm", Right.ACCESS)
+class ConfirmImport(Request[Any], frozen=True):
     """Start to copy what an import has planned."""
 
     id: Annotated[int, Meta(ge=1, le=2**62, description="The id of the import, as in its plan.")]
     ignore_space: Annotated[bool, Meta(description="Start although it does not fit.")] = False
 
 
-@call("import-status", "imports.show_import", Right.READ)
-class ShowImport(Request, frozen=True):
+@call("import-status", Right.READ)
+class ShowImport(Request[Any], frozen=True):
     """Show the plan, the progress or the result of the latest import."""
 
 
-@call("import-findings", "imports.list_findings", Right.READ)
-class ListImportFindings(Request, frozen=True):
+@call("import-findings", Right.READ)
+class ListImportFindings(Request[Any], frozen=True):
     """List the entries of an import's plan or, once it compares, its differences. Each call returns one page."""
 
     id: _Id = 0
     after: Annotated[int, Meta(ge=0, le=2**31, description="Continue: `after` of the previous response.")] = 0
 
 
-@call("import-cancel", "imports.cancel_import", Right.CHANGE)
-class CancelImport(Request, frozen=True):
+@call("import-cancel", Right.CHANGE)
+class CancelImport(Request[Any], frozen=True):
     """Cancel an import, and discard the keys of its source. What it has copied stays."""
 
     id: _Id = 0
 
 
-@call("import-finish", "imports.finish_import", Right.CHANGE)
-class FinishImport(Request, frozen=True):
+@call("import-finish", Right.CHANGE)
+class FinishImport(Request[Any], frozen=True):
     """Resume the lifecycle rules of imported buckets, and forget which objects were imported."""

@@ -1,6 +1,6 @@
 """Calls about the replication of buckets.        Floor: admin (pure). Called by: web, cli."""
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -9,8 +9,8 @@ from mys3d.admin.calls.targets import TargetName
 from mys3d.model.declarations import Secrecy, hidden
 
 
-@call("replication-add", "replication.add", Right.ACCESS, secrets=hidden("secret") | {"url": Secrecy.URL})
-class AddReplication(Request, frozen=True):
+@call("replication-add", Right.ACCESS, secrets=hidden("secret") | {"url": Secrecy.URL})
+class AddReplication(Request[Any], frozen=True):
     """Replicate a bucket to another store: define the target, enable versioning, and add a rule."""
 
     bucket: Bucket
@@ -33,24 +33,24 @@ class AddReplication(Request, frozen=True):
     dry_run: Annotated[bool, Meta(description="Change nothing: check the address and the credentials.")] = False
 
 
-@call("replication-status", "replication.status", Right.READ)
-class ReplicationStatus(Request, frozen=True):
+@call("replication-status", Right.READ)
+class ReplicationStatus(Request[Any], frozen=True):
     """Show how far each target is behind, and why copies have failed."""
 
     bucket: Annotated[str, Meta(description="The name of a bucket. Default: all, without their failures.")] = ""
     after: Annotated[int, Meta(ge=0, le=2**53, description="List the failures after this sequence number.")] = 0
 
 
-@call("replication-retry", "replication.retry", Right.CHANGE)
-class RetryReplication(Request, frozen=True):
+@call("replication-retry", Right.CHANGE)
+class RetryReplication(Request[Any], frozen=True):
     """Probe a target again, and retry all failed copies."""
 
     bucket: Bucket
     name: TargetName
 
 
-@call("replication-verify", "replica_verification.verify", Right.CHANGE)
-class VerifyReplication(Request, frozen=True):
+@call("replication-verify", Right.CHANGE)
+class VerifyReplication(Request[Any], frozen=True):
     """Compare one page of a bucket with a target."""
 
     bucket: Bucket
@@ -60,16 +60,16 @@ class VerifyReplication(Request, frozen=True):
     cursor: Annotated[str, Meta(max_length=16384, description="The cursor of the previous response.")] = ""
 
 
-@call("replication-resync", "replication.resync", Right.CHANGE)
-class ResyncReplication(Request, frozen=True):
+@call("replication-resync", Right.CHANGE)
+class ResyncReplication(Request[Any], frozen=True):
     """Send all versions of a bucket to a target again."""
 
     bucket: Bucket
     name: TargetName
 
 
-@call("replication-remove", "replication.remove", Right.CHANGE)
-class RemoveReplication(Request, frozen=True):
+@call("replication-remove", Right.CHANGE)
+class RemoveReplication(Request[Any], frozen=True):
     """Remove the rules of a bucket for one target. Its copies stay."""
 
     bucket: Bucket

@@ -1,6 +1,6 @@
 """Calls that restore the snapshot of a bucket.        Floor: admin (pure)."""
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -11,8 +11,8 @@ _Id = Annotated[int, Meta(ge=0, le=2**62, description="The id of the restore. 0:
 _Skip = Annotated[bool, Meta(description="Leave out objects that are blocked by anything but a quota.")]
 
 
-@call("snapshot-restore", "restores.restore_snapshot", Right.CHANGE, reads=lambda request: request.dry_run)
-class RestoreSnapshot(Request, frozen=True):
+@call("snapshot-restore", Right.CHANGE, reads=lambda request: request.dry_run)
+class RestoreSnapshot(Request[Any], frozen=True):
     """Plan the restore of a snapshot, a part with each call, or begin it."""
 
     bucket: Bucket
@@ -35,24 +35,24 @@ class RestoreSnapshot(Request, frozen=True):
     ] = 0
 
 
-@call("snapshot-restore-status", "restores.show_restore", Right.READ)
-class ShowRestore(Request, frozen=True):
+@call("snapshot-restore-status", Right.READ)
+class ShowRestore(Request[Any], frozen=True):
     """Show the progress of a bucket's restore, or the result of its last one."""
 
     bucket: Bucket
     id: _Id = 0
 
 
-@call("snapshot-restore-resume", "restores.resume_restore", Right.CHANGE)
-class ResumeRestore(Request, frozen=True):
+@call("snapshot-restore-resume", Right.CHANGE)
+class ResumeRestore(Request[Any], frozen=True):
     """Continue a restore that is paused or blocked."""
 
     bucket: Bucket
     skip_blocked: _Skip = False
 
 
-@call("snapshot-restore-cancel", "restores.cancel_restore", Right.CHANGE)
-class CancelRestore(Request, frozen=True):
+@call("snapshot-restore-cancel", Right.CHANGE)
+class CancelRestore(Request[Any], frozen=True):
     """Cancel the restore of a bucket. What it has written stays."""
 
     bucket: Bucket

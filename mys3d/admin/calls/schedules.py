@@ -1,6 +1,6 @@
 """Calls about scheduled backups.        Floor: admin (pure). Called by: web, cli."""
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -13,8 +13,8 @@ _RootDisk = Annotated[bool, Meta(description="Accept a directory on the root fil
 _COUNT_MAX = 2**62
 
 
-@call("backup-schedule-set", "schedules.set_schedule", Right.SECRETS, secrets=hidden("secret_key"))
-class SetBackupSchedule(Request, frozen=True):
+@call("backup-schedule-set", Right.SECRETS, secrets=hidden("secret_key"))
+class SetBackupSchedule(Request[Any], frozen=True):
     """Test a destination, and back up all data and secrets to it regularly. Replaces the schedule of this name."""
 
     destination: Annotated[
@@ -36,43 +36,43 @@ class SetBackupSchedule(Request, frozen=True):
     allow_root_disk: _RootDisk = False
 
 
-@call("backup-schedule-list", "schedules.list_all", Right.READ)
-class ListBackupSchedules(Request, frozen=True):
+@call("backup-schedule-list", Right.READ)
+class ListBackupSchedules(Request[Any], frozen=True):
     """List the backup schedules with their last results, and the last backup that was made by hand."""
 
 
-@call("backup-schedule-run", "schedules.run_now", Right.SECRETS)
-class RunBackupSchedule(Request, frozen=True):
+@call("backup-schedule-run", Right.SECRETS)
+class RunBackupSchedule(Request[Any], frozen=True):
     """Start the backup of a schedule now, or after its present run."""
 
     name: _Name = DEFAULT
     verify: Annotated[bool, Meta(description="Verify the newest backup instead.")] = False
 
 
-@call("backup-schedule-pause", "schedules.pause", Right.CHANGE)
-class PauseBackupSchedule(Request, frozen=True):
+@call("backup-schedule-pause", Right.CHANGE)
+class PauseBackupSchedule(Request[Any], frozen=True):
     """Pause a backup schedule, and end its run."""
 
     name: _Name = DEFAULT
 
 
-@call("backup-schedule-resume", "schedules.resume", Right.SECRETS)
-class ResumeBackupSchedule(Request, frozen=True):
+@call("backup-schedule-resume", Right.SECRETS)
+class ResumeBackupSchedule(Request[Any], frozen=True):
     """Resume a backup schedule. A directory whose node is not a member any more is looked for on this node."""
 
     name: _Name = DEFAULT
     allow_root_disk: _RootDisk = False
 
 
-@call("backup-schedule-remove", "schedules.remove", Right.CHANGE)
-class RemoveBackupSchedule(Request, frozen=True):
+@call("backup-schedule-remove", Right.CHANGE)
+class RemoveBackupSchedule(Request[Any], frozen=True):
     """Remove a backup schedule, and end its run. Its backups stay."""
 
     name: _Name = DEFAULT
 
 
-@call("backup-record", "schedules.record", Right.CHANGE)
-class RecordManualBackup(Request, frozen=True):
+@call("backup-record", Right.CHANGE)
+class RecordManualBackup(Request[Any], frozen=True):
     """Record a backup that was made by hand, for the status."""
 
     destination: Annotated[str, Meta(max_length=4096, description="Where it was written.")]

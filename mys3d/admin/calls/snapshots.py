@@ -1,6 +1,6 @@
 """Calls about the snapshots of buckets.        Floor: admin (pure)."""
 
-from typing import Annotated, Final
+from typing import Annotated, Any, Final
 
 from msgspec import Meta
 
@@ -12,24 +12,24 @@ _Kept = Annotated[int, Meta(ge=0, le=limits.scheduled_snapshots_max)]
 _KEPT: Final = Meta(description="How many to keep. 0: take no more, and keep those that exist. Default: as before.")
 
 
-@call("snapshot-create", "snapshots.create_snapshot", Right.CHANGE)
-class CreateSnapshot(Request, frozen=True):
+@call("snapshot-create", Right.CHANGE)
+class CreateSnapshot(Request[Any], frozen=True):
     """Take a snapshot of the current objects of a bucket."""
 
     bucket: Bucket
     name: SnapshotName
 
 
-@call("snapshot-list", "snapshots.list_snapshots", Right.READ)
-class ListSnapshots(Request, frozen=True):
+@call("snapshot-list", Right.READ)
+class ListSnapshots(Request[Any], frozen=True):
     """List the snapshots and the schedule of a bucket, or those of all buckets, a part with each call."""
 
     bucket: Annotated[str, Meta(description="Only those of this bucket.")] = ""
     after: Annotated[str, Meta(description="Continue: `after` of the previous response.")] = ""
 
 
-@call("snapshot-delete", "snapshots.delete_snapshot", Right.CHANGE)
-class DeleteSnapshot(Request, frozen=True):
+@call("snapshot-delete", Right.CHANGE)
+class DeleteSnapshot(Request[Any], frozen=True):
     """Delete a snapshot permanently, with the objects that only it holds."""
 
     bucket: Bucket
@@ -37,8 +37,8 @@ class DeleteSnapshot(Request, frozen=True):
     id: Annotated[int, Meta(ge=0, le=2**62, description="Only if it has this id in snapshot-list. 0: any.")] = 0
 
 
-@call("snapshot-schedule", "snapshots.schedule_snapshots", Right.CHANGE)
-class ScheduleSnapshots(Request, frozen=True):
+@call("snapshot-schedule", Right.CHANGE)
+class ScheduleSnapshots(Request[Any], frozen=True):
     """Set how many hourly, daily and weekly snapshots a bucket keeps. A lower count deletes the oldest at once."""
 
     bucket: Bucket

@@ -1,6 +1,6 @@
 """Calls about usage, quotas, compression, the trash and reclaiming space.        Floor: admin (pure)."""
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -11,23 +11,23 @@ _Trashed = Annotated[str, Meta(min_length=1, description="The name of a bucket, 
 _After = Annotated[str, Meta(description="Continue: `after` of the previous response.")]
 
 
-@call("usage-buckets", "usage.of_buckets", Right.READ)
-class BucketUsage(Request, frozen=True):
+@call("usage-buckets", Right.READ)
+class BucketUsage(Request[Any], frozen=True):
     """Show exactly what buckets hold, and their quotas, sorted by name, 1,000 per call."""
 
     bucket: Annotated[str, Meta(description="Only this bucket.")] = ""
     after: Annotated[str, Meta(description="Only those whose names sort after this one.")] = ""
 
 
-@call("usage-users", "usage.of_users", Right.READ)
-class UserUsage(Request, frozen=True):
+@call("usage-users", Right.READ)
+class UserUsage(Request[Any], frozen=True):
     """Show exactly what the buckets of each user hold together, and the user's quota."""
 
     user: Annotated[str, Meta(description="Only this user. Default: root, and all with a bucket or a quota.")] = ""
 
 
-@call("quota-set", "usage.set_quota", Right.CHANGE)
-class SetQuota(Request, frozen=True):
+@call("quota-set", Right.CHANGE)
+class SetQuota(Request[Any], frozen=True):
     """Replace both limits of a bucket or of a user."""
 
     bucket: Annotated[str, Meta(description="The bucket to limit.")] = ""
@@ -36,32 +36,32 @@ class SetQuota(Request, frozen=True):
     objects_max: Annotated[int | None, Meta(description="The limit of objects, at least 1. Default: no limit.")] = None
 
 
-@call("compression-set", "usage.set_compression", Right.CHANGE)
-class SetCompression(Request, frozen=True):
+@call("compression-set", Right.CHANGE)
+class SetCompression(Request[Any], frozen=True):
     """Turn the compression of new objects in a bucket on or off."""
 
     bucket: Bucket
     enabled: Annotated[bool, Meta(description="Compress what is written from now on.")]
 
 
-@call("reclaim", "reclaim.reclaim", Right.CHANGE, reads=lambda request: request.only_show)
-class Reclaim(Request, frozen=True):
+@call("reclaim", Right.CHANGE, reads=lambda request: request.only_show)
+class Reclaim(Request[Any], frozen=True):
     """Begin to free the space of deleted objects on all nodes, and show how far that is."""
 
     all: Annotated[bool, Meta(description="Leave no byte of deleted objects in volumes, journals or registry.")] = False
     only_show: Annotated[bool, Meta(description="Begin nothing: show the last run that this node led.")] = False
 
 
-@call("trash-set", "trash.set_trash", Right.CHANGE)
-class SetTrash(Request, frozen=True):
+@call("trash-set", Right.CHANGE)
+class SetTrash(Request[Any], frozen=True):
     """Set how long a bucket keeps what is deleted or overwritten from now on."""
 
     bucket: Bucket
     days: Annotated[int, Meta(ge=0, le=limits.trash_days_max, description="The number of days. 0 turns the trash off.")]
 
 
-@call("trash-list", "trash.list_trash", Right.READ)
-class ListTrash(Request, frozen=True):
+@call("trash-list", Right.READ)
+class ListTrash(Request[Any], frozen=True):
     """List the trash of a bucket by key, the newest version of each first."""
 
     bucket: _Trashed
@@ -70,13 +70,13 @@ class ListTrash(Request, frozen=True):
     limit: Annotated[int, Meta(ge=1, le=limits.trash_listed_max, description="The maximum number of entries.")] = 1000
 
 
-@call("trash-buckets", "trash.list_deleted", Right.READ)
-class ListDeletedBuckets(Request, frozen=True):
+@call("trash-buckets", Right.READ)
+class ListDeletedBuckets(Request[Any], frozen=True):
     """List the deleted buckets that can be restored: the 1,000 that were deleted last."""
 
 
-@call("trash-empty", "trash.empty_trash", Right.CHANGE)
-class EmptyTrash(Request, frozen=True):
+@call("trash-empty", Right.CHANGE)
+class EmptyTrash(Request[Any], frozen=True):
     """Permanently delete the trash of a bucket, a part with each call. A deleted bucket goes with it."""
 
     bucket: _Trashed
@@ -85,8 +85,8 @@ class EmptyTrash(Request, frozen=True):
     after: _After = ""
 
 
-@call("undo-object", "trash.undo_object", Right.CHANGE, reads=lambda request: request.only_list)
-class UndoObject(Request, frozen=True):
+@call("undo-object", Right.CHANGE, reads=lambda request: request.only_list)
+class UndoObject(Request[Any], frozen=True):
     """Restore one object from the trash. What its key holds now goes into the trash."""
 
     bucket: Bucket
@@ -95,8 +95,8 @@ class UndoObject(Request, frozen=True):
     only_list: Annotated[bool, Meta(description="Only say what would be restored.")] = False
 
 
-@call("undo-objects", "trash.undo_objects", Right.CHANGE, reads=lambda request: request.only_list)
-class UndoObjects(Request, frozen=True):
+@call("undo-objects", Right.CHANGE, reads=lambda request: request.only_list)
+class UndoObjects(Request[Any], frozen=True):
     """Restore the deleted objects of a bucket, a part with each call."""
 
     bucket: _Trashed
@@ -109,8 +109,8 @@ class UndoObjects(Request, frozen=True):
     only_list: Annotated[bool, Meta(description="Only say what would be restored.")] = False
 
 
-@call("undo-bucket", "trash.undo_bucket", Right.CHANGE)
-class UndoBucket(Request, frozen=True):
+@call("undo-bucket", Right.CHANGE)
+class UndoBucket(Request[Any], frozen=True):
     """Restore a deleted bucket with its settings. Its objects stay in its trash until undo-objects."""
 
     bucket: _Trashed

@@ -3,7 +3,7 @@
 import enum
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final, Generic, TypeVar, get_args
 
 import msgspec
 from msgspec import Meta
@@ -20,8 +20,14 @@ class Right(enum.StrEnum):
     SECRETS = "secrets"  # so can its answer, which contains a secret
 
 
-class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """The fields of a call. Those with their default are not sent, so an older node answers too where it can."""
+Response_co = TypeVar("Response_co", covariant=True)
+
+
+class Request(msgspec.Struct, Generic[Response_co], frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+    """The fields of a call. The type argument is its response.
+
+    Fields with their default are not sent, so an older node answers too where it can.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,8 +35,7 @@ class Call:
     """One call: `METHOD /_mys3d/api/v1/NAME`, with a JSON object of type `record` as its body."""
 
     name: str
-    record: type[Request]
-    function: str  # module of this room and name; it takes what it needs of services.Services, and `request`
+    record: type[Request[object]]
     right: Right
     reads: Callable[[Any], bool] | None  # True for requests that change nothing; None: right_for is the same for all
     method: str = "POST"
@@ -39,15 +44,15 @@ class Call:
     needs_majority: bool = True  # as in `Declaration`
     revokes: Callable[[Any], bool] | None = None  # True for requests that only take access away
 
-    def changes(self, request: Request) -> bool:
+    def changes(self, request: Request[object]) -> bool:
         return self.right is not Right.READ and not (self.reads is not None and self.reads(request))
 
-    def right_for(self, request: Request) -> Right:
+    def right_for(self, request: Request[object]) -> Right:
         if self.revokes is not None and self.revokes(request):
             return Right.CHANGE
         return self.right if self.changes(request) or self.right is Right.SECRETS else Right.READ
 
-    def declaration(self, request: Request | None = None) -> Declaration:
+    def declaration(self, request: Request[object] | None = None) -> Declaration:
         """For the pipeline. `request`: None: the most that any request of this call can do."""
         right = self.right if request is None else self.right_for(request)
         return Declaration(right_to(self.record), _IMPACTS[right], self.secrets, self.needs_majority)
@@ -64,14 +69,13 @@ _IMPACTS: Final = {
     Right.SECRETS: Impact.GRANT,
 }
 CALLS: Final[dict[str, Call]] = {}
-BY_RECORD: Final[dict[type[Request], Call]] = {}
+BY_RECORD: Final[dict[type[Request[object]], Call]] = {}
 
-Record = TypeVar("Record", bound=type[Request])
+Record = TypeVar("Record", bound=type[Request[object]])
 
 
 def call(
     name: str,
-    function: str,
     right: Right,
     *,
     reads: Callable[[Any], bool] | None = None,
@@ -85,7 +89,7 @@ def call(
 
     def enter(record: Record) -> Record:
         assert name not in CALLS, f"{name} is in the table twice"
-        made = Call(name, record, function, right, reads, method, has_bytes, secrets or {}, needs_majority, revokes)
+        made = Call(name, record, right, reads, method, has_bytes, secrets or {}, needs_majority, revokes)
         check_secrets(made.secrets, record.__struct_fields__)
         CALLS[name] = BY_RECORD[record] = made
         return record
@@ -101,10 +105,16 @@ Bucket = Annotated[str, Meta(min_length=1, description="The name of a bucket.")]
 Prefix = Annotated[str, Meta(description="Only keys with this prefix, such as photos/2026/.")]
 
 
-def call_of(request: Request) -> Call:
+def call_of(request: Request[object]) -> Call:
     return BY_RECORD[type(request)]
 
 
-def right_to(record: type[Request]) -> str:
+def response_type(request: Request[Response_co]) -> type[Response_co]:
+    """The type argument with which the class of this request was declared."""
+    kind: type[Response_co] = get_args(vars(type(request))["__orig_bases__"][0])[0]
+    return kind
+
+
+def right_to(record: type[Request[object]]) -> str:
     """What policies call the right to a call."""
     return f"mys3d:{record.__name__}"

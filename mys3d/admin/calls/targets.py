@@ -1,6 +1,6 @@
 """Calls about the targets of events and replication.        Floor: admin (pure). Called by: web, cli."""
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from msgspec import Meta
 
@@ -14,11 +14,10 @@ TargetName = Annotated[str, Meta(min_length=1, max_length=64, description="The n
 
 @call(
     "target-add",
-    "targets.add",
     Right.ACCESS,
     secrets=hidden("secret") | {"address": Secrecy.URL, "options": Secrecy.OPTIONS},
 )
-class AddTarget(Request, frozen=True):
+class AddTarget(Request[Any], frozen=True):
     """Define a server that receives events or replicas."""
 
     name: TargetName
@@ -36,35 +35,35 @@ class AddTarget(Request, frozen=True):
     dry_run: Annotated[bool, Meta(description="Save nothing: send a test event, or for s3 check its bucket.")] = False
 
 
-@call("target-list", "targets.list_all", Right.READ)
-class ListTargets(Request, frozen=True):
+@call("target-list", Right.READ)
+class ListTargets(Request[Any], frozen=True):
     """List the targets and the events that wait for them."""
 
 
-@call("target-test", "targets.try_out", Right.CHANGE)
-class TryTarget(Request, frozen=True):
+@call("target-test", Right.CHANGE)
+class TryTarget(Request[Any], frozen=True):
     """Send an s3:TestEvent to a target, from the node that is called."""
 
     name: TargetName
 
 
-@call("target-skip", "targets.skip", Right.CHANGE)
-class SkipEvents(Request, frozen=True):
+@call("target-skip", Right.CHANGE)
+class SkipEvents(Request[Any], frozen=True):
     """Discard the oldest events that wait for a target, and return their messages."""
 
     name: TargetName
     count: Annotated[int, Meta(ge=1, le=limits.changes_dropped_max, description="How many events to discard.")] = 1
 
 
-@call("target-acknowledge", "targets.acknowledge", Right.CHANGE)
-class AcknowledgeDropped(Request, frozen=True):
+@call("target-acknowledge", Right.CHANGE)
+class AcknowledgeDropped(Request[Any], frozen=True):
     """Clear the report of the events that were dropped for a target, and return it."""
 
     name: TargetName
 
 
-@call("target-remove", "targets.remove", Right.CHANGE)
-class RemoveTarget(Request, frozen=True):
+@call("target-remove", Right.CHANGE)
+class RemoveTarget(Request[Any], frozen=True):
     """Remove a target. Events that wait for it are discarded."""
 
     name: TargetName

@@ -36,7 +36,7 @@ from mys3d.web.console.permissions import NO_OWN_BUCKETS, require, some_of
 _RESERVED: Final = frozenset(("root", "anonymous", ROOTS))
 
 
-async def asked(visit: Visit, record: Request) -> Any:
+async def asked(visit: Visit, record: Request[object]) -> Any:
     """The answer to a call. None: the visitor may not make it. Raises as `Visitor.ask`."""
     return None if visit.visitor.lacks(type(record)) else await visit.visitor.ask(record)
 
@@ -83,7 +83,7 @@ async def show_users(visit: Visit) -> Response:
 async def create_user(visit: Visit) -> Response:
     """Create a user, and optionally give it a password and one bucket."""
     wanted = user_in(visit, "name")
-    steps: list[Request] = [] if "may_create" in visit.given else [permissions.deny_own_buckets(wanted.name)]
+    steps: list[Request[object]] = [] if "may_create" in visit.given else [permissions.deny_own_buckets(wanted.name)]
     grant = None
     if "grants" in visit.given:
         buckets = permissions.bucket_names_in(visit, "buckets")

@@ -15,6 +15,7 @@ from quart import Response
 from mys3d import limits
 from mys3d.admin.calls import CALLS, Call, Request, Settings
 from mys3d.admin.fields import fields_of, help_of, kind_of
+from mys3d.messages.wire import to_plain
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 
@@ -55,7 +56,7 @@ async def make(visit: Visit) -> Response:
             button=visit.t("Run"),
         )
     pruning = _Pruning(limits.console_answer_values_max)
-    answer = pruning.pruned(msgspec.to_builtins(await visit.visitor.ask(request)))
+    answer = pruning.pruned(to_plain(await visit.visitor.ask(request)))
     return visit.show("call_answer.html", call=call, answer=answer, is_cut=pruning.is_cut, is_table=_is_table)
 
 
@@ -85,7 +86,7 @@ def _control(visit: Visit, call: Call, field: inspect.Field) -> dict[str, Any]:
     }
 
 
-def _record(visit: Visit, call: Call) -> Request:
+def _record(visit: Visit, call: Call) -> Request[object]:
     """Empty fields keep their defaults. Raises FieldError."""
     given: dict[str, object] = {}
     kinds = {field.name: kind_of(field) for field in fields_of(call.record)}
@@ -120,7 +121,7 @@ def _expected(visit: Visit, kind: inspect.Type) -> str:
     return visit.t("This value is not valid.")
 
 
-def _fields_in(request: Request) -> list[tuple[str, str]]:
+def _fields_in(request: Request[object]) -> list[tuple[str, str]]:
     """The fields that differ from their defaults, as text."""
     fields: dict[str, object] = msgspec.to_builtins(request)
     return [

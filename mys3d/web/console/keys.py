@@ -150,7 +150,7 @@ async def _last_use(visit: Visit, key: str) -> list[str]:
     return [visit.tn(days, "It was last used {count} day ago.", "It was last used {count} days ago.")]
 
 
-async def _ask(visit: Visit, record: Request) -> Any:
+async def _ask(visit: Visit, record: Request[object]) -> Any:
     """Raises as `Visitor.ask`."""
     return await (visit.visitor.ask(record, OwnKeyExchange) if "own" in visit.given else visit.visitor.ask(record))
 

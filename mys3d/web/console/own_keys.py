@@ -29,8 +29,9 @@ from mys3d.registry.rights import of_user
 from mys3d.registry.transaction import Reader
 from mys3d.registry.users import has_access_key
 from mys3d.web.console.replies import Refusal
+from mys3d.web.console.visitor import Answer
 
-_ACTIONS: Final[Mapping[type[Request], tuple[str, str]]] = {
+_ACTIONS: Final[Mapping[type[Request[object]], tuple[str, str]]] = {
     ListUsers: ("iam:ListAccessKeys", "admin:ListServiceAccounts"),
     CreateKey: ("iam:CreateAccessKey", "admin:CreateServiceAccount"),
     ChangeKey: ("iam:UpdateAccessKey", "admin:UpdateServiceAccount"),
@@ -44,7 +45,7 @@ def owner_of(reader: Reader, caller: Principal) -> User | None:
     return None if user is None or user.name == ROOTS else user
 
 
-class OwnKeyExchange(AdminExchange):
+class OwnKeyExchange(AdminExchange[Answer]):
     """An admin call about the caller's own keys, decided by these rules in place of its `mys3d:` permission."""
 
     async def read(self) -> Mapping[str, object]:
@@ -59,7 +60,7 @@ class OwnKeyExchange(AdminExchange):
         rights = queries.rights(self._view(), of_user(self._owner().id))
         return ToIdentity(("" if rights is None else rights.boundary,), is_own_credential=True)
 
-    async def run(self) -> object:
+    async def run(self) -> Answer:
         owner = self._owner()
         if (verdict := await self._denial(owner)) is not None:
             self.event.refusal = verdict

@@ -66,7 +66,7 @@ def retaining_policy(bucket: str) -> str:
     return json.dumps({"Version": VERSIONS[0], "Id": f"{RETAINING} in {bucket}", "Statement": statements})
 
 
-def require(visit: Visit, *records: type[Request]) -> None:
+def require(visit: Visit, *records: type[Request[object]]) -> None:
     """Raise FieldError unless the visitor may make all these calls: before a question, or the first of some steps."""
     for record in records:
         if missing := visit.visitor.lacks(record):

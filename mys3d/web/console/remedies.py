@@ -25,7 +25,7 @@ class S3Change(NamedTuple):
 _BLOCK: Final = ("BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets")
 
 
-def deed_of(command: str) -> Request | S3Change | None:
+def deed_of(command: str) -> Request[object] | S3Change | None:
     """What a command of `policy.remedies` does. None: no single call does it."""
     if len(command) > limits.console_command_chars_max:
         return None

@@ -9,7 +9,7 @@ import re
 from collections.abc import Awaitable, Iterable, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
-from typing import Any, Final, TypeVar
+from typing import Final, TypeVar
 
 from msgspec import ValidationError, convert, to_builtins
 
@@ -120,7 +120,7 @@ class Visitor:
         )
         return await self.parts.serve(request, Given(body))
 
-    async def ask(self, record: Record, exchange: type[AdminExchange] = AdminExchange) -> Any:
+    async def ask(self, record: Record[Answer], exchange: type[AdminExchange[Answer]] = AdminExchange) -> Answer:
         """Make a call of the admin API as the visitor. Raises S3Error (AccessDenied, ExpiredToken), Rejected,
         Unavailable, OutcomeUnknown. `exchange`: decides who may make the call."""
         call, context = call_of(record), self._context()
@@ -129,13 +129,13 @@ class Visitor:
         resource = admin_resource(right_to(call.record), getattr(record, "bucket", ""))
         demand = Demand(resource, context, Refusal(HTTPStatus.FORBIDDEN, "AccessDenied", missing, event.request))
 
-        def answer(request: Record) -> Awaitable[object]:
+        def answer(request: Record[Answer]) -> Awaitable[Answer]:
             caller = author_of(self.ports.registry.view(), self.principal, context)
-            return self.parts.calls.answer(_checked(call.record, to_builtins(request)), caller)
+            return self.parts.calls.answer(_checked(type(request), to_builtins(request)), caller)
 
         return await serve(exchange(call, record, event, answer, self.ports.audit.note, (self.parts.services, demand)))
 
-    def lacks(self, action: str | type[Record], bucket: str = "", key: str = "") -> str:
+    def lacks(self, action: str | type[Record[object]], bucket: str = "", key: str = "") -> str:
         """The permission that the visitor would need for an action. Empty: nothing is missing.
 
         `action`: as policies name it, such as s3:PutObject, or the record of a call of the admin API.
@@ -210,7 +210,7 @@ class Visitor:
         return Context(self.remote, self.scheme == "https", {"user-agent": _AGENT}, now=self.ports.clock.now)
 
 
-def _checked(kind: type[Record], said: object) -> Record:
+def _checked(kind: type[Record[Answer]], said: object) -> Record[Answer]:
     """A page makes records of what a form says, and only reading them compares fields with their bounds.
 
     Raises Rejected INVALID_COMMAND.

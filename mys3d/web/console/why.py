@@ -146,7 +146,7 @@ async def _drawn(visit: Visit, **values: Any) -> Response:
     )
 
 
-def _missing(visit: Visit, deeds: Sequence[Request | S3Change | None]) -> str | None:
+def _missing(visit: Visit, deeds: Sequence[Request[object] | S3Change | None]) -> str | None:
     """The permission that the visitor lacks to make these changes; empty: none. None: no page can make them."""
     if not deeds or None in deeds:
         return None
@@ -197,7 +197,7 @@ async def _check_is_current(visit: Visit, asks: dict[str, str], command: str) ->
         raise FieldError("", text, status=HTTPStatus.CONFLICT)
 
 
-def _effect_of(visit: Visit, deed: Request | S3Change) -> str:
+def _effect_of(visit: Visit, deed: Request[object] | S3Change) -> str:
     """A change in the words that the audit log will have for it."""
     if isinstance(deed, S3Change):
         is_policy = deed.about == "policy"

@@ -1,0 +1,41 @@
+"""Make a call of the admin API, and get the response type that the call declares."""
+
+from pathlib import Path
+from typing import Final, TypeVar
+
+import msgspec
+
+from mys3d.admin.calls import Request, call_of, response_type
+from mys3d.cli import admin_client
+from mys3d.cli.failure import Failure
+from mys3d.cli.nodes import RunningNode
+from mys3d.messages.wire import from_either
+
+_SECONDS: Final = 15.0
+_Response = TypeVar("_Response")
+
+
+def call(data: Path, request: Request[_Response], seconds: float = _SECONDS) -> _Response:
+    """Call the running nodes of a directory in turn. Return the first response, or fail as the last node did."""
+    return _decoded(request, admin_client.ask_any(data, *wire_of(request), seconds, True))
+
+
+def call_at(node: RunningNode, request: Request[_Response], seconds: float = _SECONDS) -> _Response:
+    """Call one node. Raises Failure."""
+    if call_of(request).has_bytes:
+        return _decoded(request, admin_client.ask_bytes(node, *wire_of(request), seconds, wants_records=True))
+    return _decoded(request, admin_client.ask(node, *wire_of(request), seconds, True))
+
+
+def wire_of(request: Request[object]) -> tuple[str, str, object]:
+    """Method, path and JSON body."""
+    declared = call_of(request)
+    return declared.method, f"/{declared.name}", None if declared.method == "GET" else msgspec.to_builtins(request)
+
+
+def _decoded(request: Request[_Response], response: object) -> _Response:
+    try:
+        return msgspec.convert(response, response_type(request), dec_hook=from_either, str_keys=True)
+    except msgspec.ValidationError as error:
+        message = f"the node has completed {call_of(request).name}, but this release cannot read its response: {error}"
+        raise Failure(message, "use the mys3d command of that node's release") from error
