@@ -17,7 +17,7 @@ from mys3d.admin.coding_progress import coding_obstacles, coding_work, shard_byt
 from mys3d.admin.drives import may_share_drives
 from mys3d.admin.redundancy import staying_disks
 from mys3d.admin.reports import Reports
-from mys3d.admin.space import capacities_of, capacity_bytes, fitting_bytes, rooms_of
+from mys3d.admin.space import capacities_of, capacity_bytes, excess_on_disks, rooms_of
 from mys3d.admin.tolerance import Tolerance, planned_tolerance
 from mys3d.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
 from mys3d.duties.layouts import nodes_of
@@ -164,8 +164,7 @@ class Setup:
 
     def lacking_bytes(self, node: NodeId, stored_bytes: int) -> int:
         """By how many bytes of objects the disks of a machine are too small for these. 0: they fit."""
-        fitting = fitting_bytes(self.machines[node].values(), self.copies_count)
-        return max(0, stored_bytes - fitting * limits.planned_room_percent // 100)
+        return excess_on_disks(self.machines[node].values(), self.copies_count, stored_bytes)
 
     def with_disks(self, node: NodeId, disks: Mapping[str, int]) -> "Setup":
         return replace(self, machines={**self.machines, node: disks})

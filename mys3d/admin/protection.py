@@ -10,9 +10,9 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.admin.disks import data_of, elsewhere
-from mys3d.admin.plans import setup_of
 from mys3d.admin.redundancy import mirrored_count, staying_disks
 from mys3d.admin.reports import Reports
+from mys3d.admin.space import capacities_of, excess_on_disks
 from mys3d.duties.layouts import nodes_of
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
@@ -127,10 +127,13 @@ def _of_setting(reports: Reports, answer: NodeStatus, name: str) -> Iterator[Pro
 
 def _unprotected(reports: Reports, answer: NodeStatus, name: str, count: int) -> Problem:
     """It names what a new machine would start with, or less if that does not fit."""
-    setup, held_bytes = setup_of(reports), sum(each.held_bytes for each in answer.disk.directories)
+    capacities, held_bytes = (
+        capacities_of(answer.disk).values(),
+        sum(each.held_bytes for each in answer.disk.directories),
+    )
     lacking_bytes = 0
     for survive in range(default_survive(count), 0, -1):
-        lacking_bytes = setup.with_survive(survive).lacking_bytes(answer.node, held_bytes)
+        lacking_bytes = excess_on_disks(capacities, copies_per_node(reports.machines_count, survive), held_bytes)
         if not lacking_bytes:
             return UNPROTECTED.problem(name, node=name, count=count, survive=survive)
     return UNPROTECTED_FULL.problem(name, node=name, count=count, lacking=size(lacking_bytes))

@@ -159,6 +159,11 @@ def fitting_bytes(rooms: Collection[int], copies_count: int) -> int:
     return placement.usable_bytes(list(rooms), min(copies_count, len(rooms))) if rooms else 0
 
 
+def excess_on_disks(capacities: Collection[int], copies_count: int, stored_bytes: int) -> int:
+    """By how many bytes of objects the disks of a machine are too small for these. 0: they fit."""
+    return max(0, stored_bytes - fitting_bytes(capacities, copies_count) * limits.planned_room_percent // 100)
+
+
 def rooms_of(usage: DiskUsage) -> dict[str, int]:
     """The bytes that each disk of a node can still take, with its share of what a configured capacity leaves.
 
