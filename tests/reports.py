@@ -5,8 +5,8 @@ from functools import cache
 
 from msgspec import structs
 
-from mys3d.admin.reports import Reports
 from mys3d.cluster_settings import ClusterSettings, ErasureCoding, SingleMachineWrites
+from mys3d.health.reports import Reports
 from mys3d.model.members import Addresses, Layout, Member, MemberState, SingleCopies
 from mys3d.model.shards import CodedTotals, CodingPlan, Goal, ShardPlace
 from mys3d.placement import next_layout

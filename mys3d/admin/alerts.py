@@ -12,11 +12,9 @@ import trio
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.coding_state import CodingState
 from mys3d.admin.handlers import handles
 from mys3d.admin.status import cluster_status
 from mys3d.admin.targets import mistake_in_authority
-from mys3d.admin.tolerance import Tolerance
 from mys3d.auth.vault import Vault
 from mys3d.duties import webhook
 from mys3d.duties.alerts import Survey
@@ -24,6 +22,8 @@ from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.warnings import own_name
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.health.coding_state import CodingState
+from mys3d.health.tolerance import Tolerance
 from mys3d.meters import Gauge
 from mys3d.model.problems import TEMPLATES, Kind, Severity, Template
 from mys3d.model.targets import ALERTS, Target, mistake

@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 import msgspec
 
 from mys3d import limits
-from mys3d.admin.reports import Reports
-from mys3d.admin.space import capacity_bytes, staying_of
 from mys3d.duties.layouts import begin, nodes_of
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.health.reports import Reports
+from mys3d.health.space import capacity_bytes, staying_of
 from mys3d.ports import DiskUsage, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, UpdateMember

@@ -11,10 +11,10 @@ from msgspec import structs
 from mys3d import limits
 from mys3d.admin.plans import Comparison, Setup, Storage, Stored, in_words, setup_of
 from mys3d.admin.replanning import gainful_shape, how_to_begin_coding, notes_on_coded
-from mys3d.admin.reports import Reports, tolerance_of
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.durability import risk_of_copies, risk_of_shards
 from mys3d.duties.shard_planning import without_shards
+from mys3d.health.reports import Reports, tolerance_of
 from mys3d.messages.units import counted, size
 
 

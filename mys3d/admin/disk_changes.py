@@ -21,10 +21,8 @@ import trio
 from mys3d import devices, limits
 from mys3d.admin import calls
 from mys3d.admin.capacity import Configured, announce_capacity, capacity_of, layout_for
-from mys3d.admin.disks import DiskState, disk_states
 from mys3d.admin.handlers import handles
 from mys3d.admin.plans import Plan, Progress, Stored, in_words, plan_of, progress_of, setup_of
-from mys3d.admin.redundancy import staying_disks
 from mys3d.admin.replanning import (
     computed,
     has_coding,
@@ -34,13 +32,15 @@ from mys3d.admin.replanning import (
     stored_now,
     written_bytes,
 )
-from mys3d.admin.reports import Reports, collect_reports, tolerance_of
-from mys3d.admin.space import capacities_of
 from mys3d.admin.survive import advice_on_disks
 from mys3d.duties.layouts import gains_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.health.disks import DiskState, disk_states
+from mys3d.health.redundancy import staying_disks
+from mys3d.health.reports import Reports, collect_reports, tolerance_of
+from mys3d.health.space import capacities_of
 from mys3d.model.authors import Author
 from mys3d.model.shards import DirectoryId
 from mys3d.ports import DirectoryUsage, Ports, last_shards

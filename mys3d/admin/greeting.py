@@ -10,14 +10,14 @@ from itertools import accumulate
 from pathlib import PurePath
 
 from mys3d import limits
-from mys3d.admin.drives import drive_problems
 from mys3d.admin.growth import joining_notes
-from mys3d.admin.redundancy import disk_name
-from mys3d.admin.space import capacities_of, fitting_bytes, rooms_of
 from mys3d.cluster_settings import ClusterSettings, ErasureCoding, WriteQuorum
 from mys3d.duties.duty import is_witness
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.shard_planning import places_of_node
+from mys3d.health.drives import drive_problems
+from mys3d.health.redundancy import disk_name
+from mys3d.health.space import capacities_of, fitting_bytes, rooms_of
 from mys3d.messages.units import counted, size
 from mys3d.model.members import Member
 from mys3d.model.shards import Goal, ShardTable, Slots

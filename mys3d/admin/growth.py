@@ -11,10 +11,10 @@ from typing import Final
 from mys3d import limits
 from mys3d.admin.plans import Stored, in_words, lowered, setup_of
 from mys3d.admin.replanning import notes_on_shards, obstacle_to_shrinking, replanned, written_bytes
-from mys3d.admin.reports import Reports
 from mys3d.admin.survive import advice_on_disks, how_to_add
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.errors import Reason, Rejected
+from mys3d.health.reports import Reports
 from mys3d.messages.units import size
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId

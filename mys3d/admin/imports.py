@@ -13,15 +13,15 @@ from msgspec.structs import asdict, replace
 from mys3d import limits
 from mys3d.admin import calls, import_control
 from mys3d.admin.handlers import handles
-from mys3d.admin.import_problems import obstacle_of, paused_buckets
-from mys3d.admin.reports import Reports, collect_reports
-from mys3d.admin.space import needed_bytes, usable_bytes
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.auth import authors, needs
 from mys3d.auth.vault import Vault
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.health.import_problems import obstacle_of, paused_buckets
+from mys3d.health.reports import Reports, collect_reports
+from mys3d.health.space import needed_bytes, usable_bytes
 from mys3d.messages.units import size
 from mys3d.model.authors import Author
 from mys3d.model.imports import Import, Options, Phase

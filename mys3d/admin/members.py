@@ -19,9 +19,6 @@ from mys3d.admin.calls import Act
 from mys3d.admin.growth import Shrinking, shrinking
 from mys3d.admin.handlers import handles
 from mys3d.admin.replanning import computed, has_coding, stored_now
-from mys3d.admin.reports import Reports, collect_reports
-from mys3d.admin.tolerance import Nodes, losses_survived, obstacles
-from mys3d.admin.troubles import Trouble
 from mys3d.auth.admission import (
     how_to_bring_back,
     how_to_give_up,
@@ -39,6 +36,9 @@ from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.health.reports import Reports, collect_reports
+from mys3d.health.tolerance import Nodes, losses_survived, obstacles
+from mys3d.health.troubles import Trouble
 from mys3d.model.access import Authority
 from mys3d.model.members import Intent, Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import NodeId

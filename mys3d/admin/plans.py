@@ -1,7 +1,7 @@
 """What a change of disks, machines or `survive` costs and protects, and how far it is.        Floor: admin (pure).
 
 Called by: survive, disk_changes, growth. Law: a plan compares two setups by the one model of failures
-(admin/tolerance.py), and names every figure that becomes lower. Work is done only when the nodes report so.
+(health/tolerance.py), and names every figure that becomes lower. Work is done only when the nodes report so.
 """
 
 import math
@@ -13,14 +13,14 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
-from mys3d.admin.coding_progress import coding_obstacles, coding_work, shard_bytes_left
-from mys3d.admin.drives import may_share_drives
-from mys3d.admin.redundancy import staying_disks
-from mys3d.admin.reports import Reports
-from mys3d.admin.space import capacities_of, capacity_bytes, excess_on_disks, rooms_of
-from mys3d.admin.tolerance import Tolerance, planned_tolerance
 from mys3d.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
 from mys3d.duties.layouts import nodes_of
+from mys3d.health.coding_progress import coding_obstacles, coding_work, shard_bytes_left
+from mys3d.health.drives import may_share_drives
+from mys3d.health.redundancy import staying_disks
+from mys3d.health.reports import Reports
+from mys3d.health.space import capacities_of, capacity_bytes, excess_on_disks, rooms_of
+from mys3d.health.tolerance import Tolerance, planned_tolerance
 from mys3d.messages.units import counted, size
 from mys3d.model.names import NodeId
 from mys3d.model.shards import FailureDomains, Goal, ShardTable

@@ -13,9 +13,9 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.plans import Coded, Setup, Stored, setup_of, stored_of
-from mys3d.admin.reports import Reports, tolerance_of
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.duties.shard_planning import holders_of, places_of_members
+from mys3d.health.reports import Reports, tolerance_of
 from mys3d.messages.units import size
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId

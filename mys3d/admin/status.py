@@ -1,7 +1,7 @@
 """The state of the whole cluster, as one record and one sentence.        Floor: admin. Called by: the calls, node.
 
 Law: the sentence never promises more than is true now. "Can lose N nodes" means: any N of the nodes that are up may be
-lost for good now, and every object stays readable and writes continue (admin/tolerance.py).
+lost for good now, and every object stays readable and writes continue (health/tolerance.py).
 """
 
 from collections.abc import Iterable
@@ -13,24 +13,24 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.backup_status import BackupState, backup_states
-from mys3d.admin.coding_state import CodingState, NodeCoding, node_coding
-from mys3d.admin.disks import DiskState, disk_states
 from mys3d.admin.handlers import handles
-from mys3d.admin.import_problems import import_warnings
 from mys3d.admin.imports import ImportState, state_of
-from mys3d.admin.moving import Progress, progress_of
-from mys3d.admin.problems import UPGRADE, problems_of, troubles_of
-from mys3d.admin.redundancy import has_doubtful_drives, mirrored_count, staying_disks
-from mys3d.admin.reports import Reports, collect_reports, machines_survived, tolerance_of
-from mys3d.admin.space import Space, space_of
 from mys3d.admin.targets import Waiting, all_waiting
-from mys3d.admin.tolerance import Tolerance
-from mys3d.admin.troubles import Trouble
 from mys3d.admin.warnings import cluster_warnings
 from mys3d.duties.membership import holds_nothing
 from mys3d.duties.rebuilds import Outlook, Rebuild, rebuilds
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
+from mys3d.health.coding_state import CodingState, NodeCoding, node_coding
+from mys3d.health.disks import DiskState, disk_states
+from mys3d.health.import_problems import import_warnings
+from mys3d.health.moving import Progress, progress_of
+from mys3d.health.problems import UPGRADE, problems_of, troubles_of
+from mys3d.health.redundancy import has_doubtful_drives, mirrored_count, staying_disks
+from mys3d.health.reports import Reports, collect_reports, machines_survived, tolerance_of
+from mys3d.health.space import Space, space_of
+from mys3d.health.tolerance import Tolerance
+from mys3d.health.troubles import Trouble
 from mys3d.meters import Traffic, Work
 from mys3d.model.members import Intent, Member, MemberState, SingleCopies
 from mys3d.model.problems import Problem, by_urgency

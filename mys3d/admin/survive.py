@@ -13,17 +13,17 @@ import msgspec
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.coding_choice import coding_notes, comparison, converted_bytes, obstacle_to_coding, without_survive
-from mys3d.admin.coding_state import CodingState
 from mys3d.admin.handlers import handles
 from mys3d.admin.plans import Plan, Progress, Setup, Stored, in_words, plan_of, progress_of, setup_of
 from mys3d.admin.replanning import computed, has_coding, replanned, stored_now, written_bytes
-from mys3d.admin.reports import Reports, collect_reports, tolerance_of
-from mys3d.admin.space import staying_of, usable_bytes, usable_for_copies
-from mys3d.admin.tolerance import Tolerance
 from mys3d.cluster_settings import ErasureCoding, WriteQuorum
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected
+from mys3d.health.coding_state import CodingState
+from mys3d.health.reports import Reports, collect_reports, tolerance_of
+from mys3d.health.space import staying_of, usable_bytes, usable_for_copies
+from mys3d.health.tolerance import Tolerance
 from mys3d.messages.units import counted, size
 from mys3d.model.names import NodeId
 from mys3d.placement import default_survive

@@ -12,13 +12,13 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.members import stop_verdict
-from mys3d.admin.problems import problems_of, troubles_of
-from mys3d.admin.reports import Reports, collect_reports
-from mys3d.admin.troubles import Trouble
 from mys3d.duties.membership import holds_nothing
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Rejected, Unavailable
+from mys3d.health.problems import problems_of, troubles_of
+from mys3d.health.reports import Reports, collect_reports
+from mys3d.health.troubles import Trouble
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.web.health import Health, Verdict

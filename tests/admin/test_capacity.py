@@ -6,7 +6,7 @@ import trio
 from msgspec import structs
 
 from mys3d.admin.capacity import Configured, announce_capacity, capacity_of, layout_for
-from mys3d.admin.reports import collect_reports
+from mys3d.health.reports import collect_reports
 from mys3d.registry import queries
 from tests.coding import LENGTH, add_disks, content, put_coded, rotating, set_plan
 from tests.reports import directory, disk, machine, reports

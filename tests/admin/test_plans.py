@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from mys3d.admin.plans import Progress, Stored, in_words, lowered, progress_of, seconds_for, setup_of
-from mys3d.admin.tolerance import planned_tolerance
+from mys3d.health.tolerance import planned_tolerance
 from mys3d.ports import DiskCopies, Mirror, Mirrors
 from tests.reports import directory, disk, machine, reports, survive
 

@@ -11,7 +11,6 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mys3d.admin import absent, disks, problems, protection, two_machines
 from mys3d.admin.calls import Act
 from mys3d.auth.admission import admit
 from mys3d.cli import damage
@@ -21,6 +20,7 @@ from mys3d.duties.comparison import Comparison
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc import Collector, Epochs
 from mys3d.duties.reclaim import Reclaimer
+from mys3d.health import absent, disks, problems, protection, two_machines
 from mys3d.model.digest import digest_of
 from mys3d.model.members import Intent, JoinOptions
 from mys3d.model.problems import Problem, Template

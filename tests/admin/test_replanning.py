@@ -5,8 +5,8 @@ import pytest
 from mys3d.admin.capacity import Configured
 from mys3d.admin.disk_changes import _Change, _plan, _with_last_shards
 from mys3d.admin.growth import shrinking
-from mys3d.admin.space import usable_bytes, usable_for_copies
 from mys3d.errors import Rejected
+from mys3d.health.space import usable_bytes, usable_for_copies
 from tests.admin.coded_setups import TB, all_coded, planned, with_directory, without
 
 

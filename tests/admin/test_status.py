@@ -10,10 +10,10 @@ from trio.testing import MockClock
 
 from mys3d import limits
 from mys3d.admin.status import cluster_status, sentence_of, tolerance_of
-from mys3d.admin.troubles import Trouble
 from mys3d.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
+from mys3d.health.troubles import Trouble
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
 from mys3d.model.members import MemberState

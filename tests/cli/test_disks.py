@@ -9,12 +9,12 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin.disk_changes import DiskList, NodeDisks
-from mys3d.admin.disks import disk_states
 from mys3d.admin.plans import Progress, Stored
 from mys3d.admin.survive import plan_survive, protection_of
 from mys3d.cli import admin_client
 from mys3d.cli.disks import _result_lines, progress_line
 from mys3d.cli.failure import Exit, Failure
+from mys3d.health.disks import disk_states
 from tests.reports import coded, machine, reports, survive
 
 PROTECTED = reports(1, settings=survive(2), n1=machine(4, 3))

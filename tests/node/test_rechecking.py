@@ -3,9 +3,9 @@
 import pytest
 import trio
 
-from mys3d.admin.protection import protection_problems
-from mys3d.admin.reports import collect_reports
 from mys3d.blobs.disks import StoreDisks
+from mys3d.health.protection import protection_problems
+from mys3d.health.reports import collect_reports
 from mys3d.model.problems import Kind
 from mys3d.registry.commands import ChangeSettings
 from tests.node.box import until

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 import trio
 
-from mys3d.admin.troubles import Trouble
 from mys3d.blobs.memory import MemoryBlobs
 from mys3d.consensus.memory import MemoryCluster
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Unavailable
+from mys3d.health.troubles import Trouble
 from mys3d.model.names import LogIndex, NodeId
 from mys3d.node.verdicts import Verdicts
 from mys3d.ports import Ports

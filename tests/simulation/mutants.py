@@ -15,8 +15,7 @@ import msgspec
 import trio
 
 from mys3d import devices, limits
-from mys3d.admin import reports, status, tolerance
-from mys3d.admin.reports import Reports
+from mys3d.admin import status
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.store import BlobStore
 from mys3d.blobs.writer import Writer
@@ -37,6 +36,8 @@ from mys3d.engine import intake, replicate
 from mys3d.engine.chain import Transfer
 from mys3d.engine.scheme import Scheme
 from mys3d.errors import Unavailable
+from mys3d.health import reports, tolerance
+from mys3d.health.reports import Reports
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch
 from mys3d.model.shards import CodingPlan, Goal, ShardAt, Slot, Slots

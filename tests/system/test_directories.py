@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
-from mys3d.admin.troubles import Trouble
+from mys3d.health.troubles import Trouble
 from mys3d.limits import KIB, MIB
 
 EXT4_SHUTDOWN = 0x8004587D

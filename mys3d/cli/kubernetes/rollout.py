@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from mys3d.admin.troubles import Trouble
+from mys3d.health.troubles import Trouble
 
 Reasons = tuple[str, ...]
 REMOVED_EXIT_CODE: Final = 99  # of the chart's node container, when its volume belongs to a removed member

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from mys3d.admin.troubles import Trouble
 from mys3d.cli.kubernetes.rollout import REMOVED_EXIT_CODE, Pod, StatefulSet, needed_count, next_step
+from mys3d.health.troubles import Trouble
 
 STATES = {
     "o": Pod("", "old", ready_seconds=60, is_running=True),

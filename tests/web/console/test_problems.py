@@ -9,9 +9,9 @@ from typing import get_args
 import msgspec
 
 import mys3d.duties
-from mys3d.admin import absent, disks, two_machines
-from mys3d.admin.coding_state import CodingState, Idle
-from mys3d.admin.moving import Progress
+from mys3d.health import absent, disks, two_machines
+from mys3d.health.coding_state import CodingState, Idle
+from mys3d.health.moving import Progress
 from mys3d.model.problems import TEMPLATES
 from mys3d.web.console.problems import notices_of
 from mys3d.web.console.words import sentence_in

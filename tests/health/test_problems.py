@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from mys3d import limits
-from mys3d.admin.problems import problems_of, troubles_of
-from mys3d.admin.troubles import Trouble
 from mys3d.cluster_settings import ClusterSettings, WriteQuorum
+from mys3d.health.problems import problems_of, troubles_of
+from mys3d.health.troubles import Trouble
 from mys3d.meters import Work
 from mys3d.model.body import Unfound
 from mys3d.model.problems import by_urgency

@@ -6,9 +6,9 @@ import pytest
 from msgspec import structs
 
 from mys3d.admin.members import stop_verdict
-from mys3d.admin.reports import machines_survived, tolerance_of
 from mys3d.admin.status import cluster_status, sentence_of
-from mys3d.admin.troubles import Trouble
+from mys3d.health.reports import machines_survived, tolerance_of
+from mys3d.health.troubles import Trouble
 from mys3d.model.shards import CodedTotals, Goal
 from mys3d.registry.coding_plans import bits_of
 from tests.admin.coded_setups import ON, hardware, with_directory

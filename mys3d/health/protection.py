@@ -9,11 +9,11 @@ from dataclasses import replace
 from typing import Final
 
 from mys3d import limits
-from mys3d.admin.disks import data_of, elsewhere
-from mys3d.admin.redundancy import mirrored_count, staying_disks
-from mys3d.admin.reports import Reports
-from mys3d.admin.space import capacities_of, excess_on_disks
 from mys3d.duties.layouts import nodes_of
+from mys3d.health.disks import data_of, elsewhere
+from mys3d.health.redundancy import mirrored_count, staying_disks
+from mys3d.health.reports import Reports
+from mys3d.health.space import capacities_of, excess_on_disks
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from mys3d.admin.disks import disk_states
-from mys3d.admin.problems import problems_of
+from mys3d.health.disks import disk_states
+from mys3d.health.problems import problems_of
 from mys3d.ports import Mirror, Mirrors
 from tests.reports import FULL, directory, disk, machine, one, reports, survive
 

@@ -13,8 +13,8 @@ from typing import Final, Literal
 import msgspec
 
 from mys3d import limits
-from mys3d.admin.redundancy import disk_name, staying_disks
-from mys3d.admin.reports import Reports
+from mys3d.health.redundancy import disk_name, staying_disks
+from mys3d.health.reports import Reports
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template, by_urgency

@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from mys3d.admin.coding_progress import coding_obstacles, coding_work, shard_bytes_left
 from mys3d.admin.plans import progress_of
-from mys3d.admin.problems import problems_of
+from mys3d.health.coding_progress import coding_obstacles, coding_work, shard_bytes_left
+from mys3d.health.problems import problems_of
 from mys3d.model.body import Unfound
 from mys3d.model.shards import Goal
 from mys3d.ports.shards import CodingStatus

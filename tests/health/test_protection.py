@@ -6,8 +6,8 @@ import pytest
 from msgspec import structs
 
 from mys3d import limits
-from mys3d.admin.problems import problems_of, troubles_of
-from mys3d.admin.troubles import Trouble
+from mys3d.health.problems import problems_of, troubles_of
+from mys3d.health.troubles import Trouble
 from mys3d.ports import DiskCopies, Mirror, Mirrors
 from tests.reports import directory, disk, machine, one, reports, survive, two
 

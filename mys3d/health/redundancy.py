@@ -6,8 +6,8 @@ Law: directories and mirrors on one disk count once, and a disk that is out of s
 from collections.abc import Iterable
 
 from mys3d import devices
-from mys3d.admin.drives import drive_problems
-from mys3d.admin.tolerance import Redundancy, disks_to_destroy
+from mys3d.health.drives import drive_problems
+from mys3d.health.tolerance import Redundancy, disks_to_destroy
 from mys3d.ports import DirectoryUsage, NodeStatus
 
 

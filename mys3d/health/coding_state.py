@@ -14,10 +14,10 @@ import msgspec
 from msgspec import structs
 
 from mys3d import limits
-from mys3d.admin.redundancy import disk_name
-from mys3d.admin.tolerance import Nodes, Spread, spread_of
 from mys3d.cluster_settings import ClusterSettings, ErasureCoding
 from mys3d.duties.shard_planning import holders_of, places_of_members, without_shards
+from mys3d.health.redundancy import disk_name
+from mys3d.health.tolerance import Nodes, Spread, spread_of
 from mys3d.model.members import Member, partitions_of
 from mys3d.model.names import NodeId
 from mys3d.model.shards import (

@@ -6,10 +6,10 @@ from typing import Any
 
 import msgspec
 
-from mys3d.admin.moving import progress_of
 from mys3d.duties.layouts import begin, gains
 from mys3d.duties.service import own_status
 from mys3d.engine.budget import BufferBudget
+from mys3d.health.moving import progress_of
 from mys3d.model.members import Layout
 from mys3d.model.names import Epoch, LogIndex, NodeId
 from mys3d.registry import queries

@@ -15,8 +15,8 @@ from itertools import accumulate, combinations
 import msgspec
 
 from mys3d import limits
-from mys3d.admin.troubles import Trouble
 from mys3d.duties.voting import voters_wanted
+from mys3d.health.troubles import Trouble
 from mys3d.model.names import NodeId
 from mys3d.model.shards import ShardTable
 from mys3d.placement import copies_per_node, mirrors_per_node, replicas_count, write_quorum

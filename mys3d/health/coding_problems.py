@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from mys3d import limits
-from mys3d.admin.reports import Reports
+from mys3d.health.reports import Reports
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template

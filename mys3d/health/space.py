@@ -13,9 +13,9 @@ from functools import lru_cache
 import msgspec
 
 from mys3d import limits, placement
-from mys3d.admin.redundancy import disk_name
-from mys3d.admin.reports import Reports
 from mys3d.duties.filling import file_systems
+from mys3d.health.redundancy import disk_name
+from mys3d.health.reports import Reports
 from mys3d.model.names import NodeId
 from mys3d.model.shards import CodingPlan, DirectoryId, Goal, ShardTable
 from mys3d.placement import copies_per_node, replicas_count

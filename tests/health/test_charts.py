@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from mys3d.admin.charts import Chart, together
+from mys3d.health.charts import Chart, together
 
 
 def chart(times: list[int], **columns: Any) -> Chart:

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Final
 
-from mys3d.admin.reports import Reports
 from mys3d.auth.admission import name_or_id
 from mys3d.duties.layouts import nodes_of
+from mys3d.health.reports import Reports
 from mys3d.messages.units import size
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.registry.members import WITNESSES

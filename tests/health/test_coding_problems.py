@@ -4,8 +4,8 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from mys3d.admin.problems import problems_of, troubles_of
-from mys3d.admin.troubles import Trouble
+from mys3d.health.problems import problems_of, troubles_of
+from mys3d.health.troubles import Trouble
 from mys3d.model.problems import by_urgency
 from mys3d.model.shards import Goal
 from mys3d.ports.shards import NO_ROOM, REBALANCING, ROOM_COMING, SILENT

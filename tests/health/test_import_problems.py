@@ -7,7 +7,8 @@ import trio
 
 import tests.import_jobs
 from mys3d import limits
-from mys3d.admin import calls, import_control, import_problems, imports, lifecycle
+from mys3d.admin import calls, import_control, imports, lifecycle
+from mys3d.health import import_problems
 from mys3d.model.imports import Options
 from mys3d.model.problems import Template
 from tests.import_jobs import Jobs

@@ -7,10 +7,10 @@ is then to start the node.
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from mys3d.admin.reports import Reports
 from mys3d.auth.admission import name_or_id
 from mys3d.duties.membership import holds_nothing
 from mys3d.duties.rebuilds import Rebuild, Stage
+from mys3d.health.reports import Reports
 from mys3d.messages.units import size, span
 from mys3d.model.members import Intent, Member, MemberState
 from mys3d.model.problems import Kind, Problem, Severity, Template

@@ -14,18 +14,18 @@ from typing import Final
 from msgspec import structs
 
 from mys3d import limits
-from mys3d.admin.absent import absent_members
-from mys3d.admin.coding_problems import coding_problems
-from mys3d.admin.disks import disk_problems
-from mys3d.admin.drives import drive_problems
-from mys3d.admin.protection import protection_problems
-from mys3d.admin.redundancy import staying_disks
-from mys3d.admin.reports import Reports, follows
-from mys3d.admin.tolerance import obstacles
-from mys3d.admin.troubles import Trouble
-from mys3d.admin.two_machines import witness_problems
 from mys3d.cluster_settings import SingleMachineWrites
 from mys3d.duties.rebuilds import Rebuild
+from mys3d.health.absent import absent_members
+from mys3d.health.coding_problems import coding_problems
+from mys3d.health.disks import disk_problems
+from mys3d.health.drives import drive_problems
+from mys3d.health.protection import protection_problems
+from mys3d.health.redundancy import staying_disks
+from mys3d.health.reports import Reports, follows
+from mys3d.health.tolerance import obstacles
+from mys3d.health.troubles import Trouble
+from mys3d.health.two_machines import witness_problems
 from mys3d.model.members import MemberState
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template

@@ -6,7 +6,7 @@ from itertools import chain, combinations
 
 import pytest
 
-from mys3d.admin.tolerance import (
+from mys3d.health.tolerance import (
     Redundancy,
     Resources,
     Tolerance,
@@ -17,7 +17,7 @@ from mys3d.admin.tolerance import (
     spread_of,
     tolerance,
 )
-from mys3d.admin.troubles import Trouble
+from mys3d.health.troubles import Trouble
 from tests.coding import place, rotating
 from tests.reports import names
 

@@ -2,13 +2,13 @@
 
 import pytest
 
-from mys3d.admin.disks import disk_states
 from mys3d.admin.members import stop_verdict
-from mys3d.admin.problems import problems_of, troubles_of
-from mys3d.admin.reports import tolerance_of
-from mys3d.admin.tolerance import planned_tolerance
-from mys3d.admin.troubles import Trouble
 from mys3d.cluster_settings import ClusterSettings, WriteQuorum
+from mys3d.health.disks import disk_states
+from mys3d.health.problems import problems_of, troubles_of
+from mys3d.health.reports import tolerance_of
+from mys3d.health.tolerance import planned_tolerance
+from mys3d.health.troubles import Trouble
 from mys3d.model.problems import by_urgency
 from tests.reports import FULL, machine, reports, witnessed
 

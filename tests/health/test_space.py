@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import msgspec
 
-from mys3d.admin.space import space_of, usable_bytes
+from mys3d.health.space import space_of, usable_bytes
 from mys3d.meters import Garbage
 from mys3d.registry.usage import Census, Held
 from tests.reports import FULL, directory, disk, machine, reports, survive
