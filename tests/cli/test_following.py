@@ -1,0 +1,136 @@
+"""Every command that follows a job behaves alike after Ctrl-C, with a blocked job, and while a node restarts."""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from itertools import chain, repeat
+from typing import Any
+
+import pytest
+from click.testing import Result
+
+from mys3d.cli import admin_client, following
+from mys3d.cli.failure import Exit, Failure
+from mys3d.messages.wire import to_plain
+
+POLLS_MAX = 5000  # a command that polls more often than this would never end
+DOWN = Failure("no node runs", code=Exit.UNREACHABLE)
+SLOW = Failure("it did not answer in time", code=Exit.TIMEOUT)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Case:
+    """A command, and the responses of its node as the structs that the calls declare."""
+
+    command: str
+    start: tuple[object, ...]  # to the calls before the first poll, in their order
+    poll: str  # the name of the call that is polled
+    running: object
+    blocked: object
+    done: object
+    blocked_code: Exit
+    blocked_words: str  # the cause, as it is printed
+    hint: str  # the command that shows the job again
+    others: Mapping[str, object] = field(default_factory=dict)  # to later calls, by their names
+    ends_when_blocked: bool = False  # the cluster itself gives up, so `blocked` is a result
+
+
+def member_cases() -> Iterator[Case]:
+    yield from ()
+
+
+def disk_cases() -> Iterator[Case]:
+    yield from ()
+
+
+def reclaim_cases() -> Iterator[Case]:
+    yield from ()
+
+
+def restore_cases() -> Iterator[Case]:
+    yield from ()
+
+
+def import_cases() -> Iterator[Case]:
+    yield from ()
+
+
+def backup_cases() -> Iterator[Case]:
+    yield from ()
+
+
+CASES = [*member_cases(), *disk_cases(), *reclaim_cases(), *restore_cases(), *import_cases(), *backup_cases()]
+each_case = pytest.mark.parametrize("case", CASES, ids=[case.command for case in CASES])
+Run = Callable[[Case, Iterable[object]], Result]
+
+
+class Clock:
+    """Time passes only while the follower sleeps, at least five seconds each time."""
+
+    now = 0.0
+
+    def monotonic(self) -> float:
+        return self.now
+
+    def sleep(self, seconds: float) -> None:
+        self.now += max(seconds, 5.0)
+
+
+@pytest.fixture
+def run(mys3d: Any, monkeypatch: pytest.MonkeyPatch) -> Run:
+    """Type the command of a case. Its polls get these responses or exceptions."""
+    monkeypatch.setattr(following, "time", Clock())
+
+    def run(case: Case, polls: Iterable[object]) -> Result:
+        start, numbered = list(case.start), enumerate(polls)
+
+        def ask_any(_data: Any, _method: str, path: str, *_: Any) -> object:
+            if start or path != f"/{case.poll}":
+                return to_plain(start.pop(0) if start else case.others[path[1:]])
+            number, response = next(numbered)
+            assert number < POLLS_MAX
+            if isinstance(response, BaseException):
+                raise response.with_traceback(None)
+            return to_plain(response)
+
+        monkeypatch.setattr(admin_client, "ask_any", ask_any)
+        result: Result = mys3d(*case.command.split())
+        if result.exception is not None and not isinstance(result.exception, SystemExit):
+            raise result.exception
+        return result
+
+    return run
+
+
+@each_case
+def test_ctrl_c_leaves_the_job_running_and_says_how_to_see_it(run: Run, case: Case) -> None:
+    for polls in ([], [case.running], [case.running, DOWN]):
+        result = run(case, [*polls, KeyboardInterrupt()])
+        assert result.exit_code == Exit.INTERRUPTED, result.output
+        assert "continues in the cluster" in result.stderr and case.hint in result.stderr
+
+
+@each_case
+def test_a_job_that_stays_blocked_ends_the_command_with_its_cause(run: Run, case: Case) -> None:
+    result = run(case, chain([case.running], repeat(case.blocked)))
+    assert result.exit_code == case.blocked_code != Exit.OK, result.output
+    assert case.blocked_words in result.output
+
+
+@each_case
+def test_a_job_that_is_blocked_now_and_then_is_followed_to_its_end(run: Run, case: Case) -> None:
+    result = run(case, [*[case.blocked, case.running] * 70, case.done])
+    assert result.exit_code == (case.blocked_code if case.ends_when_blocked else Exit.OK), result.output
+
+
+@each_case
+def test_a_job_is_followed_through_restarts_of_its_node(run: Run, case: Case) -> None:
+    polls = iter([*[*[DOWN] * 7, SLOW, case.running] * 3, case.done])
+    result = run(case, polls)
+    assert (result.exit_code, list(polls)) == (Exit.OK, []), result.output
+
+
+@each_case
+def test_a_node_that_stays_down_ends_the_command(run: Run, case: Case) -> None:
+    result = run(case, chain([case.running], repeat(DOWN)))
+    assert result.exit_code == Exit.UNREACHABLE, result.output
+    assert DOWN.message in result.stderr and case.hint in result.stderr
