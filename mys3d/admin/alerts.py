@@ -22,8 +22,7 @@ from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.warnings import own_name
 from mys3d.errors import Reason, Rejected, Unavailable
-from mys3d.health.coding_state import CodingState
-from mys3d.health.tolerance import Tolerance
+from mys3d.health.states import CodingState, Tolerance
 from mys3d.meters import Gauge
 from mys3d.model.problems import TEMPLATES, Kind, Severity, Template
 from mys3d.model.targets import ALERTS, Target, mistake

@@ -37,10 +37,11 @@ from mys3d.duties.layouts import gains_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
-from mys3d.health.disks import DiskState, disk_states
+from mys3d.health.disks import disk_states
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports, collect_reports, tolerance_of
 from mys3d.health.space import capacities_of
+from mys3d.health.states import DiskState
 from mys3d.model.authors import Author
 from mys3d.model.shards import DirectoryId
 from mys3d.ports import DirectoryUsage, Ports, last_shards

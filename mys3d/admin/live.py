@@ -21,8 +21,9 @@ from mys3d.duties.filling import room_bytes
 from mys3d.duties.history import History, step_seconds
 from mys3d.duties.recent import Recent, Served
 from mys3d.errors import Unavailable
-from mys3d.health.charts import Chart, chart_of, together
+from mys3d.health.charts import chart_of, together
 from mys3d.health.space import usable_for_shards
+from mys3d.health.states import Chart
 from mys3d.model.members import Member
 from mys3d.model.names import UserId
 from mys3d.ports import Ports

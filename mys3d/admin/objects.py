@@ -19,7 +19,8 @@ from mys3d.duties.service import examined
 from mys3d.engine.get import cut_body
 from mys3d.engine.scheme import present_scheme
 from mys3d.errors import Reason, Rejected, S3Error
-from mys3d.health.object_shards import FoundShards, NodeShard, examine_shards, spare_count
+from mys3d.health.object_shards import FoundShards, examine_shards, spare_count
+from mys3d.health.states import NodeShard
 from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody
 from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import partition_of

@@ -20,7 +20,8 @@ from mys3d.health.drives import may_share_drives
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports
 from mys3d.health.space import capacities_of, capacity_bytes, excess_on_disks, rooms_of
-from mys3d.health.tolerance import Tolerance, planned_tolerance
+from mys3d.health.states import Tolerance
+from mys3d.health.tolerance import planned_tolerance
 from mys3d.messages.units import counted, size
 from mys3d.model.names import NodeId
 from mys3d.model.shards import FailureDomains, Goal, ShardTable

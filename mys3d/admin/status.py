@@ -21,15 +21,15 @@ from mys3d.duties.membership import holds_nothing
 from mys3d.duties.rebuilds import Outlook, Rebuild, rebuilds
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
-from mys3d.health.coding_state import CodingState, NodeCoding, node_coding
-from mys3d.health.disks import DiskState, disk_states
+from mys3d.health.coding_state import node_coding
+from mys3d.health.disks import disk_states
 from mys3d.health.import_problems import import_warnings
-from mys3d.health.moving import Progress, progress_of
+from mys3d.health.moving import progress_of
 from mys3d.health.problems import UPGRADE, problems_of, troubles_of
 from mys3d.health.redundancy import has_doubtful_drives, mirrored_count, staying_disks
 from mys3d.health.reports import Reports, collect_reports, machines_survived, tolerance_of
-from mys3d.health.space import Space, space_of
-from mys3d.health.tolerance import Tolerance
+from mys3d.health.space import space_of
+from mys3d.health.states import CodingState, DiskState, MoveProgress, NodeCoding, Space, Tolerance
 from mys3d.health.troubles import Trouble
 from mys3d.meters import Traffic, Work
 from mys3d.model.members import Intent, Member, MemberState, SingleCopies
@@ -57,7 +57,7 @@ class LayoutState(msgspec.Struct, frozen=True):
     epoch: int
     sealed: int
     in_transition: bool
-    progress: Progress | None = None  # None: nothing moves
+    progress: MoveProgress | None = None  # None: nothing moves
 
 
 class Disk(msgspec.Struct, frozen=True):

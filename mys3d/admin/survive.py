@@ -20,10 +20,9 @@ from mys3d.cluster_settings import ErasureCoding, WriteQuorum
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected
-from mys3d.health.coding_state import CodingState
 from mys3d.health.reports import Reports, collect_reports, tolerance_of
 from mys3d.health.space import staying_of, usable_bytes, usable_for_copies
-from mys3d.health.tolerance import Tolerance
+from mys3d.health.states import CodingState, Tolerance
 from mys3d.messages.units import counted, size
 from mys3d.model.names import NodeId
 from mys3d.placement import default_survive

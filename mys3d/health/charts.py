@@ -7,32 +7,9 @@ Law: rates of nodes are added up; of their medians the mean counts, each as ofte
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-import msgspec
-
 from mys3d import limits
 from mys3d.duties.history import Steps, weighted
-
-Column = Sequence[float | None]
-
-
-class Chart(msgspec.Struct, frozen=True):
-    """Columns of the same length, with a value for each step."""
-
-    nodes: tuple[str, ...]  # names of those that it is about
-    away: tuple[str, ...]  # names of those that did not answer
-    step_seconds: int
-    times: Sequence[int]  # the end of each step, in seconds since 1970
-    requests: Column  # that were answered, a second
-    refused: Column  # ... with 4xx
-    failed: Column  # ... with 5xx
-    received: Column  # bytes of their bodies, a second
-    sent: Column  # bytes of the responses, a second
-    median_ms: Column  # from the head of a request to the head of its response; None: there was none
-    late_ms: Column  # one of a hundred took longer
-    in_flight: Column  # requests that had begun and were not answered
-    used_bytes: Column  # on the disks with objects, by anything. None: it is not known of some node
-    free_bytes: Column
-
+from mys3d.health.states import Chart, Column
 
 _ADDED: Final = ("requests", "refused", "failed", "in_flight")
 _BYTES: Final = ("received", "sent")

@@ -8,15 +8,15 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import Final, Literal
+from typing import Final
 
-import msgspec
 from msgspec import structs
 
 from mys3d import limits
 from mys3d.cluster_settings import ClusterSettings, ErasureCoding
 from mys3d.duties.shard_planning import holders_of, places_of_members, without_shards
 from mys3d.health.redundancy import disk_name
+from mys3d.health.states import CodingState, GoalName, Idle, NodeCoding
 from mys3d.health.tolerance import Nodes, Spread, spread_of
 from mys3d.model.members import Member, partitions_of
 from mys3d.model.names import NodeId
@@ -35,46 +35,7 @@ from mys3d.ports import NodeStatus
 from mys3d.registry.coding_plans import bits_of
 from mys3d.shard_placement import goal_of
 
-GoalName = Literal["shards", "copies", "none"]
-Idle = Literal["", "survive-0", "old-software", "blocked", "planning", "no-saving"]
 _GOALS: Final[dict[Goal, GoalName]] = {Goal.SHARDS: "shards", Goal.COPIES: "copies", Goal.NONE: "none"}
-
-
-class CodingState(msgspec.Struct, frozen=True):
-    """Erasure coding in the whole cluster. Figures of work are sums over the nodes that answered."""
-
-    is_on: bool  # the setting
-    goal: GoalName = "none"  # what blobs are converted to; "none": each stays as it is
-    idle: Idle = ""  # why new data keeps its copies although the setting is on; empty: it does not
-    planning_obstacle: str = ""  # why the best plan for the hardware is not in force, with the remedy; empty: it is
-    survive: int = 0  # the failures that the plan was made for; 0: there is no plan
-    data_shards: int = limits.data_shards_count
-    parity_shards: int = 0  # that every coded blob should have now; 0: there is no plan
-    target_parity_shards: int = 0  # when the rebalance has ended
-    coded_blobs: int = 0
-    coded_bytes: int = 0  # of the blobs, not of their shards
-    shards_missing: int = 0  # that running nodes lack on disks in service
-    bytes_missing: int = 0
-    shards_away: int = 0  # estimated: on nodes that are down and disks that are out of service
-    unchecked: tuple[str, ...] = ()  # names of nodes that do not know yet which shards they lack
-    bytes_to_convert: int = 0  # including blobs that are too young
-    is_counting: bool = False  # `bytes_to_convert` is incomplete
-    conversion_percent: int | None = None  # only towards shards; None: there is nothing to convert, or it is unknown
-    moving_partitions: int = 0  # of 1,024
-    move_percent: int = 100  # the share of the partitions whose shards are in their places
-    bytes_to_move: int = 0  # estimated
-    waits_for: tuple[str, ...] = ()  # names of nodes that have yet to receive shards in the rebalance
-    obstacles: tuple[str, ...] = ()  # why planning, repair or conversion waits, each with the name of its node
-
-
-class NodeCoding(msgspec.Struct, frozen=True):
-    """The part of one node."""
-
-    shards_count: int
-    shard_bytes: int
-    shards_missing: int
-    is_checking: bool
-    bytes_to_move: int  # that it has yet to receive in the rebalance
 
 
 @dataclass(frozen=True)

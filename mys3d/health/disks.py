@@ -8,13 +8,14 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import PurePath
-from typing import Final, Literal
+from typing import Final
 
 import msgspec
 
 from mys3d import limits
 from mys3d.health.redundancy import disk_name, staying_disks
 from mys3d.health.reports import Reports
+from mys3d.health.states import DiskState, Metadata, State
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template, by_urgency
@@ -112,27 +113,6 @@ def data_of(answer: NodeStatus) -> str:
 
 
 ELSEWHERE: Final = {each: elsewhere(each) for each in (OFFLINE, OFFLINE_NEEDED, OFFLINE_ONLY_COPY)}
-
-State = Literal["ok", "full", "leaving", "offline"]
-Metadata = Literal["none", "current", "copying", "failed"]
-
-
-class DiskState(msgspec.Struct, frozen=True):
-    """A directory with blobs, or one with metadata whose disk has none. Sizes are 0 where they are not known."""
-
-    path: str
-    disk: str  # equal for the directories of a node that fail together; empty: it is not known
-    state: State
-    metadata: Metadata  # the node's identity, keys, journal and registry
-    holds_blobs: bool = True
-    size_bytes: int = 0
-    free_bytes: int = 0
-    blobs_count: int = 0
-    errors_count: int = 0  # failed calls and damaged blobs since the node started, and unreadable volumes
-    reason: str = ""  # why it is offline, or its metadata has failed
-    next_step: str = ""  # the remedy of the problem whose subject is NODE:PATH; empty: there is none
-    held_bytes: int = 0  # that its blobs and shards take
-    shards_count: int = 0  # of erasure-coded blobs; `blobs_count` does not include them
 
 
 def disk_states(reports: Reports, node: NodeId) -> tuple[DiskState, ...]:

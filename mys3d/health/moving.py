@@ -7,9 +7,8 @@ decision depends on it.
 from collections.abc import Mapping
 from typing import Final
 
-import msgspec
-
 from mys3d.duties.layouts import gains
+from mys3d.health.states import MoveProgress
 from mys3d.model.members import Layout
 from mys3d.model.names import NodeId
 from mys3d.ports import NodeStatus, Ports
@@ -18,14 +17,7 @@ from mys3d.registry import queries
 _PERCENT_MAX: Final = 99  # of a home that has not reported yet
 
 
-class Progress(msgspec.Struct, frozen=True):
-    """Of a layout change. `waits_for` names the homes that have not verified their copies yet."""
-
-    percent: int
-    waits_for: tuple[str, ...]
-
-
-async def progress_of(ports: Ports, layout: Layout, answers: Mapping[NodeId, NodeStatus]) -> Progress | None:
+async def progress_of(ports: Ports, layout: Layout, answers: Mapping[NodeId, NodeStatus]) -> MoveProgress | None:
     """How far the change is that is running. None: none is. Raises Unavailable."""
     if not layout.target:
         return None
@@ -39,4 +31,4 @@ async def progress_of(ports: Ports, layout: Layout, answers: Mapping[NodeId, Nod
         held = answers[node].disk.blobs_count - had if node in answers else 0.0
         done += min(float(gained[node]), max(0.0, held / blobs_count)) if blobs_count else 0.0
     percent = int(100 * done / max(1, sum(gained.values())))
-    return Progress(min(percent, _PERCENT_MAX), tuple(names.get(node, node) for node in waits_for))
+    return MoveProgress(min(percent, _PERCENT_MAX), tuple(names.get(node, node) for node in waits_for))

@@ -6,13 +6,13 @@ A shard counts wherever it is found. It is in its place if its directory is the 
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-import msgspec
 import structlog
 
 from mys3d import limits
 from mys3d.duties.wrong_shards import check_shards
 from mys3d.engine.shard_holders import holder_of
 from mys3d.errors import Unavailable
+from mys3d.health.states import NodeShard
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, partition_of
@@ -23,17 +23,6 @@ from mys3d.ports.asking import ask_all, statuses
 from mys3d.registry import members, queries
 
 log = structlog.get_logger("mys3d.admin")
-
-
-class NodeShard(msgspec.Struct, frozen=True):
-    """One shard in one directory. Numbers 0 to 7 are data shards, and the others parity shards."""
-
-    number: int
-    node: str
-    directory: str  # its path; empty: it is not known
-    directory_id: DirectoryId
-    state: CopyState
-    is_wanted: bool  # False: it is left from another plan, or the blob is stored as copies
 
 
 class FoundShards:

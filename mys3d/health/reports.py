@@ -21,9 +21,10 @@ from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import own_status
 from mys3d.engine.scheme import Scheme
 from mys3d.errors import Unavailable
-from mys3d.health.coding_state import CodingState, ShardHealth, coding_state, keeps_promise, shard_health
+from mys3d.health.coding_state import ShardHealth, coding_state, keeps_promise, shard_health
 from mys3d.health.redundancy import redundancy_of, writable_count
-from mys3d.health.tolerance import Nodes, Redundancy, Resources, Tolerance, losses_survived, tolerance
+from mys3d.health.states import CodingState, Tolerance
+from mys3d.health.tolerance import Nodes, Redundancy, Resources, losses_survived, tolerance
 from mys3d.health.troubles import Trouble
 from mys3d.model.members import Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import LogIndex, NodeId, Partition

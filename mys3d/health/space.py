@@ -16,23 +16,13 @@ from mys3d import limits, placement
 from mys3d.duties.filling import file_systems
 from mys3d.health.redundancy import disk_name
 from mys3d.health.reports import Reports
+from mys3d.health.states import Space
 from mys3d.model.names import NodeId
 from mys3d.model.shards import CodingPlan, DirectoryId, Goal, ShardTable
 from mys3d.placement import copies_per_node, replicas_count
 from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus
 from mys3d.registry.usage import Census
 from mys3d.shard_placement import loads_of
-
-
-class Space(msgspec.Struct, frozen=True):
-    """Of the nodes that answered."""
-
-    stored_bytes: int | None = None  # of versions, uploads, trash and snapshots, without copies; None: not counted yet
-    usable_bytes: int = 0  # of further objects
-    reclaimable_bytes: int = 0  # that deleted objects still take on all disks together
-    buckets_count: int | None = None  # None: not counted yet, as with the next
-    objects_count: int | None = None  # current versions
-    usable_small_bytes: int | None = None  # of objects that are too small for erasure coding; None: no object is coded
 
 
 def space_of(reports: Reports, census: Census) -> Space:

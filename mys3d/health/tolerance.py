@@ -12,10 +12,9 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from itertools import accumulate, combinations
 
-import msgspec
-
 from mys3d import limits
 from mys3d.duties.voting import voters_wanted
+from mys3d.health.states import Tolerance
 from mys3d.health.troubles import Trouble
 from mys3d.model.names import NodeId
 from mys3d.model.shards import ShardTable
@@ -23,18 +22,6 @@ from mys3d.placement import copies_per_node, mirrors_per_node, replicas_count, w
 
 Nodes = frozenset[NodeId]
 Spread = frozenset[tuple[tuple[NodeId, str], int]]  # how many shards of one partition lie on each disk of each node
-
-
-class Tolerance(msgspec.Struct, frozen=True):
-    """How many failures at once are survived. Each figure stands alone: so many nodes, or else so many disks."""
-
-    nodes: int = 0  # reads and writes continue, as with the next two
-    zones: int = 0
-    disks: int = 0
-    nodes_for_reads: int = 0  # reads continue, and writes may pause
-    nodes_without_loss: int = 0  # nothing acknowledged is lost, and requests may stop, as with the next two
-    disks_without_loss: int = 0
-    failures_without_loss: int = 0  # as `survive` counts them: disks, or one of several machines and disks
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,6 +21,8 @@ from mys3d.model.body import BlobRef
 from mys3d.model.buckets import Bucket
 from mys3d.model.copies import Copy
 from mys3d.model.digest import HIGHEST, LOWEST, Digest
+from mys3d.model.directories import DirectoryUsage as DirectoryUsage
+from mys3d.model.directories import DiskCopies as DiskCopies
 from mys3d.model.members import PLAIN_JOIN, JoinOptions, Member
 from mys3d.model.names import GcEpoch, Instant, LogIndex, NodeId, Partition
 from mys3d.model.problems import Warnings
@@ -45,8 +47,6 @@ from mys3d.ports.outside import Streamed as Streamed
 from mys3d.ports.outside import WrappingKey as WrappingKey
 from mys3d.ports.shards import CodingStatus, NoShards, ShardHolder, Shards, ShardWrites
 from mys3d.ports.status import Compared as Compared
-from mys3d.ports.status import DirectoryUsage as DirectoryUsage
-from mys3d.ports.status import DiskCopies as DiskCopies
 from mys3d.ports.status import DiskUsage as DiskUsage
 from mys3d.ports.status import Mirror as Mirror
 from mys3d.ports.status import Mirrors as Mirrors

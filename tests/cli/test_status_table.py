@@ -9,8 +9,8 @@ from rich.console import Console
 
 from mys3d.cli.status_table import status_view
 from mys3d.health.absent import LOST
-from mys3d.health.coding_state import CodingState
 from mys3d.health.disks import disk_states
+from mys3d.health.states import CodingState
 from tests.reports import coded, directory, disk, machine, moving_to, reports, survive
 
 

@@ -2,7 +2,8 @@
 
 from typing import Any
 
-from mys3d.health.charts import Chart, together
+from mys3d.health.charts import together
+from mys3d.health.states import Chart
 
 
 def chart(times: list[int], **columns: Any) -> Chart:

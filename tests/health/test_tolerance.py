@@ -6,10 +6,10 @@ from itertools import chain, combinations
 
 import pytest
 
+from mys3d.health.states import Tolerance
 from mys3d.health.tolerance import (
     Redundancy,
     Resources,
-    Tolerance,
     disks_to_destroy,
     losses_survived,
     obstacles,

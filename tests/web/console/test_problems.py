@@ -10,8 +10,7 @@ import msgspec
 
 import mys3d.duties
 from mys3d.health import absent, disks, two_machines
-from mys3d.health.coding_state import CodingState, Idle
-from mys3d.health.moving import Progress
+from mys3d.health.states import CodingState, Idle, MoveProgress
 from mys3d.model.problems import TEMPLATES
 from mys3d.web.console.problems import notices_of
 from mys3d.web.console.words import sentence_in
@@ -30,7 +29,7 @@ def test_a_healthy_cluster_has_no_notices():
 
 
 def test_one_node_and_a_rebalance_are_mentioned():
-    one, moving = notices(nodes_count=1, progress=Progress(40, ()))
+    one, moving = notices(nodes_count=1, progress=MoveProgress(40, ()))
     assert (one.page, one.button) == ("nodes?open=add", "Add a node")
     assert (moving.page, "about 40 %" in moving.text) == ("", True)
 

@@ -6,7 +6,7 @@ import pytest
 
 from mys3d.admin import objects
 from mys3d.admin.objects import BlobCopies, NodeCopy
-from mys3d.health.object_shards import NodeShard
+from mys3d.health.states import NodeShard
 from mys3d.model.copies import CopyState
 from mys3d.web.console.visitor import Visitor
 from mys3d.web.console.xray import shelves_of
