@@ -10,8 +10,9 @@ from mys3d.admin import calls
 from mys3d.admin import imports as import_calls
 from mys3d.admin.status import cluster_status
 from mys3d.auth.vault import Vault
-from mys3d.model.imports import Finding, Phase, Totals, Verdict
+from mys3d.model.imports import Finding, Import, Options, Phase, Totals, Verdict
 from mys3d.model.lifecycle import Lifecycle
+from mys3d.model.names import Instant
 from mys3d.registry import imports
 from mys3d.registry.commands import UpdateImport
 from mys3d.registry.lifecycle import LIFECYCLE
@@ -23,6 +24,12 @@ PLAN = Totals(3, 4, 5000, 4, 5000)
 
 def differences(count: int) -> list[Finding]:
     return [Finding(Verdict.DIFFERENT, "object", f"k{number}", "It is missing.", "photos") for number in range(count)]
+
+
+def import_state(phase: Phase, error: str = "", **fields: Any) -> calls.ImportState:
+    """As a node reports an import from the volume /old."""
+    job = Import(1, 7, Options("/old"), phase, Instant(0), Instant(0), 7, error=error)
+    return replace(import_calls.state_of(None, job, None), **fields)  # type: ignore[arg-type] # it reads no row
 
 
 @dataclass

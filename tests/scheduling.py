@@ -7,7 +7,8 @@ import trio
 from click.testing import Result as Typed
 
 from mys3d.admin import calls
-from mys3d.admin.backup_status import BackupState, backup_states
+from mys3d.admin.backup_status import backup_states
+from mys3d.admin.calls import BackupState
 from mys3d.admin.schedules import set_schedule
 from mys3d.admin.warnings import cluster_warnings
 from mys3d.auth.vault import Vault

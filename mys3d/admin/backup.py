@@ -5,7 +5,6 @@ that the frozen rows name stays until it is copied (docs/decisions/0027-backups.
 """
 
 from collections.abc import Sequence
-from typing import NotRequired, TypedDict
 
 from mys3d import limits
 from mys3d.admin import calls
@@ -20,24 +19,17 @@ from mys3d.registry import queries
 from mys3d.registry.commands import BumpGcEpoch
 
 
-class Held(TypedDict):
-    seconds: int
-    snapshot: NotRequired[int]  # the number of the frozen rows
-    index: NotRequired[int]
-    files: NotRequired[list[tuple[str, int]]]  # name and length
-
-
 @handles(calls.HoldBackup)
-async def hold(ports: Ports, rows: WireListener, request: calls.HoldBackup) -> Held:
+async def hold(ports: Ports, rows: WireListener, request: calls.HoldBackup) -> calls.BackupHold:
     """Pause garbage collection, then freeze the rows if the request says so. Raises Unavailable, OutcomeUnknown."""
     until = Instant(ports.clock.now() + limits.gc_hold_ms_max)
     epoch = GcEpoch(queries.gc_epoch(ports.registry.view()) + 1)
     await ports.registry.propose(BumpGcEpoch(epoch, until))
     if not request.freezes:
-        return {"seconds": limits.gc_hold_ms_max // 1000}
+        return calls.BackupHold(limits.gc_hold_ms_max // 1000)
     offer: SnapshotOffer = await rows.on_open_snapshot(await ports.registry.barrier())
     files = [(file.name, file.length) for file in offer.files]
-    return {"seconds": limits.gc_hold_ms_max // 1000, "snapshot": offer.id, "index": offer.index, "files": files}
+    return calls.BackupHold(limits.gc_hold_ms_max // 1000, offer.id, offer.index, files)
 
 
 @handles(calls.ReadRows)

@@ -6,15 +6,14 @@ the backup that succeeds, and changes neither the health nor an exit code.
 """
 
 from collections.abc import Iterator
-from typing import Final, Literal
+from typing import Final
 
-import msgspec
-
+from mys3d.admin.calls import ActiveRun, BackupState, EndedRun, ScheduleCondition
 from mys3d.duties.warnings import time_of
 from mys3d.meters import Gauge
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
-from mys3d.model.schedules import MANUAL, Attempt, Result, Runs, Schedule, Task, is_alive, is_overdue, next_backup_at
+from mys3d.model.schedules import MANUAL, Attempt, Result, Runs, Schedule, is_alive, is_overdue, next_backup_at
 from mys3d.ports import Ports
 from mys3d.registry import queries, schedules
 from mys3d.registry.transaction import Reader
@@ -83,52 +82,6 @@ RESTORED: Final = Template(
     "machine that has it. Otherwise run `mys3d backup schedule remove {subject}`.",
 )
 
-State = Literal["ok", "new", "running", "failing", "overdue", "paused"]
-
-
-class Ended(msgspec.Struct, frozen=True):
-    """A run that has ended. Times are milliseconds since 1970."""
-
-    result: Result
-    detail: str  # why it did not succeed
-    node: str
-    started_at: int
-    ended_at: int
-    backup: str  # its name; empty: none was written
-    objects_count: int
-    bytes_count: int
-    copied_bytes: int
-
-
-class Running(msgspec.Struct, frozen=True):
-    task: Task
-    node: str
-    started_at: int
-    progress: str
-
-
-class BackupState(msgspec.Struct, frozen=True):
-    """One schedule, or the backups that were made by hand: these have no interval."""
-
-    name: str
-    destination: str
-    state: State
-    last: Ended | None  # None: no backup has ended yet
-    last_success: Ended | None
-    age_seconds: int | None  # of the data in the last complete backup; None: there is none
-    every_seconds: int = 0
-    at: str = ""  # the time of day in UTC
-    keep: int = 0  # 0: all
-    metadata: bool = False
-    node: str = ""  # that has the directory; empty: any node runs it, or that node is not a member any more
-    bucket_url: str = ""  # of an s3:// destination
-    next_at: int | None = None  # None: it is paused
-    failures_count: int = 0  # in a row
-    running: Running | None = None
-    requested: tuple[Task, ...] = ()  # by operators, and not started yet
-    verify_every_seconds: int = 0
-    verification: Ended | None = None
-
 
 def backup_states(ports: Ports) -> tuple[BackupState, ...]:
     """The schedules by name, then the last backup that was made by hand."""
@@ -136,7 +89,7 @@ def backup_states(ports: Ports) -> tuple[BackupState, ...]:
     states = [state_of(view, each, now) for each in schedules.schedules(view)]
     manual = schedules.runs(view, MANUAL)
     if manual.last is not None:
-        state: State = "ok" if manual.last.report.result is Result.SUCCEEDED else "failing"
+        state: ScheduleCondition = "ok" if manual.last.report.result is Result.SUCCEEDED else "failing"
         last, success = _ended(manual.last), _ended(manual.last_success)
         age = _age_seconds(manual, now)
         states.append(BackupState(MANUAL, manual.destination, state, last, success, age, metadata=manual.is_metadata))
@@ -161,14 +114,14 @@ def state_of(reader: Reader, schedule: Schedule, now: int) -> BackupState:
         bucket_url=schedule.bucket_url,
         next_at=None if schedule.is_paused else next_backup_at(schedule, runs, now),
         failures_count=runs.failures_count,
-        running=None if run is None else Running(run.task, run.node_name, run.started_at, run.progress),
+        running=None if run is None else ActiveRun(run.task, run.node_name, run.started_at, run.progress),
         requested=runs.requested,
         verify_every_seconds=schedule.verify_every_seconds,
         verification=_ended(runs.verification),
     )
 
 
-def _state(reader: Reader, schedule: Schedule, runs: Runs, now: int) -> State:
+def _state(reader: Reader, schedule: Schedule, runs: Runs, now: int) -> ScheduleCondition:
     if schedule.is_paused:
         return "paused"
     if problem := next(_warnings(reader, schedule, runs, now), None):
@@ -180,12 +133,12 @@ def _age_seconds(runs: Runs, now: int) -> int | None:
     return None if runs.last_success is None else max(0, now - runs.last_success.started_at) // 1000
 
 
-def _ended(attempt: Attempt | None) -> Ended | None:
+def _ended(attempt: Attempt | None) -> EndedRun | None:
     if attempt is None:
         return None
     report, when = attempt.report, (attempt.started_at, attempt.ended_at)
     sizes = report.objects_count, report.bytes_count, report.copied_bytes
-    return Ended(report.result, report.detail, attempt.node_name, *when, report.backup, *sizes)
+    return EndedRun(report.result, report.detail, attempt.node_name, *when, report.backup, *sizes)
 
 
 def backup_warnings(reader: Reader, now: int) -> Iterator[Problem]:

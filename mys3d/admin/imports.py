@@ -7,11 +7,19 @@ is confirmed only if the caller insists. Each function raises Rejected with a se
 from pathlib import PurePosixPath
 from typing import Final
 
-import msgspec
 from msgspec.structs import asdict, replace
 
 from mys3d import limits
 from mys3d.admin import calls, import_control
+from mys3d.admin.calls import (
+    ImportCounts,
+    ImportFinding,
+    ImportFindings,
+    ImportFit,
+    ImportKeyCheck,
+    ImportState,
+    ImportStatus,
+)
 from mys3d.admin.handlers import handles
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.auth import authors, needs
@@ -26,7 +34,6 @@ from mys3d.messages.units import size
 from mys3d.model.authors import Author
 from mys3d.model.imports import Import, Options, Phase
 from mys3d.model.names import AccessKey, NodeId
-from mys3d.model.problems import Problem
 from mys3d.policy.decide import admin_resource
 from mys3d.ports import Ports
 from mys3d.registry import imports, members, queries
@@ -35,52 +42,6 @@ from mys3d.remote.address import Credentials, split_url
 
 _EXPECTED_URL: Final = "expected http[s]://HOST[:PORT]"
 _GRANTING: Final = calls.right_to(calls.ChangeRights)  # an import gives users whatever permissions the source has
-
-
-class Fit(msgspec.Struct, frozen=True):
-    """In bytes of objects, as the usable free space of `status`."""
-
-    needed_bytes: int
-    usable_bytes: int
-    fits: bool
-
-
-class ImportState(msgspec.Struct, frozen=True):
-    """One import. Times are milliseconds since 1970, and the counts are those of `model.imports.Totals`."""
-
-    id: int
-    phase: Phase
-    address: str
-    node: str  # the name of the node that reads the volume; empty: the source is a running store
-    source: str
-    buckets: tuple[str, ...]
-    includes_users: bool
-    keeps_deleted: bool
-    only_compares: bool
-    began_at: int
-    changed_at: int
-    pass_number: int
-    plan: dict[str, int]
-    walk: dict[str, int]
-    copied: dict[str, int]
-    differences_count: int
-    error: str
-    problem: Problem | None  # why it cannot continue
-    space: Fit | None  # only while it waits for confirmation
-
-
-class ImportStatus(msgspec.Struct, frozen=True):
-    job: ImportState | None  # None: there was no import since the last `import-finish`
-    paused_buckets: list[str]  # whose lifecycle rules stay paused; empty while an import is running
-
-
-class KeyCheck(msgspec.Struct, frozen=True):
-    is_own: bool
-
-
-class FindingsPage(msgspec.Struct, frozen=True):
-    findings: list[dict[str, str]]  # the fields of `model.imports.Finding`
-    after: int  # 0: this is the last page
 
 
 @handles(calls.BeginImport)
@@ -109,9 +70,9 @@ async def begin_import(
 
 
 @handles(calls.CheckImportKey)
-async def check_key(ports: Ports, request: calls.CheckImportKey) -> KeyCheck:
+async def check_key(ports: Ports, request: calls.CheckImportKey) -> ImportKeyCheck:
     await ports.registry.barrier()
-    return KeyCheck(queries.credential(ports.registry.view(), AccessKey(request.access_key)) is not None)
+    return ImportKeyCheck(queries.credential(ports.registry.view(), AccessKey(request.access_key)) is not None)
 
 
 @handles(calls.ConfirmImport)
@@ -143,13 +104,15 @@ async def show_import(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Imp
 
 
 @handles(calls.ListImportFindings)
-async def list_findings(ports: Ports, request: calls.ListImportFindings) -> FindingsPage:
+async def list_findings(ports: Ports, request: calls.ListImportFindings) -> ImportFindings:
     await ports.registry.barrier()
     view = ports.registry.view()
     job = _job(view, request.id)
     page = imports.findings(view, request.after, limits.import_findings_page_max)
     end = request.after + len(page)
-    return FindingsPage([asdict(each) for each in page], end if page and end < job.findings_count else 0)
+    return ImportFindings(
+        [ImportFinding(**asdict(each)) for each in page], end if page and end < job.findings_count else 0
+    )
 
 
 @handles(calls.CancelImport)
@@ -186,9 +149,9 @@ def state_of(reader: Reader, job: Import, reports: Reports | None) -> ImportStat
         began_at=job.began_at,
         changed_at=job.changed_at,
         pass_number=job.pass_number,
-        plan=asdict(job.plan),
-        walk=asdict(replace(job.walk, copied_bytes=job.walk.copied_bytes + job.moving_bytes)),
-        copied=asdict(job.copied),
+        plan=ImportCounts.of(job.plan),
+        walk=ImportCounts.of(replace(job.walk, copied_bytes=job.walk.copied_bytes + job.moving_bytes)),
+        copied=ImportCounts.of(job.copied),
         differences_count=job.differences_count,
         error=job.error,
         problem=obstacle_of(reader, job, frozenset() if reports is None else reports.down),
@@ -243,9 +206,9 @@ def _may_lack_its_node(job: Import, ports: Ports) -> bool:
     return is_elsewhere and ports.clock.now() - job.changed_at > 1000 * limits.import_stalled_seconds
 
 
-def _fit(reports: Reports, job: Import) -> Fit:
+def _fit(reports: Reports, job: Import) -> ImportFit:
     needed, usable = needed_bytes(reports, job.plan.copied_bytes, job.plan.copied_versions), usable_bytes(reports)
-    return Fit(needed, usable, needed <= usable)
+    return ImportFit(needed, usable, needed <= usable)
 
 
 def _refusal(sentence: str) -> Rejected:

@@ -3,14 +3,12 @@
 Law: a destination is stored only after this node has written to it. Its secret key is never shown again.
 """
 
-from typing import TypedDict
-
-import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.backup_status import BackupState, backup_states, state_of
+from mys3d.admin.backup_status import backup_states, state_of
+from mys3d.admin.calls import BackupRecorded, BackupState, ScheduleChanged, ScheduleRemoved
 from mys3d.admin.handlers import handles
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.auth.schedules import seal
@@ -25,21 +23,8 @@ from mys3d.registry.codec import FORMAT
 from mys3d.registry.commands import PauseSchedule, PutSchedule, RecordBackup, RemoveSchedule, RequestRun
 
 
-class Changed(msgspec.Struct, frozen=True):
-    schedule: BackupState
-    note: str = ""  # what the operator should know about the destination
-
-
-class Removed(TypedDict):
-    name: str
-
-
-class Recorded(TypedDict):
-    is_recorded: bool  # False: some member runs software that could not apply it
-
-
 @handles(calls.SetBackupSchedule)
-async def set_schedule(ports: Ports, vault: Vault, request: calls.SetBackupSchedule) -> Changed:
+async def set_schedule(ports: Ports, vault: Vault, request: calls.SetBackupSchedule) -> ScheduleChanged:
     """Raises Rejected (INVALID_COMMAND, DESTINATION_UNFIT, NAME_TAKEN, TOO_MANY, KEYS_ROTATED), Unavailable,
     OutcomeUnknown."""
     if wrong := _mistake(request):
@@ -82,7 +67,9 @@ def _mistake(request: calls.SetBackupSchedule) -> str:
     return mistake_in_authority(request.authority)
 
 
-async def _test_and_put(ports: Ports, vault: Vault, schedule: Schedule, secret: str, allows_root_disk: bool) -> Changed:
+async def _test_and_put(
+    ports: Ports, vault: Vault, schedule: Schedule, secret: str, allows_root_disk: bool
+) -> ScheduleChanged:
     if wrong := PutSchedule(schedule, vault.generation).fault():
         raise Rejected(Reason.INVALID_COMMAND, wrong)
     report = await ports.backups.test(schedule, secret, allows_root_disk=allows_root_disk)
@@ -103,7 +90,7 @@ async def list_all(ports: Ports, request: calls.ListBackupSchedules) -> tuple[Ba
 
 
 @handles(calls.RunBackupSchedule)
-async def run_now(ports: Ports, request: calls.RunBackupSchedule) -> Changed:
+async def run_now(ports: Ports, request: calls.RunBackupSchedule) -> ScheduleChanged:
     """Raises Rejected (NO_SUCH_SCHEDULE, DESTINATION_UNFIT), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     schedule = _required(ports, request.name)
@@ -115,14 +102,14 @@ async def run_now(ports: Ports, request: calls.RunBackupSchedule) -> Changed:
 
 
 @handles(calls.PauseBackupSchedule)
-async def pause(ports: Ports, request: calls.PauseBackupSchedule) -> Changed:
+async def pause(ports: Ports, request: calls.PauseBackupSchedule) -> ScheduleChanged:
     """Raises Rejected NO_SUCH_SCHEDULE, Unavailable, OutcomeUnknown."""
     await ports.registry.propose(PauseSchedule(request.name, is_paused=True))
     return _changed(ports, request.name)
 
 
 @handles(calls.ResumeBackupSchedule)
-async def resume(ports: Ports, vault: Vault, request: calls.ResumeBackupSchedule) -> Changed:
+async def resume(ports: Ports, vault: Vault, request: calls.ResumeBackupSchedule) -> ScheduleChanged:
     """Raises Rejected NO_SUCH_SCHEDULE, and as `set_schedule`."""
     await ports.registry.barrier()
     schedule = _required(ports, request.name)
@@ -135,24 +122,24 @@ async def resume(ports: Ports, vault: Vault, request: calls.ResumeBackupSchedule
 
 
 @handles(calls.RemoveBackupSchedule)
-async def remove(ports: Ports, request: calls.RemoveBackupSchedule) -> Removed:
+async def remove(ports: Ports, request: calls.RemoveBackupSchedule) -> ScheduleRemoved:
     """Raises Rejected NO_SUCH_SCHEDULE, Unavailable, OutcomeUnknown."""
     await ports.registry.propose(RemoveSchedule(request.name))
-    return {"name": request.name}
+    return ScheduleRemoved(request.name)
 
 
 @handles(calls.RecordManualBackup)
-async def record(ports: Ports, request: calls.RecordManualBackup) -> Recorded:
+async def record(ports: Ports, request: calls.RecordManualBackup) -> BackupRecorded:
     """Raises Unavailable, OutcomeUnknown."""
     if members.below(ports.registry.view(), members.SCHEDULES):
-        return {"is_recorded": False}
+        return BackupRecorded(is_recorded=False)
     result, now = Result.INCOMPLETE if request.is_incomplete else Result.SUCCEEDED, ports.clock.now()
     detail = "some objects cannot be restored from it" if request.is_incomplete else ""
     report = Report(result, detail, request.backup, request.objects_count, request.blobs_bytes, request.new_bytes)
     attempt = Attempt(own_name(ports), max(0, now - 1000 * request.seconds), now, report)
     destination = plain(request.destination, limits.schedule_text_bytes_max)
     await ports.registry.propose(RecordBackup(destination, attempt, request.metadata))
-    return {"is_recorded": True}
+    return BackupRecorded(is_recorded=True)
 
 
 def _required(ports: Ports, name: str) -> Schedule:
@@ -166,5 +153,5 @@ def _has_lost_node(ports: Ports, schedule: Schedule) -> bool:
     return bool(schedule.node) and all(each.id != schedule.node for each in queries.members(ports.registry.view()))
 
 
-def _changed(ports: Ports, name: str, note: str = "") -> Changed:
-    return Changed(state_of(ports.registry.view(), _required(ports, name), ports.clock.now()), note)
+def _changed(ports: Ports, name: str, note: str = "") -> ScheduleChanged:
+    return ScheduleChanged(state_of(ports.registry.view(), _required(ports, name), ports.clock.now()), note)

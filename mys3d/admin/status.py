@@ -12,9 +12,10 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.backup_status import BackupState, backup_states
+from mys3d.admin.backup_status import backup_states
+from mys3d.admin.calls import BackupState, ImportState
 from mys3d.admin.handlers import handles
-from mys3d.admin.imports import ImportState, state_of
+from mys3d.admin.imports import state_of
 from mys3d.admin.targets import Waiting, all_waiting
 from mys3d.admin.warnings import cluster_warnings
 from mys3d.duties.membership import holds_nothing

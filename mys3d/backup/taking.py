@@ -9,9 +9,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, Protocol, TypeVar
+from typing import Final, Protocol, TypeVar
 
 from mys3d import limits
+from mys3d.admin.calls import BackupHold
 from mys3d.backup import deleted, files
 from mys3d.backup import format as form
 from mys3d.backup.blob_list import BlobList
@@ -37,7 +38,7 @@ T = TypeVar("T")
 class Source(Protocol):
     """A running cluster. Every method raises Unavailable."""
 
-    def hold(self, *, freezes: bool) -> dict[str, Any]: ...
+    def hold(self, *, freezes: bool) -> BackupHold: ...
 
     def piece(self, snapshot: int, file: int, start: int, stop: int) -> bytes: ...
 
@@ -94,18 +95,20 @@ class Going:
 def fetch_rows(source: Source, folder: Path, going: Going) -> None:
     """Freeze the registry and bring it into `folder`. Raises Unavailable."""
     offer = _freeze(source)
-    for number, (name, length) in enumerate(offer["files"]):
+    assert offer.snapshot is not None
+    assert offer.files is not None
+    for number, (name, length) in enumerate(offer.files):
         with (folder / Path(name).name).open("wb") as file:
             for start in range(0, length, limits.snapshot_piece_bytes):
                 going()
                 stop = min(start + limits.snapshot_piece_bytes, length)
-                data = source.piece(offer["snapshot"], number, start, stop)
+                data = source.piece(offer.snapshot, number, start, stop)
                 if len(data) != stop - start:
                     raise Unavailable(f"{name}: expected {stop - start} bytes of the registry, received {len(data)}")
                 file.write(data)
 
 
-def _freeze(source: Source) -> dict[str, Any]:
+def _freeze(source: Source) -> BackupHold:
     """A node keeps few frozen copies, and those of the last backups stay for some seconds."""
     deadline = time.monotonic() + limits.snapshot_idle_seconds
     while True:

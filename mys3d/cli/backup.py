@@ -11,7 +11,7 @@ from contextlib import ExitStack
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Final, TypeVar
 
 import click
 
@@ -27,7 +27,7 @@ from mys3d.backup.retention import Removal
 from mys3d.cli import admin_client
 from mys3d.cli.access import root_key
 from mys3d.cli.calling import data_option
-from mys3d.cli.client import wire_of
+from mys3d.cli.client import call_at
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.destinations import Telling, failing_plainly, place_of, say_plan, say_waiting
 from mys3d.cli.failure import Exit, Failure
@@ -45,6 +45,7 @@ from mys3d.registry import queries
 
 _READ_SECONDS: Final = 120.0
 _FILES_NAMED: Final = 3
+_Response = TypeVar("_Response")
 
 
 class _Backup(WithSubcommands):
@@ -162,9 +163,8 @@ class Source:
     def __init__(self, data: Path) -> None:
         self.node: Final = running_nodes(data)[0]
 
-    def hold(self, *, freezes: bool) -> dict[str, Any]:
-        answer: dict[str, Any] = json.loads(self._call(calls.HoldBackup(freezes)))
-        return answer
+    def hold(self, *, freezes: bool) -> calls.BackupHold:
+        return self._call(calls.HoldBackup(freezes))
 
     def piece(self, snapshot: int, file: int, start: int, stop: int) -> bytes:
         return self._call(calls.ReadRows(snapshot, file, start, stop))
@@ -172,9 +172,9 @@ class Source:
     def blobs(self, blobs: Sequence[BlobRef]) -> bytes:
         return self._call(calls.ReadBlobs(tuple((blob.digest.hex(), blob.length) for blob in blobs)))
 
-    def _call(self, request: calls.Request[object]) -> bytes:
+    def _call(self, request: calls.Request[_Response]) -> _Response:
         try:
-            return admin_client.ask_bytes(self.node, *wire_of(request), _READ_SECONDS)
+            return call_at(self.node, request, _READ_SECONDS)
         except Failure as failure:
             if failure.code in (Exit.UNREACHABLE, Exit.TIMEOUT):
                 raise Unavailable(failure.message) from failure

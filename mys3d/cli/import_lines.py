@@ -5,15 +5,14 @@ Law: names and sentences of the source are never part of a suggested command.
 
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator
-from typing import Any, Final
+from typing import Final
 
 from mys3d import limits
+from mys3d.admin.calls import ImportCounts, ImportFinding, ImportState
 from mys3d.cli.suggestions import with_data
 from mys3d.messages.units import counted, size, span
 from mys3d.model.imports import Phase, Verdict
 
-Job = dict[str, Any]  # an admin.imports.ImportState
-Finding = dict[str, str]
 _HEADINGS: Final = {Verdict.INCLUDED: "comes along", Verdict.LEFT_OUT: "does not come along", Verdict.NOTE: "notes"}
 
 
@@ -21,9 +20,9 @@ class Pace:
     """The rate and the remaining time of the current walk, from its progress in the last minute."""
 
     def __init__(self) -> None:
-        self._samples: Final[deque[tuple[float, Job]]] = deque()
+        self._samples: Final[deque[tuple[float, ImportState]]] = deque()
 
-    def add(self, now: float, job: Job) -> None:
+    def add(self, now: float, job: ImportState) -> None:
         samples = self._samples
         if samples and _walk_of(samples[-1][1]) != _walk_of(job):
             samples.clear()
@@ -34,137 +33,138 @@ class Pace:
     def words(self) -> str:
         """Empty until the walk has made progress."""
         (began, first), (now, job) = self._samples[0], self._samples[-1]
-        gained = _work(job, job["walk"]) - _work(job, first["walk"])
+        gained = _work(job, job.walk) - _work(job, first.walk)
         if gained <= 0 or now <= began:
             return ""
-        rates = {name: (count - first["walk"][name]) / (now - began) for name, count in job["walk"].items()}
-        words = f"; {rates['versions']:,.0f} versions/s"
-        if _is_first_pass(job) and rates["copied_bytes"] > 0:
-            words = f"; {size(round(rates['copied_bytes']))}/s, {rates['copied_versions']:,.0f} versions/s"
-        left = _work(job, job["plan"]) - _work(job, job["walk"])
-        if job["phase"] == Phase.PLANNING or left <= 0:
+        seconds, copied_bytes = now - began, job.walk.copied_bytes - first.walk.copied_bytes
+        words = f"; {(job.walk.versions - first.walk.versions) / seconds:,.0f} versions/s"
+        if _is_first_pass(job) and copied_bytes > 0:
+            copied_count = job.walk.copied_versions - first.walk.copied_versions
+            words = f"; {size(round(copied_bytes / seconds))}/s, {copied_count / seconds:,.0f} versions/s"
+        left = _work(job, job.plan) - _work(job, job.walk)
+        if job.phase == Phase.PLANNING or left <= 0:
             return words
-        return f"{words}, about {span(left * (now - began) / gained)} left"
+        return f"{words}, about {span(left * seconds / gained)} left"
 
 
-def progress_line(job: Job) -> str:
+def progress_line(job: ImportState) -> str:
     """Of an import that is running."""
-    walk, plan = job["walk"], job["plan"]
-    if job["phase"] == Phase.PLANNING:
-        return f"planning: {counted(walk['versions'], 'version')} listed, {size(walk['bytes'])}"
-    if job["phase"] == Phase.COMPARING:
-        return f"comparing: {_share(walk['versions'], plan['versions'])}"
+    walk, plan = job.walk, job.plan
+    if job.phase == Phase.PLANNING:
+        return f"planning: {counted(walk.versions, 'version')} listed, {size(walk.bytes)}"
+    if job.phase == Phase.COMPARING:
+        return f"comparing: {_share(walk.versions, plan.versions)}"
     if not _is_first_pass(job):
-        checked = f"{_share(walk['versions'], plan['versions'])} checked for changes"
-        return f"pass {job['pass_number']}: {checked}, {walk['copied_versions']:,} copied"
+        checked = f"{_share(walk.versions, plan.versions)} checked for changes"
+        return f"pass {job.pass_number}: {checked}, {walk.copied_versions:,} copied"
     percent = min(99, 100 * _work(job, walk) // max(1, _work(job, plan)))
-    of_bytes = f" of {size(plan['copied_bytes'])}" if walk["copied_bytes"] <= plan["copied_bytes"] else ""
-    versions = _share(walk["copied_versions"], plan["copied_versions"])
-    return f"copying: {percent} %, {versions}, {size(walk['copied_bytes'])}{of_bytes}"
+    of_bytes = f" of {size(plan.copied_bytes)}" if walk.copied_bytes <= plan.copied_bytes else ""
+    versions = _share(walk.copied_versions, plan.copied_versions)
+    return f"copying: {percent} %, {versions}, {size(walk.copied_bytes)}{of_bytes}"
 
 
-def share_done(job: Job) -> float | None:
+def share_done(job: ImportState) -> float | None:
     """Of the phase or pass that is running. None: the size of the source is not known yet."""
-    if job["phase"] == Phase.PLANNING:
+    if job.phase == Phase.PLANNING:
         return None
-    if job["phase"] == Phase.COMPARING:
-        return float(job["walk"]["versions"] / max(1, job["plan"]["versions"]))
-    return _work(job, job["walk"]) / max(1, _work(job, job["plan"]))
+    if job.phase == Phase.COMPARING:
+        return job.walk.versions / max(1, job.plan.versions)
+    return _work(job, job.walk) / max(1, _work(job, job.plan))
 
 
-def plan_lines(job: Job, findings: Iterable[Finding], *, is_complete: bool) -> Iterator[str]:
+def plan_lines(job: ImportState, findings: Iterable[ImportFinding], *, is_complete: bool) -> Iterator[str]:
     """`is_complete`: a line for each finding, and not a summary."""
-    plan = job["plan"]
+    plan = job.plan
     yield f"import from {source_words(job)}"
-    yield f"  the source has {counted(plan['keys'], 'object')} with {_amount(plan['versions'], plan['bytes'])}"
-    yield f"  to copy: {_amount(plan['copied_versions'], plan['copied_bytes'])}"
-    if plan["updated_versions"]:
-        yield f"  to update: the tags or locks of {counted(plan['updated_versions'], 'version')}"
-    if plan["deleted_versions"]:
-        deleted = counted(plan["deleted_versions"], "imported version")
+    yield f"  the source has {counted(plan.keys, 'object')} with {_amount(plan.versions, plan.bytes)}"
+    yield f"  to copy: {_amount(plan.copied_versions, plan.copied_bytes)}"
+    if plan.updated_versions:
+        yield f"  to update: the tags or locks of {counted(plan.updated_versions, 'version')}"
+    if plan.deleted_versions:
+        deleted = counted(plan.deleted_versions, "imported version")
         yield f"  TO DELETE HERE: {deleted} that the source no longer has (--keep-deleted keeps deleted objects)"
-    if plan["left_out_keys"]:
-        yield f"  left out: {counted(plan['left_out_keys'], 'object')}"
+    if plan.left_out_keys:
+        yield f"  left out: {counted(plan.left_out_keys, 'object')}"
     yield from _sections(findings, is_complete)
-    if (space := job["space"]) is not None:
-        needs = f"it needs about {size(space['needed_bytes'])} of {size(space['usable_bytes'])} usable free space"
-        yield f"{'it fits' if space['fits'] else 'IT DOES NOT FIT'}: {needs}"
+    if (space := job.space) is not None:
+        needs = f"it needs about {size(space.needed_bytes)} of {size(space.usable_bytes)} usable free space"
+        yield f"{'it fits' if space.fits else 'IT DOES NOT FIT'}: {needs}"
 
 
-def result_lines(job: Job, findings: Iterable[Finding]) -> Iterator[str]:
+def result_lines(job: ImportState, findings: Iterable[ImportFinding]) -> Iterator[str]:
     """Of an import that is done: what it copied, and every difference."""
-    copied = job["copied"]
-    if not job["only_compares"]:
-        others = {"updated": copied["updated_versions"], "deleted": copied["deleted_versions"]}
+    copied = job.copied
+    if not job.only_compares:
+        others = {"updated": copied.updated_versions, "deleted": copied.deleted_versions}
         changes = "".join(f"; {word} {count:,}" for word, count in others.items() if count)
-        yield f"copied {_amount(copied['copied_versions'], copied['copied_bytes'])}{changes}"
+        yield f"copied {_amount(copied.copied_versions, copied.copied_bytes)}{changes}"
     for finding in findings:
-        is_difference = finding["verdict"] == Verdict.DIFFERENT
+        is_difference = finding.verdict == Verdict.DIFFERENT
         yield f"  {'differs' if is_difference else 'note'}: {_finding(finding)}"
-    verdict = counted(job["differences_count"], "difference") if job["differences_count"] else "no differences"
-    yield f"compared {counted(job['walk']['versions'], 'version')} with {source_words(job)}: {verdict}"
+    verdict = counted(job.differences_count, "difference") if job.differences_count else "no differences"
+    yield f"compared {counted(job.walk.versions, 'version')} with {source_words(job)}: {verdict}"
 
 
-def next_steps(job: Job | None, paused_count: int) -> Iterator[str]:
+def next_steps(job: ImportState | None, paused_count: int) -> Iterator[str]:
     """After an import has ended. `paused_count`: of buckets whose lifecycle rules are paused."""
     if paused_count:
         paused = f"the lifecycle rules of {counted(paused_count, 'bucket')} are paused"
         yield with_data(f"{paused} until an import ends without differences, or until `mys3d import finish`")
-    if job is None or job["phase"] != Phase.DONE:
+    if job is None or job.phase != Phase.DONE:
         return
-    if job["differences_count"]:
+    if job.differences_count:
         yield "next: correct the causes and run the import again, which copies only what is missing or has changed"
-    elif not job["node"]:
+    elif not job.node:
         yield "next: if clients still write to the source, stop them and run the import again; then move them here"
     yield with_data("when you will not import from this source again: mys3d import finish")
 
 
-def source_words(job: Job) -> str:
-    place = f"{job['address']} on {job['node']}" if job["node"] else job["address"]
-    return f"{place} ({job['source']})" if job["source"] else str(place)
+def source_words(job: ImportState) -> str:
+    place = f"{job.address} on {job.node}" if job.node else job.address
+    return f"{place} ({job.source})" if job.source else place
 
 
-def _sections(findings: Iterable[Finding], is_complete: bool) -> Iterator[str]:
-    sections: dict[str, list[Finding]] = {verdict: [] for verdict in _HEADINGS}
+def _sections(findings: Iterable[ImportFinding], is_complete: bool) -> Iterator[str]:
+    sections: dict[str, list[ImportFinding]] = {verdict: [] for verdict in _HEADINGS}
     for finding in findings:
-        sections.get(finding["verdict"], sections[Verdict.NOTE]).append(finding)
+        sections.get(finding.verdict, sections[Verdict.NOTE]).append(finding)
     for verdict, heading in _HEADINGS.items():
         if sections[verdict]:
             yield f"{heading}:"
             yield from (f"  {line}" for line in (_listed if is_complete else _summarised)(sections[verdict]))
 
 
-def _listed(findings: list[Finding]) -> Iterator[str]:
+def _listed(findings: list[ImportFinding]) -> Iterator[str]:
     return map(_finding, findings)
 
 
-def _summarised(findings: list[Finding]) -> Iterator[str]:
+def _summarised(findings: list[ImportFinding]) -> Iterator[str]:
     """One line for all findings of a kind that have the same text. Only those about objects may be left out."""
-    groups: dict[tuple[str, str], list[Finding]] = defaultdict(list)
+    groups: dict[tuple[str, str], list[ImportFinding]] = defaultdict(list)
     for finding in findings:
-        groups[finding["kind"], finding["text"]].append(finding)
+        groups[finding.kind, finding.text].append(finding)
     of_objects = [group for (kind, _), group in groups.items() if kind == "object"]
     of_others = [group for (kind, _), group in groups.items() if kind != "object"]
     most = limits.import_examples_max
     for first, *others in (*of_others, *of_objects[:most]):
         names = "".join(f", {_place(each)}" for each in others[: most - 1])
         more = f" and {len(others) + 1 - most:,} more" if len(others) >= most else ""
-        yield f"{_subject(first)}{names}{more}: {first['text']}"
+        yield f"{_subject(first)}{names}{more}: {first.text}"
     if omitted_count := sum(map(len, of_objects[most:])):
         yield f"and {counted(omitted_count, 'more object')}; --dry-run lists them"
 
 
-def _finding(finding: Finding) -> str:
-    return f"{_subject(finding)}: {finding['text']}"
+def _finding(finding: ImportFinding) -> str:
+    return f"{_subject(finding)}: {finding.text}"
 
 
-def _subject(finding: Finding) -> str:
-    is_setting = finding["bucket"] and not finding["name"] and finding["kind"] != "bucket"
-    return f"{finding['kind']}{' of' if is_setting else ''} {_place(finding)}".rstrip()
+def _subject(finding: ImportFinding) -> str:
+    is_setting = finding.bucket and not finding.name and finding.kind != "bucket"
+    return f"{finding.kind}{' of' if is_setting else ''} {_place(finding)}".rstrip()
 
 
-def _place(finding: Finding) -> str:
-    return "/".join(filter(None, (finding["bucket"], finding["name"])))
+def _place(finding: ImportFinding) -> str:
+    return "/".join(filter(None, (finding.bucket, finding.name)))
 
 
 def _amount(versions_count: int, bytes_count: int) -> str:
@@ -178,16 +178,16 @@ def _share(done_count: int, planned_count: int) -> str:
     return counted(done_count, "version")
 
 
-def _is_first_pass(job: Job) -> bool:
-    return bool(job["phase"] == Phase.COPYING and job["pass_number"] <= 1)
+def _is_first_pass(job: ImportState) -> bool:
+    return job.phase == Phase.COPYING and job.pass_number <= 1
 
 
-def _walk_of(job: Job) -> tuple[str, int]:
-    return job["phase"], job["pass_number"]
+def _walk_of(job: ImportState) -> tuple[str, int]:
+    return job.phase, job.pass_number
 
 
-def _work(job: Job, totals: dict[str, int]) -> int:
+def _work(job: ImportState, totals: ImportCounts) -> int:
     """The effort of a walk in bytes. Only for the first pass is it known in advance how much will be copied."""
-    listing = totals["versions"] * limits.import_listing_weight_bytes
-    copying = totals["copied_versions"] * limits.import_copy_weight_bytes + totals["copied_bytes"]
+    listing = totals.versions * limits.import_listing_weight_bytes
+    copying = totals.copied_versions * limits.import_copy_weight_bytes + totals.copied_bytes
     return listing + copying if _is_first_pass(job) else listing

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node
+from mys3d.cli.client import call
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask, ask_yes
 from mys3d.errors import Unavailable
@@ -59,7 +59,7 @@ def with_keys(directory: Path, request: calls.BeginImport, region: str | None, *
         raise Failure(str(error), code=Exit.CONFIG) from error
     may_ask, hint = not yes and sys.stdin.isatty(), ""
     # After `mys3d env` they hold a key of this cluster. The source may have the same one.
-    if keys is not None and call_node(directory, calls.CheckImportKey(keys.access_key))["is_own"]:
+    if keys is not None and call(directory, calls.CheckImportKey(keys.access_key)).is_own:
         own = f"the AWS variables hold {keys.access_key}, which is a key of this cluster"
         hint = f"{own}; if the source does not have the same key, set {_VARIABLES} to one of its own"
         if may_ask and not ask_yes(f"{own}. Is it also a key of {request.url}?"):

@@ -3,8 +3,8 @@
 Law: the keys of a bucket come from the environment, as for `mys3d backup`, and never from an argument.
 """
 
-import json
 import time
+from functools import partial
 from pathlib import Path
 from typing import IO, Any, Final
 
@@ -13,22 +13,24 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.calls import BackupState, EndedRun, ScheduleChanged
 from mys3d.backup.format import Manifest
 from mys3d.cli import admin_client
 from mys3d.cli.backup_lines import detail_lines
-from mys3d.cli.calling import call_node, confirm, data_option
-from mys3d.cli.client import wire_of
+from mys3d.cli.calling import confirm, data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.destinations import failing_plainly, location_of, scheduled
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, escape, json_option, progress_display
+from mys3d.cli.following import Job, Running, follow
+from mys3d.cli.output import echo, echo_result, escape, json_of, json_option
 from mys3d.cli.suggestions import with_data
-from mys3d.messages.units import parse_span
-from mys3d.model.schedules import DEFAULT, is_bucket, mistake
+from mys3d.messages.units import parse_span, span
+from mys3d.model.schedules import DEFAULT, Result, Task, is_bucket, mistake
 
 _TEST_SECONDS: Final = limits.schedule_test_seconds + 45  # the node also ends the test, and commits the schedule
 _KEEP_THE_KEY: Final = "keep root's secret key outside the cluster, because a restore needs it: `mys3d key root`"
-_EXITS: Final = {"succeeded": Exit.OK, "incomplete": Exit.DEGRADED}
+_EXITS: Final = {Result.SUCCEEDED: Exit.OK, Result.INCOMPLETE: Exit.DEGRADED}
 
 _name_argument = click.argument("name", default=DEFAULT)
 _root_disk_option = click.option("--allow-root-disk", is_flag=True, help="Accept a directory on the root file system.")
@@ -121,41 +123,74 @@ def _with_keys(request: calls.SetBackupSchedule) -> calls.SetBackupSchedule:
 @json_option
 def schedule_list(name: str | None, data: str | None, as_json: bool) -> None:
     """Show all schedules or one, with their last results."""
-    backups = _listed(data) if name is None else [_named(data, name)]
+    backups = _listed(data) if name is None else [_named(_listed(data), name)]
     if as_json:
-        echo(json.dumps(backups))
+        echo(json_of(backups))
         return
     echo(*(line for each in backups for line in detail_lines(each, time.time())))
-    if not any(each["every_seconds"] for each in backups):
+    if not any(each.every_seconds for each in backups):
         echo(with_data("no backup is scheduled: `mys3d backup schedule set TO`"))
 
 
 @schedule.command("run")
 @_name_argument
 @click.option("--verify", is_flag=True, help="Read the newest backup back instead.")
-@click.option("--wait", is_flag=True, help="Wait for the result. Exit code 1: it failed; 8: it is incomplete.")
+@click.option(
+    "--wait",
+    is_flag=True,
+    help="Wait for the result. Exit code 1: it failed; 8: it is incomplete; 9: no node begins it.",
+)
 @data_option
 @json_option
 @click.pass_context
 def schedule_run(context: click.Context, name: str, verify: bool, wait: bool, data: str | None, as_json: bool) -> None:
     """Start the backup of a schedule now, or after its present run."""
-    changed = call_node(data_directory(data), calls.RunBackupSchedule(name, verify))
+    changed = call(data_directory(data), calls.RunBackupSchedule(name, verify))
     if not wait:
         _show(changed, as_json)
         return
-    task, field = ("verify", "verification") if verify else ("backup", "last")
-    backup = changed["schedule"]
-    before = backup[field]
-    with progress_display(limits.progress_shown_seconds) as show:
-        while task in backup["requested"] or (backup["running"] or {}).get("task") == task:
-            before = backup[field]  # an earlier run may have ended meanwhile
-            show(backup["running"]["progress"] if backup["running"] else "waiting for the run to begin")
-            time.sleep(limits.schedule_poll_seconds)
-            backup = _named(data, name)
-    _show({"schedule": backup, "note": ""}, as_json)
-    if backup[field] == before:
+    backup, ended = _follow(data_directory(data), changed.schedule, Task.VERIFY if verify else Task.BACKUP)
+    _show(ScheduleChanged(backup), as_json)
+    if ended is None:
         raise Failure("the run was cancelled or interrupted", "mys3d backup schedule list")
-    context.exit(_EXITS.get(backup[field]["result"], Exit.FAILED))
+    context.exit(_EXITS.get(ended.result, Exit.FAILED))
+
+
+def _follow(directory: Path, requested: BackupState, task: Task) -> tuple[BackupState, EndedRun | None]:
+    """Return the schedule after the requested run, and the result of that run. None: it has left no result."""
+    earlier = _last_run(requested, task)
+
+    def progress_of(backups: tuple[BackupState, ...]) -> Running | None:
+        nonlocal earlier
+        backup = _named(backups, requested.name)
+        if task not in backup.requested and (backup.running is None or backup.running.task is not task):
+            return None
+        earlier = _last_run(backup, task)  # another run may have ended meanwhile
+        if backup.running is not None:
+            return Running(str(backup.running.progress))
+        # A node makes one run at a time, so that of another schedule is a good reason to wait.
+        return Running("waiting for the run to begin", is_blocked=all(each.running is None for each in backups))
+
+    job = Job(
+        name="the run",
+        hint=f"`mys3d backup schedule list {requested.name}` shows its progress and its result",
+        poll_seconds=limits.schedule_poll_seconds,
+        shown_seconds=limits.progress_shown_seconds,
+        silence_seconds=limits.schedule_silence_seconds,
+        blocked_seconds=limits.schedule_blocked_seconds,
+    )
+    backups, is_blocked = follow(job, partial(call, directory, calls.ListBackupSchedules()), progress_of, (requested,))
+    backup = _named(backups, requested.name)
+    if is_blocked:
+        runner = f"{backup.node}, which has the directory, has not" if backup.node else "no node has"
+        message = f"{runner} begun the run within {span(job.blocked_seconds)}; it stays requested"
+        raise Failure(message, "look at: mys3d status", Exit.TIMEOUT)
+    latest = _last_run(backup, task)
+    return backup, None if latest == earlier else latest
+
+
+def _last_run(backup: BackupState, task: Task) -> EndedRun | None:
+    return backup.verification if task is Task.VERIFY else backup.last
 
 
 @schedule.command("pause")
@@ -164,7 +199,7 @@ def schedule_run(context: click.Context, name: str, verify: bool, wait: bool, da
 @json_option
 def schedule_pause(name: str, data: str | None, as_json: bool) -> None:
     """Make no backups until the schedule is resumed, and end its present run."""
-    _show(call_node(data_directory(data), calls.PauseBackupSchedule(name)), as_json)
+    _show(call(data_directory(data), calls.PauseBackupSchedule(name)), as_json)
 
 
 @schedule.command("resume")
@@ -186,8 +221,8 @@ def schedule_remove(name: str, yes: bool, data: str | None, as_json: bool) -> No
     """Remove a schedule, and end its present run. Its backups stay."""
     directory = data_directory(data)
     confirm(f"Remove the backup schedule {name}?", yes)
-    removed = call_node(directory, calls.RemoveBackupSchedule(name))
-    echo(json.dumps(removed) if as_json else f"removed the schedule {name}; its backups stay")
+    removed = call(directory, calls.RemoveBackupSchedule(name))
+    echo_result(removed, as_json, f"removed the schedule {name}; its backups stay")
 
 
 def record_manual(
@@ -203,7 +238,7 @@ def record_manual(
     shown = escape(_absolute(destination))  # a path need not be UTF-8
     request = calls.RecordManualBackup(shown, made.name, int(time.monotonic() - began), *sizes)
     try:
-        call_node(data, replace(request, is_incomplete=not is_complete, metadata=not made.has_blobs))
+        call(data, replace(request, is_incomplete=not is_complete, metadata=not made.has_blobs))
     except admin_client.NotKnown:  # an earlier release, whose status shows no backups
         return
     except Failure as failure:
@@ -214,22 +249,22 @@ def _absolute(destination: str) -> str:
     return destination if is_bucket(destination) else str(Path(destination).expanduser().absolute())
 
 
-def _call_with_test(data: str | None, request: calls.Request[object]) -> Any:
-    return admin_client.ask_any(data_directory(data), *wire_of(request), _TEST_SECONDS)
+def _call_with_test(data: str | None, request: calls.Request[ScheduleChanged]) -> ScheduleChanged:
+    return call(data_directory(data), request, _TEST_SECONDS)
 
 
-def _listed(data: str | None) -> Any:
-    return call_node(data_directory(data), calls.ListBackupSchedules())
+def _listed(data: str | None) -> tuple[BackupState, ...]:
+    return call(data_directory(data), calls.ListBackupSchedules())
 
 
-def _named(data: str | None, name: str) -> Any:
-    backup = next((each for each in _listed(data) if each["name"] == name), None)
+def _named(backups: tuple[BackupState, ...], name: str) -> BackupState:
+    backup = next((each for each in backups if each.name == name), None)
     if backup is None:
         raise Failure(f"there is no backup schedule {name}", "mys3d backup schedule list", Exit.NOT_FOUND)
     return backup
 
 
-def _show(changed: dict[str, Any], as_json: bool) -> None:
-    echo(*[json.dumps(changed["schedule"])] if as_json else detail_lines(changed["schedule"], time.time()))
-    if changed["note"]:
-        echo(f"note: {changed['note']}", err=True)
+def _show(changed: ScheduleChanged, as_json: bool) -> None:
+    echo_result(changed.schedule, as_json, *detail_lines(changed.schedule, time.time()))
+    if changed.note:
+        echo(f"note: {changed.note}", err=True)

@@ -6,10 +6,12 @@ Law: colour is never the only sign; every number carries its unit.
 import time
 from typing import Any
 
+import msgspec
 from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
+from mys3d.admin.calls import BackupState, ImportState
 from mys3d.cli.backup_lines import summary_line
 from mys3d.cli.import_lines import progress_line, source_words
 from mys3d.cli.output import rich_text
@@ -17,6 +19,7 @@ from mys3d.cli.scrub import summary
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.targets import backlog_line
 from mys3d.messages.units import counted, size, span
+from mys3d.messages.wire import from_either
 
 _MARKS = {"healthy": ("●", "green"), "degraded": ("▲", "yellow"), "unavailable": ("✗", "red")}
 _SEVERITIES = {"critical": ("✗", "red"), "degraded": ("▲", "yellow"), "warning": ("!", "yellow")}
@@ -137,7 +140,7 @@ def _problems(status: dict[str, Any]) -> list[Text]:
 
 
 def _import(status: dict[str, Any]) -> list[Text]:
-    job = status.get("running_import")
+    job = msgspec.convert(status.get("running_import"), ImportState | None, dec_hook=from_either)
     return [] if job is None else [rich_text(f"import from {source_words(job)}, {progress_line(job)}")]
 
 
@@ -158,7 +161,10 @@ def _backups(status: dict[str, Any]) -> list[Text]:
     """Releases up to 0.2 do not report them."""
     if "backups" not in status:
         return []
-    lines = [summary_line(each, time.time()) for each in status["backups"]]
+    lines = [
+        summary_line(msgspec.convert(each, BackupState, dec_hook=from_either), time.time())
+        for each in status["backups"]
+    ]
     return [rich_text(line) for line in lines or ["backups: none is scheduled or recorded"]]
 
 

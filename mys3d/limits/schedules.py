@@ -21,6 +21,8 @@ schedule_run_seconds_max: Final = 7 * 86_400.0  # The longest run. The next one 
 schedule_test_seconds: Final = 45.0  # The timeout for the test of a destination.
 schedule_test_attempts: Final = 2  # Attempts of each request of that test. A person is waiting, and wants the reason.
 schedule_poll_seconds: Final = 0.5  # The poll interval of a command that waits for a run.
+schedule_silence_seconds: Final = 60.0  # How long that command waits while no node responds.
+schedule_blocked_seconds: Final = 900.0  # How long it waits for the run to begin while no other run is in progress.
 schedule_spare_bytes: Final = 256 * 1024 * 1024  # The space that stays free beside the temporary copy of the registry.
 
 assert schedule_unrenewed_seconds + schedule_exit_seconds < schedule_lease_seconds

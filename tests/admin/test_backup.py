@@ -9,6 +9,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.backup import hold, read_blobs, read_piece
 from mys3d.errors import Rejected, Unavailable
+from mys3d.messages.wire import to_plain
 from mys3d.model.names import GcEpoch, LogIndex
 from mys3d.ports import SnapshotFile, SnapshotOffer
 from mys3d.registry import queries
@@ -34,11 +35,11 @@ class Rows:
 async def test_collection_is_held_before_the_rows_are_frozen(make_grid: MakeGrid) -> None:
     ports, rows = (await make_grid(1))[0].ports, Rows()
     told = await hold(ports, rows, calls.HoldBackup(freezes=True))  # type: ignore[arg-type] # of a listener it needs two methods
-    assert (told["snapshot"], told["files"], told["index"]) == (3, [("1.sst", 9)], rows.since)
+    assert (told.snapshot, told.files, told.index) == (3, [("1.sst", 9)], rows.since)
     assert queries.gc_held_until(ports.registry.view()) > ports.clock.now()
     await ports.registry.propose(BumpGcEpoch(GcEpoch(2)))
     assert queries.gc_epoch(ports.registry.view()) == 1
-    assert await hold(ports, rows, calls.HoldBackup()) == {"seconds": 600}  # type: ignore[arg-type] # as above
+    assert to_plain(await hold(ports, rows, calls.HoldBackup())) == {"seconds": 600}  # type: ignore[arg-type] # as above
     assert await read_piece(rows, calls.ReadRows(3, 0, 1, 2)) == b"3 0 1 2"  # type: ignore[arg-type] # as above
 
 

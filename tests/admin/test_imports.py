@@ -62,7 +62,7 @@ async def test_a_plan_whose_metadata_does_not_fit_starts_only_if_the_caller_insi
     await jobs.begin()
     await jobs.planned(Totals(copied_versions=2, copied_bytes=usable_bytes - limits.version_overhead_bytes))
     space = (await imports.show_import(**jobs.parts)).job.space
-    assert space == imports.Fit(usable_bytes + limits.version_overhead_bytes, usable_bytes, False)
+    assert space == calls.ImportFit(usable_bytes + limits.version_overhead_bytes, usable_bytes, False)
     with pytest.raises(Rejected, match="of usable space is free"):
         await jobs.confirm()
     assert (await jobs.confirm(ignore_space=True)).job.phase is Phase.COPYING

@@ -68,7 +68,10 @@ async def test_nothing_is_stored_while_a_member_runs_release_0_2(world: Scheduli
     ports.registry.rows.commit([(keys.member(old.id), codec.encode(old))])
     with pytest.raises(Unavailable, match=f"upgrade {old.name} first"):
         await world.set(BUCKET)
-    assert (await schedules.record(ports, MANUAL), backup_states(ports)) == ({"is_recorded": False}, ())
+    assert (await schedules.record(ports, MANUAL), backup_states(ports)) == (
+        calls.BackupRecorded(is_recorded=False),
+        (),
+    )
 
 
 async def test_a_backup_of_metadata_is_not_shown_as_one_of_the_objects(world: Scheduling, autojump_clock: Any) -> None:

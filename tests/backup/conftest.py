@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.access import create_key, create_user
+from mys3d.admin.calls import BackupHold
 from mys3d.auth.keychain import openers_of
 from mys3d.backup import sealing, taking
 from mys3d.backup.format import COPIES, Manifest, Secrets, manifest_file, write_manifest
@@ -48,9 +49,9 @@ class Origin:
     asked: list[int] = field(default_factory=list)  # how many blobs at a time
     fails_after: int = 1_000_000
 
-    def hold(self, *, freezes: bool) -> dict[str, Any]:
+    def hold(self, *, freezes: bool) -> BackupHold:
         self.holds_count += 1
-        return {"snapshot": 7, "files": [("1.sst", 5), ("CURRENT", 2)]}
+        return BackupHold(600, 7, 1, [("1.sst", 5), ("CURRENT", 2)])
 
     def piece(self, snapshot: int, file: int, start: int, stop: int) -> bytes:
         assert snapshot == 7

@@ -2,15 +2,20 @@
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import chain, repeat
 from typing import Any
 
 import pytest
 from click.testing import Result
 
+from mys3d.admin import calls
 from mys3d.cli import admin_client, following
 from mys3d.cli.failure import Exit, Failure
 from mys3d.messages.wire import to_plain
+from mys3d.model import schedules
+from mys3d.model.imports import Phase
+from tests.import_jobs import import_state
 
 POLLS_MAX = 5000  # a command that polls more often than this would never end
 DOWN = Failure("no node runs", code=Exit.UNREACHABLE)
@@ -51,11 +56,49 @@ def restore_cases() -> Iterator[Case]:
 
 
 def import_cases() -> Iterator[Case]:
-    yield from ()
+    def status(phase: Phase, **fields: Any) -> calls.ImportStatus:
+        return calls.ImportStatus(import_state(phase, **fields), [])
+
+    running, planned = status(Phase.COPYING), status(Phase.PLANNED, space=calls.ImportFit(1, 2, fits=True))
+    findings = calls.ImportFindings([], 0)
+    starts = {
+        "import /old --yes": (calls.ImportStatus(None, []), status(Phase.PLANNING), planned, findings, running),
+        "import confirm --yes": (planned, findings, running),
+        "import status --wait": (running,),
+    }
+    for command, start in starts.items():
+        yield Case(
+            command=command,
+            start=start,
+            poll="import-status",
+            running=running,
+            blocked=status(Phase.COPYING, error="the disk is gone"),
+            done=status(Phase.DONE),
+            blocked_code=Exit.TIMEOUT,
+            blocked_words="the disk is gone",
+            hint="mys3d import status --wait",
+            others={"import-findings": findings},
+        )
 
 
 def backup_cases() -> Iterator[Case]:
-    yield from ()
+    idle = partial(calls.BackupState, "default", "/mnt", "ok", last=None, last_success=None, age_seconds=0, node="n2")
+    ended = calls.EndedRun(schedules.Result.SUCCEEDED, "", "n2", 0, 1, "19700101T000000Z", 1, 1, 1)
+    for task, flag, result in (
+        (schedules.Task.BACKUP, "", "last"),
+        (schedules.Task.VERIFY, " --verify", "verification"),
+    ):
+        yield Case(
+            command=f"backup schedule run --wait{flag}",
+            start=(calls.ScheduleChanged(idle(requested=(task,))),),
+            poll="backup-schedule-list",
+            running=[idle(running=calls.ActiveRun(task, "n2", 0, ""))],
+            blocked=[idle(requested=(task,))],
+            done=[idle(**{result: ended})],
+            blocked_code=Exit.TIMEOUT,
+            blocked_words="n2, which has the directory, has not begun",
+            hint="mys3d backup schedule list default",
+        )
 
 
 CASES = [*member_cases(), *disk_cases(), *reclaim_cases(), *restore_cases(), *import_cases(), *backup_cases()]

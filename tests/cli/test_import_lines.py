@@ -2,20 +2,20 @@
 
 from typing import Any
 
-from msgspec.structs import asdict
-
 from mys3d import limits
+from mys3d.admin.calls import ImportCounts, ImportFinding, ImportState
 from mys3d.cli.import_lines import Pace, next_steps, plan_lines, progress_line
-from mys3d.model.imports import Finding, Totals, Verdict
+from mys3d.model.imports import Phase, Totals, Verdict
+from tests.import_jobs import import_state
 
 PLAN = Totals(1000, 1000, 10**9, 1000, 10**9)
 
 
-def job(phase: str = "copying", done_count: int = 0, pass_number: int = 1, plan: Totals = PLAN) -> dict[str, Any]:
+def job(phase: str = "copying", done_count: int = 0, pass_number: int = 1, plan: Totals = PLAN) -> ImportState:
     """With versions of 1 MB."""
     walk = Totals(done_count, done_count, done_count * 10**6, done_count, done_count * 10**6)
-    counts = {"pass_number": pass_number, "plan": asdict(plan), "walk": asdict(walk), "differences_count": 0}
-    return {"phase": phase, "address": "/old", "node": "n1", "source": "", "space": None, **counts}
+    counts = {"pass_number": pass_number, "plan": ImportCounts.of(plan), "walk": ImportCounts.of(walk)}
+    return import_state(Phase(phase), node="n1", **counts)
 
 
 def test_progress_never_claims_more_than_all() -> None:
@@ -41,11 +41,11 @@ def test_rate_and_remaining_time_follow_the_last_minute_of_the_present_walk() ->
 def test_a_plan_warns_of_deletions_and_summarises_equal_findings(monkeypatch: Any) -> None:
     monkeypatch.setattr(limits, "import_examples_max", 2)
     reasons = {"a": "SSE-C.", "b": "SSE-C.", "c": "SSE-C.", "d": "Damaged.", "e": "Too long.", "f": "Too long."}
-    findings = [Finding(Verdict.LEFT_OUT, "object", key, text, "photos") for key, text in reasons.items()]
-    findings += [Finding(Verdict.LEFT_OUT, "replication", "", "No.", bucket) for bucket in ("logs", "photos")]
-    findings += [Finding(Verdict.NOTE, "user", "ann", "Disabled.")]
+    findings = [ImportFinding(Verdict.LEFT_OUT, "object", key, text, "photos") for key, text in reasons.items()]
+    findings += [ImportFinding(Verdict.LEFT_OUT, "replication", "", "No.", bucket) for bucket in ("logs", "photos")]
+    findings += [ImportFinding(Verdict.NOTE, "user", "ann", "Disabled.")]
     planned = job("planned", plan=Totals(deleted_versions=3))
-    short, whole = ([*plan_lines(planned, map(asdict, findings), is_complete=each)] for each in (False, True))
+    short, whole = ([*plan_lines(planned, findings, is_complete=each)] for each in (False, True))
     assert short[0] == "import from /old on n1" and "TO DELETE HERE: 3 imported versions" in short[3]
     assert short[4:] == [
         "does not come along:",

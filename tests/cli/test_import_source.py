@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from mys3d.admin import calls
 from mys3d.admin.calls import BeginImport
 from mys3d.cli import import_source
 from mys3d.cli.failure import Exit, Failure
@@ -50,7 +51,7 @@ def asked(monkeypatch: Any) -> list[tuple[str, bool]]:
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr(import_source, "ask", ask)
     monkeypatch.setattr(import_source, "ask_yes", lambda _: False)
-    monkeypatch.setattr(import_source, "call_node", lambda _, request: {"is_own": request.access_key == "OWN"})
+    monkeypatch.setattr(import_source, "call", lambda _, request: calls.ImportKeyCheck(request.access_key == "OWN"))
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "hush")
     monkeypatch.setenv("AWS_DEFAULT_REGION", "eu-1")
     monkeypatch.delenv("AWS_PROFILE", raising=False)

@@ -3,7 +3,6 @@
 import json
 from typing import Any
 
-import msgspec
 import pytest
 import trio
 
@@ -12,8 +11,9 @@ import tests.import_jobs
 from mys3d import limits
 from mys3d.admin import calls, import_control
 from mys3d.admin.imports import show_import
-from mys3d.cli import calling
+from mys3d.cli import admin_client
 from mys3d.cli.failure import Exit, Failure
+from mys3d.messages.wire import to_plain
 from mys3d.model.imports import Phase, Totals
 from tests.import_jobs import PLAN, SECRET_KEY, URL, Jobs
 
@@ -114,7 +114,7 @@ async def test_it_follows_through_restarts_and_says_how_to_come_back(
 ) -> None:
     await jobs.copying()
     await jobs.update(error="it is down" if last is None else "")
-    status = msgspec.json.decode(msgspec.json.encode(await show_import(**jobs.parts)))
+    status = to_plain(await show_import(**jobs.parts))
     answers = [status, Failure("no node runs", code=Exit.UNREACHABLE), Failure("slow", code=Exit.TIMEOUT), status]
     clock = iter(range(0, 10**6, 20))
 
@@ -125,7 +125,7 @@ async def test_it_follows_through_restarts_and_says_how_to_come_back(
         return given
 
     with monkeypatch.context() as patch:
-        patch.setattr(calling.admin_client, "ask_any", answer)
+        patch.setattr(admin_client, "ask_any", answer)
         patch.setattr(limits, "import_poll_seconds", 0)
         patch.setattr("time.monotonic", lambda: next(clock))
         ended = mys3d("import", "status", "--wait")

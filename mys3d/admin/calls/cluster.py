@@ -80,15 +80,24 @@ class Scrub(Request[Any], frozen=True):
     node: Annotated[str | None, Meta(description="The name or id of a node. Default: every node.")] = None
 
 
+class BackupHold(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The last three fields describe the snapshot of the registry. None: no snapshot was requested."""
+
+    seconds: int
+    snapshot: int | None = None
+    index: int | None = None
+    files: list[tuple[str, int]] | None = None  # name and length
+
+
 @call("backup-hold", Right.READ)
-class HoldBackup(Request[Any], frozen=True):
+class HoldBackup(Request[BackupHold], frozen=True):
     """Keep every blob for some minutes more, so that a backup can copy it."""
 
     freezes: Annotated[bool, Meta(description="Also take a snapshot of the registry.")] = False
 
 
 @call("backup-rows", Right.SECRETS, reads=lambda _: True, has_bytes=True)
-class ReadRows(Request[Any], frozen=True):
+class ReadRows(Request[bytes], frozen=True):
     """Read bytes [start, stop) of a file of a registry snapshot."""
 
     snapshot: Annotated[int, Meta(description="The `snapshot` that backup-hold returned.")]
@@ -98,7 +107,7 @@ class ReadRows(Request[Any], frozen=True):
 
 
 @call("backup-blobs", Right.READ, has_bytes=True)
-class ReadBlobs(Request[Any], frozen=True):
+class ReadBlobs(Request[bytes], frozen=True):
     """Read several blobs, concatenated."""
 
     blobs: Annotated[

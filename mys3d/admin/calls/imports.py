@@ -1,14 +1,83 @@
 """Calls that import another store.        Floor: admin (pure)."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
+import msgspec
 from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.calls.table import Request, Right, call
 from mys3d.model.declarations import Secrecy, hidden
+from mys3d.model.imports import Phase as ImportPhase
+from mys3d.model.imports import Totals as ImportTotals
+from mys3d.model.imports import Verdict as ImportVerdict
+from mys3d.model.problems import Problem
 
 _Id = Annotated[int, Meta(ge=0, le=2**62, description="The id of the import. 0: the latest.")]
+
+
+class ImportCounts(ImportTotals, frozen=True, array_like=False):
+    """The totals of a walk over the source, as a JSON object."""
+
+    @classmethod
+    def of(cls, totals: ImportTotals) -> "ImportCounts":
+        return cls(*msgspec.structs.astuple(totals))
+
+
+class ImportFit(msgspec.Struct, frozen=True):
+    """In bytes of objects, as the usable free space of `status`."""
+
+    needed_bytes: int
+    usable_bytes: int
+    fits: bool
+
+
+class ImportState(msgspec.Struct, frozen=True):
+    """One import. Times are milliseconds since 1970."""
+
+    id: int
+    phase: ImportPhase
+    address: str
+    node: str  # the name of the node that reads the volume; empty: the source is a running store
+    source: str
+    buckets: tuple[str, ...]
+    includes_users: bool
+    keeps_deleted: bool
+    only_compares: bool
+    began_at: int
+    changed_at: int
+    pass_number: int
+    plan: ImportCounts
+    walk: ImportCounts
+    copied: ImportCounts
+    differences_count: int
+    error: str
+    problem: Problem | None  # why it cannot continue
+    space: ImportFit | None  # only while it waits for confirmation
+
+
+class ImportStatus(msgspec.Struct, frozen=True):
+    job: ImportState | None  # None: there was no import since the last `import-finish`
+    paused_buckets: list[str]  # whose lifecycle rules stay paused; empty while an import is running
+
+
+class ImportKeyCheck(msgspec.Struct, frozen=True):
+    is_own: bool
+
+
+class ImportFinding(msgspec.Struct, frozen=True):
+    """One line of a plan or a comparison."""
+
+    verdict: ImportVerdict
+    kind: str
+    name: str
+    text: str
+    bucket: str = ""
+
+
+class ImportFindings(msgspec.Struct, frozen=True):
+    findings: list[ImportFinding]
+    after: int  # 0: this is the last page
 
 
 @call(
@@ -16,7 +85,7 @@ _Id = Annotated[int, Meta(ge=0, le=2**62, description="The id of the import. 0: 
     Right.ACCESS,
     secrets=hidden("secret_key", "session_token") | {"url": Secrecy.URL},
 )
-class BeginImport(Request[Any], frozen=True):
+class BeginImport(Request[ImportStatus], frozen=True):
     """Plan an import from another store, or compare both sides. Nothing is copied before `import-confirm`."""
 
     url: Annotated[
@@ -44,14 +113,14 @@ class BeginImport(Request[Any], frozen=True):
 
 
 @call("import-key-check", Right.READ)
-class CheckImportKey(Request[Any], frozen=True):
+class CheckImportKey(Request[ImportKeyCheck], frozen=True):
     """Tell whether an access key belongs to this cluster, and so may have been given for the source by mistake."""
 
     access_key: Annotated[str, Meta(max_length=256, description="The access key.")]
 
 
 @call("import-confirm", Right.ACCESS)
-class ConfirmImport(Request[Any], frozen=True):
+class ConfirmImport(Request[ImportStatus], frozen=True):
     """Start to copy what an import has planned."""
 
     id: Annotated[int, Meta(ge=1, le=2**62, description="The id of the import, as in its plan.")]
@@ -59,12 +128,12 @@ class ConfirmImport(Request[Any], frozen=True):
 
 
 @call("import-status", Right.READ)
-class ShowImport(Request[Any], frozen=True):
+class ShowImport(Request[ImportStatus], frozen=True):
     """Show the plan, the progress or the result of the latest import."""
 
 
 @call("import-findings", Right.READ)
-class ListImportFindings(Request[Any], frozen=True):
+class ListImportFindings(Request[ImportFindings], frozen=True):
     """List the entries of an import's plan or, once it compares, its differences. Each call returns one page."""
 
     id: _Id = 0
@@ -72,12 +141,12 @@ class ListImportFindings(Request[Any], frozen=True):
 
 
 @call("import-cancel", Right.CHANGE)
-class CancelImport(Request[Any], frozen=True):
+class CancelImport(Request[ImportStatus], frozen=True):
     """Cancel an import, and discard the keys of its source. What it has copied stays."""
 
     id: _Id = 0
 
 
 @call("import-finish", Right.CHANGE)
-class FinishImport(Request[Any], frozen=True):
+class FinishImport(Request[ImportStatus], frozen=True):
     """Resume the lifecycle rules of imported buckets, and forget which objects were imported."""

@@ -1,20 +1,81 @@
 """Calls about scheduled backups.        Floor: admin (pure). Called by: web, cli."""
 
-from typing import Annotated, Any
+from typing import Annotated, Literal
 
+import msgspec
 from msgspec import Meta
 
 from mys3d.admin.calls.table import Request, Right, call
 from mys3d.model.declarations import hidden
 from mys3d.model.schedules import DEFAULT
+from mys3d.model.schedules import Result as RunResult
+from mys3d.model.schedules import Task as RunTask
 
 _Name = Annotated[str, Meta(min_length=1, max_length=40, description="The name of the schedule.")]
 _RootDisk = Annotated[bool, Meta(description="Accept a directory on the root file system.")]
 _COUNT_MAX = 2**62
+ScheduleCondition = Literal["ok", "new", "running", "failing", "overdue", "paused"]
+
+
+class EndedRun(msgspec.Struct, frozen=True):
+    """A run that has ended. Times are milliseconds since 1970."""
+
+    result: RunResult
+    detail: str  # why it did not succeed
+    node: str
+    started_at: int
+    ended_at: int
+    backup: str  # its name; empty: none was written
+    objects_count: int
+    bytes_count: int
+    copied_bytes: int
+
+
+class ActiveRun(msgspec.Struct, frozen=True):
+    task: RunTask
+    node: str
+    started_at: int
+    progress: str
+
+
+class BackupState(msgspec.Struct, frozen=True):
+    """One schedule, or the backups that were made by hand: these have no interval."""
+
+    name: str
+    destination: str
+    state: ScheduleCondition
+    last: EndedRun | None  # None: no backup has ended yet
+    last_success: EndedRun | None
+    age_seconds: int | None  # of the data in the last complete backup; None: there is none
+    every_seconds: int = 0
+    at: str = ""  # the time of day in UTC
+    keep: int = 0  # 0: all
+    metadata: bool = False
+    node: str = ""  # that has the directory; empty: any node runs it, or that node is not a member any more
+    bucket_url: str = ""  # of an s3:// destination
+    next_at: int | None = None  # None: it is paused
+    failures_count: int = 0  # in a row
+    running: ActiveRun | None = None
+    requested: tuple[RunTask, ...] = ()  # by operators, and not started yet
+    verify_every_seconds: int = 0
+    verification: EndedRun | None = None
+
+
+class ScheduleChanged(msgspec.Struct, frozen=True):
+    schedule: BackupState
+    note: str = ""  # what the operator should know about the destination
+
+
+class ScheduleRemoved(msgspec.Struct, frozen=True):
+    name: str
+
+
+class BackupRecorded(msgspec.Struct, frozen=True):
+    is_recorded: bool  # False: some member runs software that could not apply it
 
 
 @call("backup-schedule-set", Right.SECRETS, secrets=hidden("secret_key"))
-class SetBackupSchedule(Request[Any], frozen=True):
+class SetBackupSchedule(Request[ScheduleChanged], frozen=True):
     """Test a destination, and back up all data and secrets to it regularly. Replaces the schedule of this name."""
 
     destination: Annotated[
@@ -37,12 +98,12 @@ class SetBackupSchedule(Request[Any], frozen=True):
 
 
 @call("backup-schedule-list", Right.READ)
-class ListBackupSchedules(Request[Any], frozen=True):
+class ListBackupSchedules(Request[tuple[BackupState, ...]], frozen=True):
     """List the backup schedules with their last results, and the last backup that was made by hand."""
 
 
 @call("backup-schedule-run", Right.SECRETS)
-class RunBackupSchedule(Request[Any], frozen=True):
+class RunBackupSchedule(Request[ScheduleChanged], frozen=True):
     """Start the backup of a schedule now, or after its present run."""
 
     name: _Name = DEFAULT
@@ -50,14 +111,14 @@ class RunBackupSchedule(Request[Any], frozen=True):
 
 
 @call("backup-schedule-pause", Right.CHANGE)
-class PauseBackupSchedule(Request[Any], frozen=True):
+class PauseBackupSchedule(Request[ScheduleChanged], frozen=True):
     """Pause a backup schedule, and end its run."""
 
     name: _Name = DEFAULT
 
 
 @call("backup-schedule-resume", Right.SECRETS)
-class ResumeBackupSchedule(Request[Any], frozen=True):
+class ResumeBackupSchedule(Request[ScheduleChanged], frozen=True):
     """Resume a backup schedule. A directory whose node is not a member any more is looked for on this node."""
 
     name: _Name = DEFAULT
@@ -65,14 +126,14 @@ class ResumeBackupSchedule(Request[Any], frozen=True):
 
 
 @call("backup-schedule-remove", Right.CHANGE)
-class RemoveBackupSchedule(Request[Any], frozen=True):
+class RemoveBackupSchedule(Request[ScheduleRemoved], frozen=True):
     """Remove a backup schedule, and end its run. Its backups stay."""
 
     name: _Name = DEFAULT
 
 
 @call("backup-record", Right.CHANGE)
-class RecordManualBackup(Request[Any], frozen=True):
+class RecordManualBackup(Request[BackupRecorded], frozen=True):
     """Record a backup that was made by hand, for the status."""
 
     destination: Annotated[str, Meta(max_length=4096, description="Where it was written.")]

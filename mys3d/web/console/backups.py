@@ -11,7 +11,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.backup_status import BackupState
+from mys3d.admin.calls import BackupState
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.duties.warnings import own_name
 from mys3d.errors import Reason, Rejected

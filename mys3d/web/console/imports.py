@@ -14,7 +14,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.imports import FindingsPage, ImportState, ImportStatus
+from mys3d.admin.calls import ImportFindings, ImportState
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.duties.warnings import own_name
 from mys3d.errors import Reason, Rejected
@@ -32,8 +32,8 @@ _CAUSES: Final = {WRONG_KEY: "access_key", WRONG_SECRET: "secret_key", "--bucket
 
 @page("/imports")
 async def show(visit: Visit) -> Response:
-    status: ImportStatus = await visit.visitor.ask(calls.ShowImport())
-    job, after, listed = status.job, int(visit.given.get("after", "0")), FindingsPage([], 0)
+    status = await visit.visitor.ask(calls.ShowImport())
+    job, after, listed = status.job, int(visit.given.get("after", "0")), ImportFindings([], 0)
     if job is not None and job.phase in (Phase.PLANNED, Phase.DONE):
         listed = await visit.visitor.ask(calls.ListImportFindings(job.id, after))
     return await visit.show_list(
@@ -78,8 +78,8 @@ async def confirm(visit: Visit) -> Response:
     job, ignores_space = await _shown_job(visit), "ignore_space" in visit.given
     if job.space is not None and not job.space.fits and not ignores_space:
         raise FieldError("ignore_space", visit.t("The import does not fit. Add disks, or choose fewer buckets."))
-    count, deleted = job.plan["copied_versions"], job.plan["deleted_versions"]
-    size = drawing.size(job.plan["copied_bytes"], visit.language)
+    count, deleted = job.plan.copied_versions, job.plan.deleted_versions
+    size = drawing.size(job.plan.copied_bytes, visit.language)
     loss = visit.tn(
         deleted,
         "This deletes {count} imported version that the source no longer has.",
@@ -130,7 +130,7 @@ async def finish(visit: Visit) -> Response:
 
 async def _shown_job(visit: Visit) -> ImportState:
     """The import that the page showed. Raises Rejected NO_SUCH_IMPORT if another one has replaced it."""
-    job: ImportState | None = (await visit.visitor.ask(calls.ShowImport())).job
+    job = (await visit.visitor.ask(calls.ShowImport())).job
     if job is None or job.id != int(visit.given["id"]):
         raise Rejected(Reason.NO_SUCH_IMPORT)
     return job
