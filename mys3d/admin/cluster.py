@@ -4,7 +4,6 @@ Law: what is answered was applied: a change after its own commit, a question aft
 """
 
 from collections.abc import Callable
-from typing import TypedDict
 
 import msgspec
 
@@ -27,7 +26,7 @@ from mys3d.registry.commands import ChangeSettings
 @handles(calls.Settings)
 async def settings(
     ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.Request[object]
-) -> dict[str, object]:
+) -> calls.SettingValues:
     """As `change_settings`. Raises Rejected DISKS_UNFIT too: `survive` and `erasure_coding` may need a plan."""
     given = msgspec.structs.asdict(request)
     if given["survive"] is not None or given["erasure_coding"] is not None:
@@ -35,7 +34,7 @@ async def settings(
     return await change_settings(ports, request)
 
 
-async def change_settings(ports: Ports, request: calls.Request[object]) -> dict[str, object]:
+async def change_settings(ports: Ports, request: calls.Request[object]) -> calls.SettingValues:
     """Change those that are given; return all. Raises Rejected (out of bounds), Unavailable, OutcomeUnknown."""
     if request == calls.Settings():
         await ports.registry.barrier()
@@ -45,16 +44,10 @@ async def change_settings(ports: Ports, request: calls.Request[object]) -> dict[
     return {name: getattr(found, name) for name in CLUSTER_SETTINGS}
 
 
-class TokenAnswer(TypedDict):
-    token: str
-    expires_at: int
-    notes: tuple[str, ...]  # what to know before a machine joins with it
-
-
 @handles(calls.NewToken)
 async def new_token(
     ports: Ports, keys: Keychain, join_token: Callable[[bytes], str], request: calls.NewToken
-) -> TokenAnswer:
+) -> calls.NewJoinToken:
     """Raises Rejected (the member to replace is unknown, or answers), Unavailable, OutcomeUnknown."""
     replaces = None
     if request.replace:
@@ -65,16 +58,11 @@ async def new_token(
     secret, expires_at = await create_token(ports, replaces=replaces)
     keys.check(queries.keyring(ports.registry.view()))
     notes = () if replaces else joining_notes(ports.registry.view())
-    return {"token": join_token(secret), "expires_at": expires_at, "notes": notes}
-
-
-class Rotated(TypedDict):
-    generation: int
-    away: list[str]  # names of members that will get the keys later
+    return calls.NewJoinToken(join_token(secret), expires_at, notes)
 
 
 @handles(calls.RotateKeys)
-async def rotate_keys(ports: Ports, keys: Keychain, new_authority: Callable[[], Authority]) -> Rotated:
+async def rotate_keys(ports: Ports, keys: Keychain, new_authority: Callable[[], Authority]) -> calls.RotatedClusterKeys:
     """Raises as `renew`."""
     generation = await renew(ports, keys, new_authority)
     away = [
@@ -82,4 +70,4 @@ async def rotate_keys(ports: Ports, keys: Keychain, new_authority: Callable[[], 
         for member in queries.members(ports.registry.view())
         if member.id != ports.node and not ports.peers.reachable(member.id)
     ]
-    return {"generation": generation, "away": away}
+    return calls.RotatedClusterKeys(generation, tuple(away))

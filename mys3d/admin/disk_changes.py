@@ -244,7 +244,8 @@ def _with_last_shards(reports: Reports, change: _Change, accepts_loss: bool) -> 
     )
     if not share:
         return change
-    found = f"without {old.path}, {last_shards.in_words(share)}"
+    percent = last_shards.as_percent(share)
+    found = f"without {old.path}, up to {percent} % of the erasure-coded data has fewer than eight shards"
     if not accepts_loss:
         advice = "first bring back the disks and nodes that are down; if they are lost, add --accept-data-loss"
         raise Rejected(Reason.DISKS_UNFIT, f"{found}: {advice}")

@@ -1,44 +1,42 @@
-"""Who leaves the cluster, for a while or for good.        Floor: admin. Called by: the table of calls, node (health).
+"""Drain, replace or remove a member, begin its maintenance, and decide whether it may be stopped.
 
-Law: a plan is shown before anything moves, and the change follows it. The operator's wish is stored in the member's
-row, and any leader carries it out (duties/membership.py), however often the leader changes. No member is removed by
-mistake: a node that answers, or one of the last three that hold copies, needs --force twice. "It may be stopped" means
-that reads and writes continue while it is away; if that is not certain, the answer is no.
+Invariant: a plan is shown before anything moves, and the change follows it. The operator's intent is stored in the
+member's row, so any leader can carry it out (duties/membership.py). The removal of a node that answers, or of one of
+the last three that hold copies, has to be forced twice. "It may be stopped" means that reads and writes continue while
+it is away; if that is not certain, the answer is no.
 """
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Final, TypedDict
+from typing import Final
 
 import msgspec
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.calls import Act
+from mys3d.admin.calls import Act, Departure, RemovedMember, StopVerdict
 from mys3d.admin.growth import Shrinking, shrinking
 from mys3d.admin.handlers import handles
 from mys3d.admin.replanning import computed, has_coding, stored_now
 from mys3d.auth.admission import (
-    how_to_bring_back,
-    how_to_give_up,
-    how_to_replace,
     member_called,
+    name_or_id,
     reachers_of,
     refuse_if_running,
     refuse_loss_of_shards,
     refuse_loss_of_single_copies,
-    word_for,
 )
 from mys3d.auth.keychain import Keychain
 from mys3d.duties.layouts import begin, gains_of, nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
 from mys3d.duties.scrub import Scrub
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, message_of
 from mys3d.health.reports import Reports, collect_reports
 from mys3d.health.tolerance import Nodes, losses_survived, obstacles
 from mys3d.health.troubles import Trouble
+from mys3d.messages import Message, Remedy
 from mys3d.model.access import Authority
 from mys3d.model.members import Intent, Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import NodeId
@@ -48,33 +46,6 @@ from mys3d.ports import Ports
 from mys3d.ports.asking import is_within_reach
 from mys3d.registry import queries
 from mys3d.registry.commands import UpdateMember
-
-
-class Leaving(TypedDict):
-    node: str
-    name: str
-
-
-class Removal(Leaving):
-    keys: str  # whether the keys of the cluster were rotated
-
-
-class Departure(msgspec.Struct, frozen=True):
-    """What is planned, or was begun. Bytes and seconds are estimates."""
-
-    node: str
-    name: str
-    act: Act
-    moved_bytes: int
-    seconds: int
-    copies_now: int  # of every object that all homes hold, while it goes on
-    copies_after: int
-    may_fail: int  # further nodes, while it goes on, without loss of data or standstill
-    is_begun: bool
-    stops_requests: bool = False  # some reads or writes fail while the node is away
-    lowers: tuple[str, ...] = ()  # what is survived less afterwards
-    notes: tuple[str, ...] = ()
-    has_shards: bool = False  # some objects are erasure-coded: the counts of copies apply to the others
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,34 +107,41 @@ async def _refuse(ports: Ports, reports: Reports, member: Member, act: Act) -> N
             reports.named([node]) for node, each in reports.answers.items() if member.id in (each.reaches or ())
         ]
         await _refuse_removal(ports, presence, member, reachers)
-    if act in (Act.DRAIN, Act.LEAVE) and (obstacle := _obstacle_to_draining(presence, member)):
-        raise Rejected(Reason.STILL_NEEDED, obstacle)
+    if act in (Act.DRAIN, Act.LEAVE) and (refusal := _drain_refusal(presence, member)):
+        raise Rejected(Reason.STILL_NEEDED, refusal)
 
 
-def _obstacle_to_draining(presence: Presence, member: Member) -> str:
-    """Why its copies cannot be moved off a member now, and what to do. Empty: they can."""
+def _drain_refusal(presence: Presence, member: Member) -> Message | None:
+    """Why a member cannot be drained now. None: it can."""
     if member.id not in presence.connected:
-        return f"{member.name} does not answer: {if_lost(presence, member)}"
-    members = presence.members
-    others = [other for other in members if other.is_storage() and other.id != member.id]
-    excluded = [other for other in members if other.is_excluded and other.is_staying() and len(others) < OTHERS_MIN]
-    silent = [other for other in (*others, *excluded) if other.id not in presence.connected]
-    if silent:
-        return f"{silent[0].name} does not answer, and may be needed: {if_lost(presence, silent[0])}"
-    if not others:
-        return f"only {member.name} can hold the objects: add a node first, with `mys3d token` and `mys3d join -`"
-    return ""
+        return Message("members.down", node=member.name, advice=if_lost(presence, member))
+    if (absent := _absent_recipient(presence, member)) is not None:
+        return Message("members.other-down", node=absent.name, advice=if_lost(presence, absent))
+    return None if _other_storage(presence, member) else Message("members.only-holder", node=member.name)
 
 
-def if_lost(presence: Presence, member: Member) -> str:
+def _other_storage(presence: Presence, member: Member) -> list[Member]:
+    return [other for other in presence.members if other.is_storage() and other.id != member.id]
+
+
+def _absent_recipient(presence: Presence, member: Member) -> Member | None:
+    """A node that is down, and may have to receive the copies of this member."""
+    others = _other_storage(presence, member)
+    if len(others) < OTHERS_MIN:
+        others += [other for other in presence.members if other.is_excluded and other.is_staying()]
+    return next((other for other in others if other.id not in presence.connected), None)
+
+
+def if_lost(presence: Presence, member: Member) -> Message:
     """What to do about a member that does not answer, while the others have a majority."""
+    word = name_or_id(presence.members, member)
     if member.is_former:
-        return how_to_bring_back(presence.members, member)
+        return Message("members.rejoin-or-replace", word=word)
     if any(each.node == member.id for each in presence.single_copies):
-        return how_to_give_up(presence.members, member)
+        return Message("members.start-or-accept-loss", word=word)
     if _is_one_of_the_last(presence, member):
-        return f"start it; if it is lost for good, {how_to_replace(presence.members, member)}"
-    return f"start it; if it is lost for good: mys3d replace {word_for(presence.members, member)}"
+        return Message("members.start-or-join-successor", word=word)
+    return Message("members.start-or-replace", word=word)
 
 
 async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Departure:
@@ -218,57 +196,60 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
 @handles(calls.Remove)
 async def expel_member(
     ports: Ports, keys: Keychain, new_authority: Callable[[], Authority], request: calls.Remove
-) -> Removal:
+) -> RemovedMember:
     """Remove a member and rotate the keys that it knows. Raises as `remove_member`."""
-    leaving = await remove_member(ports, request)
+    member = await remove_member(ports, request)
     try:
         await renew(ports, keys, new_authority)
-    except (Unavailable, OutcomeUnknown) as error:
-        return {**leaving, "keys": f"not rotated yet: {error}"}  # the leader does it as soon as that is possible
-    return {**leaving, "keys": "rotated"}
+    except (Unavailable, OutcomeUnknown) as error:  # the leader rotates them as soon as that is possible
+        return RemovedMember(member.id, member.name, Message("members.keys-not-rotated-yet", cause=message_of(error)))
+    return RemovedMember(member.id, member.name, Message("members.keys-rotated"))
 
 
-async def remove_member(ports: Ports, request: calls.Remove) -> Leaving:
+async def remove_member(ports: Ports, request: calls.Remove) -> Member:
     """Have a member leave. Raises Rejected (unknown, refused for safety), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     presence = Presence.now(ports)
     member = member_called(presence.members, request.node)
     if member.id == ports.node:
-        raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers this call itself: send it to another node")
+        raise Rejected(Reason.STILL_NEEDED, Message("members.removes-itself", node=member.name))
     if not member.is_witness and all(
         each.is_witness or each.state is MemberState.LEAVING for each in presence.members if each != member
     ):
-        raise Rejected(
-            Reason.STILL_NEEDED, f"{member.name} is the only storage machine, and a witness holds no objects"
-        )
+        raise Rejected(Reason.STILL_NEEDED, Message("members.only-storage-node", node=member.name))
     if request.force < INSIST:
         await _refuse_removal(ports, presence, member, await reachers_of(ports, member))
     if member.state is not MemberState.LEAVING:
         await ports.registry.propose(UpdateMember(member.id, state=MemberState.LEAVING))
-    return {"node": member.id, "name": member.name}
+    return member
 
 
 async def _refuse_removal(ports: Ports, presence: Presence, member: Member, reachers: Sequence[str]) -> None:
     """Raise Rejected for a member that may be needed. `reachers`: the names of the members that reach it."""
     members = presence.members
     if member.id in presence.connected:
-        raise Rejected(Reason.STILL_NEEDED, _if_it_answers(presence, member))
+        raise Rejected(Reason.STILL_NEEDED, _refusal_while_up(presence, member))
     refuse_if_running(member, reachers)
-    await refuse_loss_of_shards(ports, member)  # before the others: the --force that they suggest overrides it too
+    await refuse_loss_of_shards(ports, member)  # before the others: the force that they suggest overrides it too
     refuse_loss_of_single_copies(members, presence.single_copies, member)
     if _is_one_of_the_last(presence, member):
-        forced = f"to continue with fewer copies: mys3d remove {word_for(members, member)} --force --force"
-        found = f"{_others_count(members, member)} members would remain, and {OTHERS_MIN} hold the copies"
-        raise Rejected(Reason.STILL_NEEDED, f"{found}: {how_to_replace(members, member)}; {forced}")
+        count, word = _others_count(members, member), name_or_id(members, member)
+        refusal = Message("members.too-few-remain", count=count, needed=OTHERS_MIN, word=word)
+        raise Rejected(Reason.STILL_NEEDED, refusal.with_remedy(Remedy("token", {"replace": word})))
 
 
-def _if_it_answers(presence: Presence, member: Member) -> str:
-    word = word_for(presence.members, member)
+def _refusal_while_up(presence: Presence, member: Member) -> Message:
+    """Why a member that is up cannot be removed, with the first step that the cluster would accept."""
+    word = name_or_id(presence.members, member)
     if member.id not in presence.holding:
-        return f"{member.name} answers: stop it, then run `mys3d remove {word}`"
-    if obstacle := _obstacle_to_draining(presence, member):
-        return f"{member.name} answers, and cannot be emptied now, because {obstacle}"
-    return f"{member.name} answers: empty it first with `mys3d drain {word}`"
+        return Message("members.stop-first", node=member.name, word=word)
+    if (absent := _absent_recipient(presence, member)) is not None:
+        advice = if_lost(presence, absent)
+        return Message("members.up-and-other-down", node=member.name, other=absent.name, advice=advice)
+    if not _other_storage(presence, member):
+        return Message("members.up-and-only-holder", node=member.name)
+    drain = Remedy("depart", {"act": Act.DRAIN.value, "node": word})
+    return Message("members.drain-first", node=member.name, word=word).with_remedy(drain)
 
 
 def _is_one_of_the_last(presence: Presence, member: Member) -> bool:
@@ -284,15 +265,6 @@ def _others_count(members: tuple[Member, ...], member: Member) -> int:
 def _holding(voters: Iterable[NodeId], layout: Layout | None, plan: CodingPlan | None) -> Nodes:
     homes = () if layout is None else (nodes_of(layout.base), nodes_of(layout.target))
     return frozenset(voters).union(*homes, () if plan is None else plan.nodes)
-
-
-class StopVerdict(msgspec.Struct, frozen=True):
-    """`reasons` say why not."""
-
-    node: str
-    name: str
-    is_safe: bool
-    reasons: tuple[Trouble, ...] = ()
 
 
 @handles(calls.MayStop)

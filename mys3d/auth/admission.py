@@ -6,7 +6,6 @@ member, and only while no member reaches it. A member from before a recovery tak
 """
 
 import contextlib
-import shlex
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
@@ -15,6 +14,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.digest import digest_of
 from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions, Member, MemberState, SingleCopies
 from mys3d.model.names import Instant, NodeId
@@ -85,9 +85,9 @@ def member_called(members: tuple[Member, ...], name: str) -> Member:
     """The member with this name or id. Raises Rejected."""
     found = [member for member in members if name in (member.id, member.name)]
     if len(found) != 1:
-        known = ", ".join(f"{member.name} {member.id}" for member in members)
-        count = f"{len(found)} members are" if found else "no member is"
-        raise Rejected(Reason.NO_SUCH_MEMBER, f"{count} called {name}; there are {known}")
+        known = tuple(f"{member.name} {member.id}" for member in members)
+        refusal = Message("members.ambiguous" if found else "members.unknown", count=len(found), name=name, known=known)
+        raise Rejected(Reason.NO_SUCH_MEMBER, refusal)
     return found[0]
 
 
@@ -95,7 +95,7 @@ def replaceable(ports: Ports, name: str) -> Member:
     """The member with this name or id, if a new node may take its place. Raises Rejected: unknown, or it answers."""
     member = member_called(queries.members(ports.registry.view()), name)
     if is_within_reach(ports, member.id):
-        raise Rejected(Reason.STILL_NEEDED, f"{member.name} answers, and only a node that is down can be replaced")
+        raise Rejected(Reason.STILL_NEEDED, Message("members.replaced-is-up", node=member.name))
     view = ports.registry.view()
     refuse_loss_of_single_copies(queries.members(view), queries.single_copies(view), member)
     return member
@@ -119,10 +119,9 @@ async def refuse_loss_of_shards(ports: Ports, member: Member, brought: Collectio
     known = [(ports.blobs.usage(), ports.coding), *((each.disk, each.coding) for each in answers.values())]
     lost = {place for place in plan.places if place.node == member.id and place.directory not in brought}
     if share := last_shards.needed_share(plan, known, lost.__contains__):
-        found = f"without {member.name}, {last_shards.in_words(share)}"
-        forced = f"mys3d remove {word_for(members, member)} --force --force"
-        advice = f"first bring back the nodes and disks that are down; if they are lost, accept the loss: {forced}"
-        raise Rejected(Reason.STILL_NEEDED, f"{found}: {advice}")
+        percent, word = last_shards.as_percent(share), name_or_id(members, member)
+        refusal = Message("members.has-last-shards", node=member.name, percent=percent, word=word)
+        raise Rejected(Reason.STILL_NEEDED, refusal)
 
 
 async def reachers_of(ports: Ports, member: Member) -> list[str]:
@@ -135,8 +134,7 @@ async def reachers_of(ports: Ports, member: Member) -> list[str]:
 
 def refuse_if_running(member: Member, reachers: Sequence[str]) -> None:
     if reachers:
-        found = f"{member.name} is running: {min(reachers)} reaches it, and this node does not"
-        raise Rejected(Reason.STILL_NEEDED, f"{found}: repair the link, or stop {member.name} first")
+        raise Rejected(Reason.STILL_NEEDED, Message("members.reached-by-other", node=member.name, other=min(reachers)))
 
 
 def refuse_loss_of_single_copies(
@@ -145,34 +143,13 @@ def refuse_loss_of_single_copies(
     """Raise Rejected if this member has acknowledged writes alone that no other machine has fetched."""
     count = sum(each.blobs_count for each in single_copies if each.node == member.id)
     if count:
-        found = f"{member.name} holds the only copy of {count} blob{'s' * (count > 1)}, which it acknowledged alone"
-        raise Rejected(Reason.STILL_NEEDED, f"{found}: {how_to_give_up(members, member)}")
-
-
-def how_to_give_up(members: Sequence[Member], member: Member) -> str:
-    """For a member that is down with the only copy of some writes."""
-    forced = f"mys3d remove {word_for(members, member)} --force --force"
-    return f"start it; if it is lost for good, accept the loss of its last writes: {forced}"
+        refusal = Message("members.has-only-copies", node=member.name, count=count, word=name_or_id(members, member))
+        raise Rejected(Reason.STILL_NEEDED, refusal)
 
 
 def name_or_id(members: Sequence[Member], member: Member) -> str:
     """How a suggested command names a member: by its name, or by its id where 0.1 let two have the same."""
     return member.id if any(other.name == member.name and other.id != member.id for other in members) else member.name
-
-
-def word_for(members: Sequence[Member], member: Member) -> str:
-    return shlex.quote(name_or_id(members, member))
-
-
-def how_to_bring_back(members: Sequence[Member], member: Member) -> str:
-    """For a member from before a recovery."""
-    back = "run `mys3d token` here, and `mys3d join - --rejoin --data DIR` there"
-    return f"to bring back its disks, {back}; if they are lost for good: mys3d replace {word_for(members, member)}"
-
-
-def how_to_replace(members: Sequence[Member], member: Member) -> str:
-    word = word_for(members, member)
-    return f"run `mys3d token --replace {word}` on a member, and `mys3d join - --replace {word}` on the new machine"
 
 
 def _bound(secret_digest: bytes, replaces: NodeId | None) -> bytes:
@@ -196,16 +173,15 @@ def _refuse_other_purpose(ports: Ports, predecessor: Member | None, options: Joi
     view = ports.registry.view()
     wanted = replaceable(ports, options.replaces) if options.replaces else None
     if predecessor is not None and wanted != predecessor:
-        command = f"mys3d join - --replace {word_for(queries.members(view), predecessor)}"
-        raise Rejected(Reason.STILL_NEEDED, f"this token was made to replace {predecessor.name}: {command}")
+        word = name_or_id(queries.members(view), predecessor)
+        raise Rejected(Reason.STILL_NEEDED, Message("members.token-replaces", node=predecessor.name, word=word))
     if wanted is not None and predecessor is None:
-        raise Rejected(
-            Reason.STILL_NEEDED, f"this token only adds a node: {how_to_replace(queries.members(view), wanted)}"
-        )
+        word = name_or_id(queries.members(view), wanted)
+        raise Rejected(Reason.STILL_NEEDED, Message("members.token-only-adds", word=word))
     former = queries.member(view, NodeId(options.former_id)) if options.former_id else None
     if former is None or former == predecessor or former.state is MemberState.LEAVING or former.is_former:
         return
-    raise Rejected(Reason.MEMBER_EXISTS, f"{former.name} is still a member of this cluster")
+    raise Rejected(Reason.MEMBER_EXISTS, Message("members.still-member", node=former.name))
 
 
 def _returning(view: Reader, options: JoinOptions) -> Member | None:
@@ -224,9 +200,7 @@ def _returning(view: Reader, options: JoinOptions) -> Member | None:
 def _as_witness(view: Reader, command: JoinMember, options: JoinOptions, predecessor: Member | None) -> JoinMember:
     """Raises Rejected where a witness makes no sense. The token stays good."""
     if predecessor is not None and not predecessor.is_witness:
-        raise Rejected(
-            Reason.STILL_NEEDED, f"{predecessor.name} stores objects, and a witness does not: join without --witness"
-        )
+        raise Rejected(Reason.STILL_NEEDED, Message("members.witness-replaces-storage", node=predecessor.name))
     replaces = None if predecessor is None else predecessor.id
     if found := obstacle_to_witness(view, replaces):
         raise Rejected(Reason.STILL_NEEDED, found)
@@ -247,14 +221,14 @@ async def _add(ports: Ports, command: JoinMember) -> None:
         await ports.registry.propose(command)
     except OutcomeUnknown as error:
         if queries.member(ports.registry.view(), command.node) is None:
-            raise Unavailable(f"the join of node {command.node} is not settled yet") from error
+            raise Unavailable(Message("members.join-not-settled", node=command.node)) from error
     except Rejected as error:
         view = ports.registry.view()
         holder = next((member for member in queries.members(view) if member.name == command.name), None)
         if error.reason is not Reason.NAME_TAKEN or holder is None or is_within_reach(ports, holder.id):
             raise
-        advice = f"to take its place, {how_to_replace(queries.members(view), holder)}"
-        raise Rejected(Reason.NAME_TAKEN, f"{holder.name} is a member that does not answer: {advice}") from error
+        refusal = Message("members.name-of-absent", node=holder.name, word=name_or_id(queries.members(view), holder))
+        raise Rejected(Reason.NAME_TAKEN, refusal) from error
 
 
 async def _replace(ports: Ports, predecessor: Member, command: JoinMember, options: JoinOptions) -> None:
@@ -294,7 +268,7 @@ async def _insist(ports: Ports, change: UpdateMember) -> None:
                 await ports.registry.propose(change)
                 return
             await trio.sleep(limits.membership_tick_seconds)
-    raise Unavailable("the replacement was begun and not finished: mys3d status")
+    raise Unavailable(Message("members.replacement-unfinished"))
 
 
 async def announce(ports: Ports, description: Description) -> str:

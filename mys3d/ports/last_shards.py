@@ -32,5 +32,6 @@ def needed_share(
     return count / len(plan.base)
 
 
-def in_words(share: float) -> str:
-    return f"up to {max(1, round(100 * share))} % of the erasure-coded data has fewer than eight shards"
+def as_percent(share: float) -> int:
+    """Never 0, because any share means that some data is lost."""
+    return max(1, round(100 * share))

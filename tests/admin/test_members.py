@@ -8,10 +8,8 @@ import trio
 from trio.testing import MockClock
 
 from mys3d.admin import calls
-from mys3d.admin.calls import Act
+from mys3d.admin.calls import Act, Departure, StopVerdict
 from mys3d.admin.members import (
-    Departure,
-    StopVerdict,
     depart,
     expel_member,
     may_stop,
@@ -226,11 +224,11 @@ async def test_who_is_removed_knows_no_key_of_the_cluster_any_more(
     keys = [make_keychain(node.ports, number) for number, node in enumerate(grid.nodes)]
     asked, former = calls.Remove(grid.ids[2], 2), keys[2].cluster_key
     told = await expel_member(grid[0].ports, keys[0], lambda: Authority(b"new", b"key"), asked)
-    assert str(told["keys"]).startswith("not rotated yet: the certificate of n1, n2 is not known yet")
+    assert str(told.keys).startswith("not rotated yet: the certificate of n1, n2 is not known yet")
     for number, node in enumerate(grid.nodes):
         await node.ports.registry.propose(UpdateMember(node.ports.node, certificate=papers_of(number).certificate))
     told = await expel_member(grid[0].ports, keys[0], lambda: Authority(b"new", b"key"), asked)
-    assert told["keys"] == "rotated"
+    assert str(told.keys) == "rotated"
     assert keys[0].cluster_key == keys[1].cluster_key != former == keys[2].cluster_key
 
 
@@ -259,7 +257,7 @@ async def test_a_leaving_node_answers_that_the_keys_are_not_rotated_yet(
     keys = make_keychain(grid[0].ports)
     await remove_member(grid[1].ports, calls.Remove(grid.ids[0], 2))
     told = await expel_member(grid[0].ports, keys, lambda: Authority(b"new", b"key"), calls.Remove(grid.ids[3], 2))
-    assert "this node is leaving" in str(told["keys"])
+    assert "this node is leaving" in str(told.keys)
 
 
 MakeGrid = Callable[..., Awaitable[Any]]

@@ -1,13 +1,12 @@
 """Calls about the cluster: its nodes, settings, damage and backups.        Floor: admin (pure)."""
 
-import enum
 from typing import Annotated, Any, Optional, cast
 
 import msgspec
 from msgspec import Meta
 
-from mys3d.admin.calls.table import Node, Request, Right, ThisNode, call
-from mys3d.cluster_settings import CLUSTER_SETTINGS, ClusterSetting
+from mys3d.admin.calls.table import Request, Right, call
+from mys3d.cluster_settings import CLUSTER_SETTINGS, ClusterSetting, ClusterSettings
 from mys3d.model.scrub import ScrubAction
 
 
@@ -16,8 +15,14 @@ class Status(Request[Any], frozen=True):
     """Show the nodes, the copies, and what can be lost now."""
 
 
+class NewJoinToken(msgspec.Struct, frozen=True):
+    token: str
+    expires_at: int
+    notes: tuple[str, ...] = ()  # what to know before a machine joins with it
+
+
 @call("token", Right.SECRETS)
-class NewToken(Request[Any], frozen=True):
+class NewToken(Request[NewJoinToken], frozen=True):
     """Make a join token, which admits one node within an hour."""
 
     replace: Annotated[str, Meta(description="The name or id of a dead member that the new node replaces.")] = ""
@@ -28,6 +33,10 @@ class NewConsoleLink(Request[Any], frozen=True):
     """Make a link that signs in to the console once, as root, within a day."""
 
 
+# By name, because each release has other settings, and a listing shows exactly those of the node.
+SettingValues = dict[str, int | str]
+
+
 def _setting(setting: ClusterSetting) -> tuple[str, object, None]:
     kind: object = setting.kind
     if setting.kind is int:
@@ -36,21 +45,34 @@ def _setting(setting: ClusterSetting) -> tuple[str, object, None]:
     return setting.name, Annotated[Optional[kind], Meta(description=f"{words[:1].upper()}{words[1:]}.")], None  # noqa: UP045 # it is made of a value
 
 
+def typed_settings(values: SettingValues) -> ClusterSettings:
+    """The settings of a node of this release, for code that reads particular ones."""
+    return msgspec.convert([ClusterSettings().format, *(values[name] for name in CLUSTER_SETTINGS)], ClusterSettings)
+
+
 Settings = cast(
-    "type[Request[Any]]",
+    "type[Request[SettingValues]]",
     msgspec.defstruct(
         "Settings",
         [_setting(each) for each in CLUSTER_SETTINGS.values()],
         bases=(Request,),
-        namespace={"__doc__": "Change settings of the whole cluster, and show all of them."},
+        namespace={
+            "__doc__": "Change settings of the whole cluster, and show all of them.",
+            "__orig_bases__": (Request[SettingValues],),  # as a class statement sets it, for `response_type`
+        },
         frozen=True,
     ),
 )
 call("settings", Right.CHANGE, reads=lambda request: request == Settings())(Settings)
 
 
+class RotatedClusterKeys(msgspec.Struct, frozen=True):
+    generation: int
+    away: tuple[str, ...]  # names of members that will get the keys later
+
+
 @call("rotate", Right.CHANGE)
-class RotateKeys(Request[Any], frozen=True):
+class RotateKeys(Request[RotatedClusterKeys], frozen=True):
     """Rotate the cluster key, admin token and certificate authority."""
 
 
@@ -113,41 +135,3 @@ class ReadBlobs(Request[bytes], frozen=True):
     blobs: Annotated[
         tuple[tuple[str, int], ...], Meta(description="The hexadecimal digest and the length of each blob.")
     ]
-
-
-class Act(enum.StrEnum):
-    """What is to become of a node."""
-
-    DRAIN = "drain"
-    LEAVE = "leave"
-    REPLACE = "replace"
-    PAUSE = "pause"
-    STAY = "stay"  # takes the others back, except for replace
-
-
-@call("depart", Right.CHANGE, reads=lambda request: request.dry_run)
-class Depart(Request[Any], frozen=True):
-    """Drain, decommission or replace a node, start its maintenance, or undo that."""
-
-    act: Annotated[
-        Act, Meta(description="What to do. `pause` starts maintenance, which moves no data; `stay` undoes the others.")
-    ]
-    node: ThisNode = None
-    dry_run: Annotated[bool, Meta(description="Only return the plan.")] = True
-
-
-@call("may-stop", Right.READ)
-class MayStop(Request[Any], frozen=True):
-    """Ask whether a node may be stopped now."""
-
-    node: ThisNode = None
-
-
-@call("remove", Right.CHANGE)
-class Remove(Request[Any], frozen=True):
-    """Remove a node that will not come back, and give the cluster other keys."""
-
-    node: Node
-    force: Annotated[
-        int, Meta(ge=0, description="With 2, remove a node that still responds or is one of the last three.")
-    ] = 0

@@ -59,7 +59,7 @@ async def invite(visit: Visit) -> Response:
     replaces, is_witness = visit.given.get("replace", ""), bool(visit.given.get("witness"))
     with refusal_at(visit, ""):
         answer = await visit.visitor.ask(NewToken(replaces))
-    token, notes = answer["token"], () if is_witness else answer["notes"]  # they are about a storage machine
+    token, notes = answer.token, () if is_witness else answer.notes  # they are about a storage machine
     options = [*(["--replace", replaces] if replaces else []), *(["--witness"] if is_witness else [])]
     command = shlex.join(["mys3d", "join", "-", *options, "--data", "/srv/s3"])
     return visit.show("token.html", token=token, picture=picture_of(token), command=command, notes=notes)
