@@ -139,9 +139,10 @@ class WritesPaused(Unavailable):
 class Unproven(Unavailable):
     """The disks at hand may be the wrong ones, or out of date. `number` accepts that; 0: it cannot be accepted."""
 
-    def __init__(self, risk: str, remedy: str, number: int = 0) -> None:
-        super().__init__(f"{risk}; {remedy}")
-        self.risk, self.remedy, self.number = risk, remedy, number
+    def __init__(self, message: Message, number: int = 0) -> None:
+        super().__init__(message)
+        self.risk, self.remedy = message.sentence_and_hint()
+        self.number = number
 
 
 class OutcomeUnknown(Exception):

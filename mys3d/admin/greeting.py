@@ -18,7 +18,8 @@ from mys3d.duties.shard_planning import places_of_node
 from mys3d.health.drives import drive_problems
 from mys3d.health.redundancy import disk_name
 from mys3d.health.space import capacities_of, fitting_bytes, rooms_of
-from mys3d.messages.units import counted, size
+from mys3d.messages import Message
+from mys3d.messages.units import size
 from mys3d.model.members import Member
 from mys3d.model.shards import Goal, ShardTable, Slots
 from mys3d.placement import copies_per_node, default_survive
@@ -30,10 +31,10 @@ from mys3d.shard_placement import Shape, best_shape, goal_of
 def greeting(ports: Ports) -> tuple[str, ...]:
     usage, mirrors = ports.blobs.usage(), ports.mirrors()
     doubts = [f"WARNING: {each.text} {each.risk} {each.remedy}" for each in drive_problems("this node", usage, mirrors)]
-    return *_of_blobs(ports, are_separate=not doubts), *lines_of_mirrors(mirrors, usage), *doubts
+    return tuple(map(str, (*_of_blobs(ports, are_separate=not doubts), *lines_of_mirrors(mirrors, usage), *doubts)))
 
 
-def _of_blobs(ports: Ports, *, are_separate: bool) -> tuple[str, ...]:
+def _of_blobs(ports: Ports, *, are_separate: bool) -> tuple[Message, ...]:
     view = ports.registry.view()
     layout = queries.layout(view)
     assert layout is not None, "a node that is ready knows its layout"
@@ -68,25 +69,24 @@ def _shape(member: Member | None, usage: DiskUsage, survive: int) -> Shape | Non
     return best_shape([member], places, survive) if is_worthwhile else None
 
 
-def lines_of_a_witness(members: Sequence[Member], settings: ClusterSettings) -> tuple[str, ...]:
-    role = "this node is a witness: it stores no objects, and holds all metadata and the keys"
+def lines_of_a_witness(members: Sequence[Member], settings: ClusterSettings) -> tuple[Message, ...]:
+    role = Message("greeting.witness")
     machines = [each for each in members if each.is_staying() and not each.is_witness]
     if len(machines) != 2:
-        return role, f"it has no vote beside {counted(len(machines), 'storage machine')}: only two need a witness"
-    names = " or ".join(sorted(each.name for each in machines))
-    survived = f"when `mys3d status` is healthy, reads continue while {names} is down"
+        return role, Message("greeting.witness-unneeded", count=len(machines))
+    names = tuple(sorted(each.name for each in machines))
     if not single_machine.obstacle(members, [each.id for each in machines], settings):
-        return role, f"{survived}, and so do writes, which are then on one machine until the other has fetched them"
+        return role, Message("greeting.writes-continue", names=names)
     if settings.write_quorum is WriteQuorum.ALL:
-        return role, f"{survived}; writes need both, because write_quorum is all"
-    return role, f"{survived}; writes need both, unless you accept its risk: `mys3d settings single_machine_writes=on`"
+        return role, Message("greeting.write-quorum-all", names=names)
+    return role, Message("greeting.writes-need-both", names=names)
 
 
-def lines_of_a_member(usage: DiskUsage) -> tuple[str, ...]:
+def lines_of_a_member(usage: DiskUsage) -> tuple[Message, ...]:
     rooms = rooms_of(usage)
     if len(usage.directories) < 2:
         return _degraded(usage)
-    first = f"{_disks(usage)} with {size(sum(rooms.values()))} free; `mys3d status` shows what the cluster survives"
+    first = Message("greeting.member", disks=_disks(usage), free=sum(rooms.values()))
     return first, *_degraded(usage)
 
 
@@ -98,7 +98,7 @@ def lines_of_one_machine(
     shape: Shape | None = None,
     coded: ShardTable = (),
     are_separate: bool = True,
-) -> tuple[str, ...]:
+) -> tuple[Message, ...]:
     """`coded`: where the shards of the coded blobs are. Empty: there are none.
 
     `are_separate`: the disks are known to be separate drives. Otherwise no loss is said to be survived.
@@ -107,32 +107,31 @@ def lines_of_one_machine(
     copies = min(wanted, len(rooms))
     if not rooms:
         return _degraded(usage)
-    kept = "one copy of each object"
+    kept = Message("greeting.one-copy")
     spare_count = _spare_disks_count(coded, usage) if coded else copies - 1
-    if copies > 1:
-        kept = f"objects and metadata are written to {copies} of them"
-        kept += f", to survive the loss of any {copies - 1}" * (are_separate and spare_count >= copies - 1)
-    usable, free = (size(fitting_bytes(each.values(), copies)) for each in (capacities_of(usage), rooms))
-    space = f"{usable} usable" if usable == free else f"{usable} usable, {free} of it free"
-    lines = [f"{_disks(usage)}: {kept}; {space}", *_degraded(usage)]
+    if copies > 1 and are_separate and spare_count >= copies - 1:
+        kept = Message("greeting.copies-survive", copies=copies, losses=copies - 1)
+    elif copies > 1:
+        kept = Message("greeting.copies", copies=copies)
+    usable, free = (fitting_bytes(each.values(), copies) for each in (capacities_of(usage), rooms))
+    if size(usable) == size(free):
+        first = Message("greeting.empty-machine", disks=_disks(usage), kept=kept, usable=usable)
+    else:
+        first = Message("greeting.machine", disks=_disks(usage), kept=kept, usable=usable, free=free)
+    lines = [first, *_degraded(usage)]
     if shape is not None:
         code = f"{limits.data_shards_count}+{shape.shards_count - limits.data_shards_count}"
-        lines.append(
-            f"objects above 512 KiB are erasure-coded as {code} instead; {size(shape.usable_bytes)} of those fit"
-        )
+        lines.append(Message("greeting.coding", code=code, usable=shape.usable_bytes))
     if coded and (shape is None or spare_count < copies - 1) and (are_separate or spare_count <= 0):
         lines.append(_of_coded(coded, min(spare_count, copies - 1)))
     if is_copying:
-        lines.append("older objects still lack copies: `mys3d survive` shows the progress")
+        lines.append(Message("greeting.copying"))
     if copies < wanted and not _degraded(usage):
-        lines.append(f"survive {survive} needs {wanted} disks, or more machines. To add a disk: `mys3d disk add PATH`")
+        lines.append(Message("greeting.too-few-disks", survive=survive, wanted=wanted))
     elif not survive and len(rooms) > 1:
-        lines.append(
-            "UNPROTECTED: losing a disk loses the objects on it, and losing the one with the metadata loses all. "
-            f"To protect them: `mys3d survive {default_survive(len(rooms))}`"
-        )
+        lines.append(Message("greeting.unprotected", survive=default_survive(len(rooms))))
     elif not survive and _serving_count(usage) > 1:
-        lines.append("directories on one disk do not protect each other. To add a disk: `mys3d disk add PATH`")
+        lines.append(Message("greeting.one-disk"))
     return tuple(lines)
 
 
@@ -147,17 +146,16 @@ def _spare_disks_count(table: ShardTable, usage: DiskUsage) -> int:
     return min(map(spare_count, table))
 
 
-def _of_coded(table: ShardTable, spare_count: int) -> str:
+def _of_coded(table: ShardTable, spare_count: int) -> Message:
     code = f"{limits.data_shards_count}+{min(map(len, table)) - limits.data_shards_count}"
-    found = f"objects that are erasure-coded as {code}"
     if spare_count < 0:
-        return f"{found} have too few shards on these disks, and some cannot be read: see `mys3d status`"
+        return Message("greeting.shards-unreadable", code=code)
     if not spare_count:
-        return f"{found} cannot lose another disk"
-    return f"{found} survive the loss of any {counted(spare_count, 'disk')}"
+        return Message("greeting.shards-without-spare", code=code)
+    return Message("greeting.shards-survive", code=code, count=spare_count)
 
 
-def lines_of_mirrors(mirrors: Mirrors, usage: DiskUsage) -> tuple[str, ...]:
+def lines_of_mirrors(mirrors: Mirrors, usage: DiskUsage) -> tuple[Message, ...]:
     """Of those that are lost, unless their disk has a line as a directory for blobs."""
     told = [PurePath(each.path) for each in usage.directories if each.offline]
     places = {str(place) for path in told for place in (path.parent, path / "mirror")}
@@ -168,14 +166,16 @@ def _serving_count(usage: DiskUsage) -> int:
     return sum(not each.offline and not each.is_leaving for each in usage.directories)
 
 
-def _disks(usage: DiskUsage) -> str:
+def _disks(usage: DiskUsage) -> Message:
     count, disks_count = _serving_count(usage), len(rooms_of(usage))
-    return f"{count} directories on {counted(disks_count, 'disk')}" if count > disks_count else counted(count, "disk")
+    if count > disks_count:
+        return Message("greeting.directories", count=count, disks=disks_count)
+    return Message("greeting.disks", count=count)
 
 
-def _degraded(usage: DiskUsage) -> tuple[str, ...]:
+def _degraded(usage: DiskUsage) -> tuple[Message, ...]:
     return tuple(_out(each.path, each.offline) for each in usage.directories if each.offline)
 
 
-def _out(path: str, why: str) -> str:
-    return f"DEGRADED: {path} is out of service ({why}). `mys3d disk list` shows the next step"
+def _out(path: str, why: str) -> Message:
+    return Message("greeting.degraded", path=path, why=why)

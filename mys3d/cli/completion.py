@@ -17,7 +17,7 @@ from click.shell_completion import (
 )
 
 from mys3d.cli.output import echo_document
-from mys3d.cli.root import COMPLETION_VARIABLE
+from mys3d.cli.subcommands import COMPLETION_VARIABLE
 
 
 class _WithPaths(ShellComplete):

@@ -17,12 +17,11 @@ from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.cli.loading import uncollected
 from mys3d.cli.output import echo, echo_document, echo_result, json_option
 from mys3d.cli.overview import full_lines, overview_lines
-from mys3d.cli.subcommands import OnDemand, did_you_mean
+from mys3d.cli.subcommands import COMPLETION_VARIABLE, OnDemand, did_you_mean
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
 
-COMPLETION_VARIABLE: Final = "_MYS3D_COMPLETE"  # set by a shell that asks for completions
 
 # name -> (module, attribute, line of help): help is repeated here so that listing commands imports none of them.
 COMMANDS: Final = {
@@ -111,7 +110,9 @@ class LazyGroup(OnDemand):
     def main(self, *given: Any, **more: Any) -> Any:
         """Run the command line and exit. Click's own errors quote arguments, so they are printed as all other text."""
         if COMPLETION_VARIABLE in os.environ:
-            importlib.import_module("mys3d.cli.completion").register_shells()
+            from mys3d.cli.completion import register_shells
+
+            register_shells()
         try:
             sys.exit(super().main(*given, **more | {"standalone_mode": False}) or 0)
         except click.ClickException as error:

@@ -29,7 +29,7 @@ from mys3d.cli.witness import offer_single_machine_writes
 from mys3d.config import NodeConfig
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.config.saved_text import encoding_of
-from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable
+from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable, message_of
 
 MINIO_NAME: Final = ".minio.sys"  # in each directory that MinIO has used
 
@@ -230,8 +230,8 @@ def _refuse_beginning(config: NodeConfig, is_member: bool, is_new: bool) -> None
         otherwise = (
             f"a new cluster can begin only after the blobs in {taken} were moved away" if taken else doubt.otherwise
         )
-        hint = doubt.remedy if is_member else f"{doubt.remedy}; {otherwise}"
-        raise Failure(doubt.why, hint, Exit.REFUSED)
+        why, remedy = doubt.why.sentence_and_hint()
+        raise Failure(why, remedy if is_member else f"{remedy}; {otherwise}", Exit.REFUSED)
     if is_member:
         message = f"{config.data} holds no node: is its disk mounted?"
         raise Failure(message, "mount the disk and start again; a new node begins by `mys3d join -`", Exit.REFUSED)
@@ -353,7 +353,7 @@ async def _join(
         if NO_MAJORITY in str(error):
             raise Failure(unavailable_words(str(error)), WITHOUT_MAJORITY, Exit.UNREACHABLE) from error
         address = token.rpartition("@")[2]
-        if address not in str(error):
+        if message_of(error).values.get("address") != address:
             raise
         hint = f"look whether that member runs, and whether this machine reaches {address}"
         raise Failure(str(error), hint, Exit.UNREACHABLE) from error

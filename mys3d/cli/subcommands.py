@@ -2,11 +2,13 @@
 
 import difflib
 from collections.abc import Iterable, Sequence
-from typing import Any
+from typing import Any, Final
 
 import click
 
 from mys3d.cli.failure import Exit, Failure
+
+COMPLETION_VARIABLE: Final = "_MYS3D_COMPLETE"  # set by a shell that asks for completions
 
 
 def did_you_mean(word: str, names: Iterable[str]) -> str:

@@ -16,6 +16,7 @@ from mys3d.config.minio_server import Read, Reading, Texts, console_address, opt
 from mys3d.config.record import Problem, Webhook
 from mys3d.config.sources import DOTENV_NAME
 from mys3d.config.variables import ENV_FILE, Variables
+from mys3d.messages import Message
 
 _PREFIX: Final = "MINIO_"
 _WEBHOOK: Final = "MINIO_NOTIFY_WEBHOOK_"
@@ -65,11 +66,9 @@ def _parity(text: str, reading: Reading) -> Texts:
         reading.remarks.append("MINIO_STORAGE_CLASS_STANDARD changes nothing: expected EC:N, for N disks that may fail")
         return {}
     survive = min(int(found[1]), CLUSTER_SETTINGS["survive"].about.most)
-    most = ", the most that is possible" if survive < int(found[1]) else ""
-    reading.remarks.append(
-        f"MINIO_STORAGE_CLASS_STANDARD={text} gives a new cluster survive {survive}{most}; the parity follows from "
-        "that, and `mys3d survive` shows it with the usable space"
-    )
+    is_capped = survive < int(found[1])
+    remark = Message("config.parity-capped" if is_capped else "config.parity", text=text, survive=survive)
+    reading.remarks.append(str(remark))
     return {"survive": str(survive)}
 
 
@@ -132,33 +131,30 @@ IN_FILES: Final = ("MINIO_ACCESS_KEY", "MINIO_ROOT_USER", "MINIO_SECRET_KEY", "M
 
 # What the log says of other names, by how they begin; the first that fits.
 REASONS: Final = (
-    ("MINIO_KMS_", "the cluster has its own key ring, and MYS3D_KMS_URL names a Vault"),
-    ("MINIO_IDENTITY_OPENID_", "set the table [openid] as docs/access/sts.md says"),
-    (
-        "MINIO_IDENTITY_",
-        "there is no such identity provider here: `mys3d user create`, or OpenID as in docs/access/sts.md",
-    ),
-    ("MINIO_POLICY_", "policies are decided here: `mys3d policy`"),
-    ("MINIO_NOTIFY_", "define the target with `mys3d target add`; its events wait in the registry"),
-    ("MINIO_AUDIT_", "the audit log is kept in the data directory: `mys3d audit`"),
-    ("MINIO_LOGGER_", "the log goes to standard error"),
-    ("MINIO_STORAGE_CLASS_", "objects of all storage classes have the same protection: `mys3d survive`"),
-    ("MINIO_ERASURE_", "there are no erasure sets: shards and copies go to any disks, see `mys3d survive`"),
-    ("MINIO_COMPRESSION_", "compression is a setting of each bucket: docs/use/compression.md"),
-    ("MINIO_CACHE_", "there is no cache to configure"),
-    ("MINIO_ETCD_", "the cluster keeps its own registry"),
-    ("MINIO_PROMETHEUS_", "metrics are served as docs/operate/monitoring.md says"),
-    ("MINIO_API_ROOT_ACCESS", "root's key is always accepted. To give it a random secret: `mys3d key root --reset`"),
-    ("MINIO_API_", "mys3d sets its own limits for requests"),
-    ("MINIO_SCANNER_", "mys3d paces its background work itself"),
-    ("MINIO_HEAL_", "mys3d paces its background work itself"),
-    ("MINIO_ILM_", "lifecycle rules need no tuning"),
-    ("MINIO_BROWSER_", "the admin port has no such setting"),
-    ("MINIO_CONFIG", "MinIO's own configuration is not read: write cluster.toml"),
-    ("MINIO_UPDATE", "nothing is updated by itself"),
-    ("MINIO_SUBNET_", "no support service is called"),
-    ("MINIO_PORT", "it is a service link of Kubernetes"),
-    ("MINIO_SERVICE_", "it is a service link of Kubernetes"),
+    ("MINIO_KMS_", Message("config.minio-kms")),
+    ("MINIO_IDENTITY_OPENID_", Message("config.minio-identity-openid")),
+    ("MINIO_IDENTITY_", Message("config.minio-identity")),
+    ("MINIO_POLICY_", Message("config.minio-policy")),
+    ("MINIO_NOTIFY_", Message("config.minio-notify")),
+    ("MINIO_AUDIT_", Message("config.minio-audit")),
+    ("MINIO_LOGGER_", Message("config.minio-logger")),
+    ("MINIO_STORAGE_CLASS_", Message("config.minio-storage-class")),
+    ("MINIO_ERASURE_", Message("config.minio-erasure")),
+    ("MINIO_COMPRESSION_", Message("config.minio-compression")),
+    ("MINIO_CACHE_", Message("config.minio-cache")),
+    ("MINIO_ETCD_", Message("config.minio-etcd")),
+    ("MINIO_PROMETHEUS_", Message("config.minio-prometheus")),
+    ("MINIO_API_ROOT_ACCESS", Message("config.minio-api-root-access")),
+    ("MINIO_API_", Message("config.minio-api")),
+    ("MINIO_SCANNER_", Message("config.minio-scanner")),
+    ("MINIO_HEAL_", Message("config.minio-heal")),
+    ("MINIO_ILM_", Message("config.minio-ilm")),
+    ("MINIO_BROWSER_", Message("config.minio-browser")),
+    ("MINIO_CONFIG", Message("config.minio-config")),
+    ("MINIO_UPDATE", Message("config.minio-update")),
+    ("MINIO_SUBNET_", Message("config.minio-subnet")),
+    ("MINIO_PORT", Message("config.minio-port")),
+    ("MINIO_SERVICE_", Message("config.minio-service")),
 )
 _NO_SETTING: Final = "no setting stands for it; all are in docs/reference/settings.md"
 
@@ -186,10 +182,7 @@ def read_minio(variables: Variables, read_file: Callable[[Path], str], *, has_da
     _take_webhooks(named, found)
     for name in _KEY_NAMES if has_vault else ():
         if named.pop(name, None):
-            found.remarks.append(
-                f"{name} changes nothing: the default key in the Vault is that of kms.key, unless an earlier start "
-                "without kms.url has set default_kms_key. To clear that: `mys3d settings default_kms_key=`"
-            )
+            found.remarks.append(str(Message("config.key-name-ignored", name=name)))
     for name, read in VARIABLES.items():
         if name not in named:
             continue
@@ -266,4 +259,4 @@ def _exists(path: Path, read_file: Callable[[Path], str]) -> bool:
 
 
 def _reason(name: str) -> str:
-    return next((why for prefix, why in REASONS if name.startswith(prefix)), _NO_SETTING)
+    return str(next((why for prefix, why in REASONS if name.startswith(prefix)), _NO_SETTING))

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from mys3d import limits
+from mys3d.messages import Message
 
 
 @dataclass(slots=True)
@@ -28,10 +29,7 @@ Texts = dict[str, str]  # name of a setting -> text for its reader
 Read = Callable[[str, Reading], Texts]  # raises ValueError with what is wrong
 
 _RANGE: Final = re.compile(r"\{(\d+)\.\.\.(\d+)\}")
-_HOW_NODES_MEET: Final = (
-    "names other machines. A cluster grows node by node here: start the first with a directory alone, type "
-    "`mys3d token` there, and `mys3d join` with that token on each other machine"
-)
+_HOW_NODES_MEET: Final = Message("config.other-machines")
 
 
 def volumes(paths: Sequence[str]) -> Texts:

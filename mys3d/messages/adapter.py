@@ -18,6 +18,7 @@ _LENGTH_MAX: Final = 8192  # characters; longer texts are not ours
 _DEPTH_MAX: Final = 4  # messages inside messages
 _LETTERS_MIN: Final = 4  # a wording with fewer letters of its own would match the sentences of others
 _CACHED_MAX: Final = 256
+_WHOLE_NUMBERS: Final = ("count", "d")
 
 
 class _Pattern(NamedTuple):
@@ -39,7 +40,8 @@ def _recognize(text: str, depth: int) -> Message:
         if (pieces := _split(text, pattern.literals)) is not None:
             slots = zip(pattern.slots, pieces, strict=True)
             values = {name: _value(piece, spec, depth - 1) for (name, spec), piece in slots}
-            return Message(pattern.message_id, **values).received_as(text)
+            if all(isinstance(values[name], int) for name, spec in pattern.slots if spec in _WHOLE_NUMBERS):
+                return Message(pattern.message_id, **values).received_as(text)
     return verbatim(text)
 
 
@@ -93,7 +95,7 @@ def _value(piece: str, spec: str, depth: int) -> Value:
     if kind == "messages":
         return tuple(_recognize(each, depth) for each in piece.split(separator or ", "))
     try:
-        if kind in ("count", "d"):
+        if kind in _WHOLE_NUMBERS:
             return int(piece.replace(",", ""))
         if kind == "shell":
             return " ".join(shlex.split(piece))

@@ -17,6 +17,7 @@ from mys3d.auth.keychain import Keychain
 from mys3d.consensus.consensus import Consensus
 from mys3d.duties.duty import NEVER, Duty, on_commands
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.members import Member, MemberState
 from mys3d.model.names import NodeId
 from mys3d.peers.identity import Identity
@@ -133,8 +134,7 @@ class Acquaintances:
         """Once, for as long as no member is reached: they may be down, or may all have moved."""
         if is_alone and not self._is_alone and not self._is_disowned():
             tried = [address for node in others if (address := self._network.address_of(node)) is not None]
-            remedy = "start them; if all have moved, start this node with --peer HOST:PORT, where one of them listens"
-            remedy += "; if the cluster was recovered without this node, stop it and run `mys3d join - --rejoin`"
+            remedy = str(Message("start.find-members"))
             log.warning("no other member answers", tried=tried[: limits.acquaintances_queried_max], remedy=remedy)
         self._is_alone = is_alone
 

@@ -25,6 +25,7 @@ from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.consensus.consensus import Consensus
 from mys3d.duties.rotation import write_down
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name
 from mys3d.node import founding
@@ -246,7 +247,7 @@ async def introduce(ports: Ports, config: NodeConfig, identity: Identity) -> str
     if why:
         log.warning("this node keeps its name", name=own.name, configured=config.name, why=why)
     if any(member.name == own.name for member in members if member.id != own.id):
-        remedy = "give one of them another: mys3d start --name NAME"
+        remedy = str(Message("start.rename-one"))
         log.warning("another node has the same name", name=own.name, remedy=remedy)
     await trio.to_thread.run_sync(partial(founding.keep_settings, config, name=own.name, zone=own.zone))
     return own.name
@@ -260,7 +261,7 @@ async def compare_root_key(config: NodeConfig, ports: Ports, vault: Vault) -> No
             log.warning(
                 "the configured root key differs from the cluster's, which stays in force",
                 configured=access_key,
-                remedy="configure the key that `mys3d key root` prints",
+                remedy=str(Message("start.configure-root-key")),
             )
         await _renew_file(config, ports, vault)
     except (OSError, ValueError, Unavailable) as error:

@@ -5,7 +5,6 @@ tried again and again; a fault in the file is one line of the log, and nothing i
 """
 
 import os
-import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
@@ -25,6 +24,7 @@ from mys3d.config import NodeConfig
 from mys3d.config.record import Webhook
 from mys3d.durable import write_aside
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import AccessKey
 from mys3d.ports import Ports
 from mys3d.registry import queries
@@ -140,11 +140,12 @@ async def _add(declared: DeclaredFile, ports: Ports, vault: Vault) -> None:
     for thing in done["added"]:
         log.info("added", declared=thing)
     is_file = declared.name != _CONFIGURATION
-    remedy = f"mys3d apply {shlex.quote(declared.name)}" if is_file else "create it with an S3 client"
+    remedy = str(Message("start.apply-file", file=declared.name)) if is_file else "create it with an S3 client"
     view = ports.registry.view()
     if new := [each.name for each in secretless if queries.credential(view, AccessKey(each.name)) is None]:
         log.warning("these keys have no secret yet, and no file for one", keys=new, remedy=remedy)
     if done["deleted"]:
         log.info("was deleted here, and stays away", declared=done["deleted"], remedy=remedy)
     if done["differences"] and is_file:
-        log.info("some things differ from the file, and stay as they are", show=f"{remedy} --dry-run")
+        show = Message("start.compare-file", file=declared.name)
+        log.info("some things differ from the file, and stay as they are", show=str(show))

@@ -27,6 +27,7 @@ from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.durable import Unsaved
 from mys3d.errors import Unavailable, Unproven
+from mys3d.messages import Message
 from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.node import belongings, lacking
 from mys3d.node.founding import JOURNAL_NAME
@@ -59,7 +60,7 @@ def examine(config: NodeConfig, named_max: int = limits.lost_named_max) -> Itera
     if config.registry_path in foreign:
         return
     if devices.is_read_only(config.registry_path):
-        yield f"{config.registry_path} is read-only, so it cannot be checked; `mys3d export` verifies what it reads"
+        yield str(Message("ownership.read-only-registry", path=config.registry_path))
         return
     store: RocksStore | None = None
     try:

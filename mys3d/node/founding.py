@@ -3,7 +3,6 @@
 Law: a directory without an identity becomes a new cluster of one; a directory with one keeps it for ever.
 """
 
-import shlex
 import shutil
 import socket
 from pathlib import Path
@@ -18,6 +17,7 @@ from mys3d.config import NodeConfig, write_remembered
 from mys3d.devices import file_system_number, nearest_existing
 from mys3d.durable import require_mounted
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.members import Addresses
 from mys3d.node import belongings, known_directories
 from mys3d.node.ownership.probing import REGISTRY_FILES
@@ -85,17 +85,13 @@ def has_registry(config: NodeConfig) -> bool:
 def check_registry_is_new(config: NodeConfig) -> None:
     """A new node begins without rows: any that exist belong to another node. Raises Unavailable."""
     if has_registry(config):
-        advice = "give this node a directory of its own: --registry DIR, or DB_BOLT_PATH"
-        advice += f"; if it is this machine's own, and its identity is lost, {how_to_join_again(config)}"
-        found = f"{config.data} is new, but {config.registry_path} holds the registry of another node"
-        raise Unavailable(f"{found}; {advice}")
+        registry, rejoin = config.registry_path, how_to_join_again(config)
+        raise Unavailable(Message("start.registry-not-new", data=config.data, registry=registry, rejoin=rejoin))
 
 
-def how_to_join_again(config: NodeConfig) -> str:
+def how_to_join_again(config: NodeConfig) -> Message:
     """For a member that cannot start any more, and whose blobs are still there."""
-    name, data = shlex.quote(config.name), shlex.quote(str(config.data))
-    here = f"mys3d join - --rejoin --replace {name} --data {data}"
-    return f"join again in its place: `mys3d token --replace {name}` on a member, and `{here}` here"
+    return Message("start.join-again", name=config.name, data=config.data)
 
 
 def _check_blobs_are_new(config: NodeConfig) -> None:

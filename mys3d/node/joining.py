@@ -13,6 +13,7 @@ from mys3d import limits
 from mys3d.blobs.identity import directory_of
 from mys3d.config import NodeConfig
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.members import JoinOptions
 from mys3d.node import founding, recovering, rejoining
 from mys3d.node.mirrors.metadata import newest_mirror
@@ -94,8 +95,7 @@ def _role_after_rejoin(config: NodeConfig, former: Identity, *, is_witness: bool
         log.info("the former role is not known", why=str(error))
         return is_witness
     if row is not None and is_witness and not row.is_witness:
-        advice = "rejoin without --witness, or join as a witness with an empty directory"
-        raise Rejected(Reason.STILL_NEEDED, f"{config.data} belongs to a former storage member: {advice}")
+        raise Rejected(Reason.STILL_NEEDED, Message("start.former-storage-member", data=config.data))
     return is_witness or (row is not None and row.is_witness)
 
 

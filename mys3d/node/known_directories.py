@@ -4,7 +4,6 @@ Called by: founding, cli. Law: a directory that held a node, or whose disk is no
 by itself. The notes are kept outside the directories. They are optional: a node also runs where none can be written.
 """
 
-import shlex
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,6 +16,7 @@ from mys3d.config import NodeConfig
 from mys3d.devices import missing_mount, mount_of, vacated_mount
 from mys3d.durable import Folder, write_aside
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.node.machine_notes import FORMAT, Note, read_note, read_notes
 from mys3d.node.mirror_lists import finding
 from mys3d.node.ownership import stamps
@@ -30,9 +30,8 @@ log = structlog.get_logger("mys3d.node")
 class Doubt:
     """Why a directory without a node should not become a new cluster, and what to do first."""
 
-    why: str
-    remedy: str
-    otherwise: str  # the command for starting a new cluster on purpose
+    why: Message
+    otherwise: Message  # the command for starting a new cluster on purpose
 
 
 def remember(config: NodeConfig) -> None:
@@ -48,7 +47,7 @@ def remember(config: NodeConfig) -> None:
             write_aside(path, msgspec.json.encode(note) + b"\n")
             _forget_some(config.state)
     except OSError as error:
-        remedy = "set MYS3D_STATE to a directory on another disk, or start this node with --member"
+        remedy = str(Message("start.set-state"))
         log.warning("an unmounted disk would not be noticed at the next start", why=str(error), remedy=remedy)
 
 
@@ -57,28 +56,18 @@ def doubt_of(config: NodeConfig) -> Doubt | None:
     if config.state is None:
         return None
     data = config.data.resolve()
-    otherwise = f"to begin a new cluster there all the same: mys3d start --new-cluster {_option(config.data)}"
+    otherwise = Message("start.new-cluster-command", data=config.data)
     if config.remembered:  # options were given that the command would lack
-        otherwise = "to begin a new cluster there all the same, add --new-cluster to this command"
+        otherwise = Message("start.new-cluster-flag")
     missing, note = missing_disk(config), read_note(_path_of(config.state, data))
     if note is None and (owner := owner_of(data, config.state)) is not None:
-        why = f"{config.data} is the place of a disk of the node in {owner}"
-        return Doubt(why, f"start that one: mys3d start {_option(owner)}", otherwise)
+        return Doubt(Message("start.disk-of-other-node", data=config.data, owner=owner), otherwise)
     if missing is not None:
-        why = f"{config.data} holds no node, and nothing is mounted at {missing}, where its disk belongs"
-        return Doubt(why, f"mount the disk at {missing} and start again", otherwise)
+        return Doubt(Message("start.unmounted", data=config.data, point=missing), otherwise)
     if note is not None and mount_of(data) != Path(note.mount):
-        why = f"{config.data} held the node {note.name}, and {mount_of(data)} was mounted over it since"
-        return Doubt(why, "unmount that, or move the node's files there, and start again", otherwise)
+        return Doubt(Message("start.mounted-over", data=config.data, name=note.name, point=mount_of(data)), otherwise)
     if note is not None:
-        why = f"{config.data} held the node {note.name} and holds none now: is its disk mounted?"
-        name = shlex.quote(note.name)
-        remedy = (
-            "mount the disk and start again; if it is lost and the cluster has other nodes, run "
-            f"`mys3d token --replace {name}` "
-            f"on one of them, and `mys3d join - --replace {name} {_option(config.data)}` here"
-        )
-        return Doubt(why, remedy, otherwise)
+        return Doubt(Message("start.node-gone", data=config.data, name=note.name), otherwise)
     return None if config.is_data_named else _doubt_of_unnamed(config.data, config.state)
 
 
@@ -114,13 +103,8 @@ def _doubt_of_unnamed(data: Path, state: Path) -> Doubt | None:
     other = next(iter(existing_nodes(state)), None)
     if other is None:
         return None
-    why = f"this machine has the node {other.name} in {other.data}, and no directory was named"
-    otherwise = f"another node has a directory of its own: mys3d start {_option(data)}"
-    return Doubt(why, f"start that one: mys3d start {_option(other.data)}", otherwise)
-
-
-def _option(data: Path | str) -> str:
-    return f"--data {shlex.quote(str(data))}"
+    why = Message("start.directory-unnamed", name=other.name, data=other.data)
+    return Doubt(why, Message("start.own-directory", data=data))
 
 
 def _path_of(state: Path, data: Path) -> Path:

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.errors import Reason, Rejected, Unproven
+from mys3d.messages import Message
 from mys3d.node.bootstrap import until_settled
 from mys3d.node.mirrors.stamping import Stamper
 from mys3d.node.ownership.objections import number_for
@@ -111,12 +112,8 @@ class Marking:
         member = queries.member(self._ports.registry.view(), refutation.peer)
         peer, here = refutation.peer if member is None else member.name, config.named_data
         if refutation.original:
-            risk = f"{here} is a copy of the member {config.name}, which {peer} reaches at {refutation.original}"
-            return Unproven(risk, "a member runs only once; read the objects of a copy with `mys3d export`")
+            message = Message("ownership.original-runs", path=here, name=config.name, peer=peer, at=refutation.original)
+            return Unproven(message)
         number = number_for(self._ports.node, self._stamper.history.lineage)
-        risk = f"{here} is an old or diverged copy of the member {config.name}: {peer} has seen a newer state of it"
-        remedy = (
-            "start the member from its current disks, and read this copy with `mys3d export`. If those disks are lost "
-            f"and no other member is refused, add --accept-data-loss {number}: this node then catches up from them"
-        )
-        return Unproven(risk, remedy, number)
+        message = Message("ownership.peer-saw-newer", path=here, name=config.name, peer=peer, number=number)
+        return Unproven(message, number)

@@ -26,6 +26,7 @@ from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.store import RocksStore
 from mys3d.durable import Folder
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.digest import Digest
 from mys3d.model.names import Instant, LogIndex, NodeId, Term
 from mys3d.model.shards import Shard
@@ -307,7 +308,7 @@ def _refuse_diverged(survey: Survey) -> None:
     """The longer log would silently win. Blobs mean the same in every history, and may come from any."""
     for one, other in combinations((each for each in survey.own if each.node), 2):
         if one.node == other.node and one.lineage.has_diverged_from(other.lineage):
-            raise Refused(objections.describe_diverged(one, [other]), "export each of them by itself")
+            raise Refused(str(objections.describe_diverged(one, [other])), "export each of them by itself")
 
 
 def read_shard(path: Path, offset: int) -> Shard:
@@ -389,10 +390,7 @@ def _diverged(chosen: _Summary, summaries: Sequence[_Summary]) -> list[str]:
     paths = [str(each.mirror.config.data) for each in others if each.changed_at > chosen.created_at]
     if not paths:
         return []
-    return [
-        f"`mys3d recover` has split this cluster, and the changes of the other side ({', '.join(paths)}) are missing: "
-        "export it by itself to get them"
-    ]
+    return [str(Message("ownership.split-cluster", paths=tuple(paths)))]
 
 
 def _doubts(rows: Reader, mirrors: Sequence[_Mirror]) -> list[str]:

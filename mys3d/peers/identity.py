@@ -17,6 +17,7 @@ import msgspec
 from mys3d.config.sources import LOOPBACK_NAME
 from mys3d.durable import Files, Folder, sync_folder, write_aside
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import Authority
 from mys3d.model.names import Instant, NodeId, parse_node_id
 from mys3d.peers import pki
@@ -207,11 +208,7 @@ def load(directory: Path, cluster_id: bytes | None = None) -> Identity:
         )
         _check_certificate(identity)
     except FileNotFoundError as error:
-        advice = (
-            "put it back, or join again in this node's place: `mys3d token --replace NAME` on a member, "
-            "and `mys3d join - --rejoin --replace NAME` here"
-        )
-        raise Unavailable(f"{error.filename} is missing: {advice}") from error
+        raise Unavailable(Message("start.identity-file-missing", path=str(error.filename))) from error
     except OSError as error:
         raise Unavailable(f"{directory} cannot be read: {error}") from error
     except ValueError as error:

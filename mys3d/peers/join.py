@@ -19,6 +19,8 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.access import Authority
 from mys3d.model.digest import digest_of
 from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions
@@ -118,16 +120,18 @@ async def _request_grant(token: Token, request: Join, owners: Mapping[Path, byte
         with trio.fail_after(limits.peer_handshake_seconds):
             tls = await channel.connect(token.address, pki.joining_context(), None)
     except (OSError, trio.TooSlowError) as error:
-        raise Unavailable(f"no node answers at {token.address}: {str(error) or 'timeout'}") from error
+        why = str(error) or "timeout"
+        raise Unavailable(Message("start.no-answer", address=token.address, why=why)) from error
     try:
         with trio.fail_after(limits.join_deadline_seconds):
             return await _exchange(tls, token, request, owners)
     except trio.TooSlowError as error:
-        raise Unavailable(f"{token.address} did not answer the join in {limits.join_deadline_seconds:.0f} s") from error
+        seconds = limits.join_deadline_seconds
+        raise Unavailable(Message("start.join-timeout", address=token.address, seconds=seconds)) from error
     except OSError as error:
-        raise Unavailable(f"the connection to {token.address} broke: {error}") from error
+        raise Unavailable(Message("start.connection-broke", address=token.address, why=str(error))) from error
     except ValueError as error:
-        raise Unavailable(f"{token.address} does not answer as a mys3d node: {error}") from error
+        raise Unavailable(Message("start.not-a-node", address=token.address, why=str(error))) from error
     finally:
         tls.close()
 
@@ -159,31 +163,27 @@ def _verify_pin(tls: Channel, shown_pem: bytes, token: Token) -> None:
             return
     except ValueError as error:
         raise Rejected(Reason.TOKEN_INVALID, f"{token.address} could not prove its cluster: {error}") from error
-    raise Rejected(
-        Reason.TOKEN_INVALID,
-        f"{token.address} is not of the cluster that made this token; nothing was sent. "
-        "If its keys were rotated since, make another token with `mys3d token`",
-    )
+    raise Rejected(Reason.TOKEN_INVALID, Message("start.other-cluster", address=token.address))
 
 
 def _refuse_other_cluster(authority_pem: bytes, owners: Mapping[Path, bytes]) -> None:
     """Raise Rejected before the token is used up: this cluster would take the blobs of another for garbage."""
     for path, owner in owners.items():
         if owner != (cluster_id := pki.cluster_of(authority_pem)):
-            found = f"{path} belongs to cluster {owner.hex()}, and the token to cluster {cluster_id.hex()}"
-            advice = "nothing was changed; use a token of that cluster, or join with empty directories"
-            raise Rejected(Reason.STILL_NEEDED, f"{found}: {advice}")
+            message = Message(
+                "start.directory-of-other-cluster", path=path, owner=owner.hex(), cluster=cluster_id.hex()
+            )
+            raise Rejected(Reason.STILL_NEEDED, message)
 
 
 def _refusal(refused: Refused, token: Token) -> Exception:
     if refused.reason == Reason.TOKEN_INVALID:
-        return Rejected(Reason.TOKEN_INVALID, "the token has expired or was used: make another with `mys3d token`")
+        return Rejected(Reason.TOKEN_INVALID, Message("start.token-spent"))
     if not refused.reason and _NO_WITNESSES in refused.message:
-        found = f"the member at {token.address} runs software that knows no witnesses"
-        return Rejected(Reason.STILL_NEEDED, f"{found}: upgrade all members first")
+        return Rejected(Reason.STILL_NEEDED, Message("start.no-witnesses", address=token.address))
     if refused.reason in set(Reason):
         return Rejected(Reason(refused.reason), refused.message)
-    return Unavailable(f"{token.address} did not admit this node: {refused.message}")
+    return Unavailable(Message("start.not-admitted", address=token.address, why=recognize(refused.message)))
 
 
 async def receive(tls: Channel, trust: Trust, clock: Clock) -> Join:

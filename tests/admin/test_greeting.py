@@ -1,10 +1,15 @@
 """What a node says of its disks when it starts."""
 
-from mys3d.admin.greeting import greeting, lines_of_mirrors, lines_of_one_machine
+from mys3d.admin import greeting as module
+from mys3d.admin.greeting import greeting, lines_of_mirrors
 from mys3d.cluster_settings import SingleMachineWrites, WriteQuorum
 from mys3d.registry.commands import ChangeSettings
 from tests.grid import add_node, join
 from tests.reports import coded, directory, disk, machine
+
+
+def lines_of_one_machine(*given, **more):
+    return tuple(map(str, module.lines_of_one_machine(*given, **more)))
 
 
 def lines(count, failures, **more):
@@ -38,7 +43,7 @@ def test_a_degraded_machine_names_the_disk_and_promises_only_what_is_left():
 def test_a_lost_mirror_has_a_line_unless_its_disk_has_one():
     failed = machine(3, 3, out=[1, 2])
     assert lines_of_mirrors(failed["mirrors"], failed["disk"]) == ()
-    assert lines_of_mirrors(failed["mirrors"], machine(3, out=[2])["disk"])[0].startswith("DEGRADED: /d1 is out")
+    assert str(lines_of_mirrors(failed["mirrors"], machine(3, out=[2])["disk"])[0]).startswith("DEGRADED: /d1 is out")
 
 
 async def test_a_machine_that_has_just_joined_hears_what_that_changes(make_grid):

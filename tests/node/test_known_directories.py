@@ -45,8 +45,8 @@ def test_a_new_directory_is_in_no_doubt_and_one_that_held_a_node_is(noted: Build
     assert doubt_of(noted()) is None
     begin(noted())
     lose(noted())
-    assert "held the node n1 and holds none now: is its disk mounted?" in doubt(noted()).why
-    assert doubt(noted()).otherwise.endswith(f"mys3d start --new-cluster --data {noted().data}")
+    assert "held the node n1 and holds none now: is its disk mounted?" in doubt(noted()).why.sentence_and_hint()[0]
+    assert doubt(noted()).otherwise.render().endswith(f"mys3d start --new-cluster --data {noted().data}")
     assert doubt_of(noted("n2")) is None
 
 
@@ -62,17 +62,20 @@ def test_a_mount_that_is_gone_is_named(noted: Build, tmp_path: Path, monkeypatch
         patch.setattr(known_directories, "mount_of", lambda path: tmp_path)
         begin(noted())
     lose(noted())
-    assert f"holds no node, and nothing is mounted at {tmp_path}, where its disk belongs" in doubt(noted()).why
+    assert (
+        f"holds no node, and nothing is mounted at {tmp_path}, where its disk belongs"
+        in doubt(noted()).why.sentence_and_hint()[0]
+    )
     assert missing_disk(noted()) == tmp_path
     monkeypatch.setattr(known_directories, "missing_mount", lambda _: Path("/srv/s3"))
-    assert doubt(noted("n2")).remedy == "mount the disk at /srv/s3 and start again"
+    assert doubt(noted("n2")).why.sentence_and_hint()[1] == "mount the disk at /srv/s3 and start again"
 
 
 def test_a_disk_that_hides_the_node_is_named(noted: Build, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     begin(noted())
     lose(noted())
     monkeypatch.setattr(known_directories, "mount_of", lambda path: tmp_path)
-    assert f"held the node n1, and {tmp_path} was mounted over it since" in doubt(noted()).why
+    assert f"held the node n1, and {tmp_path} was mounted over it since" in doubt(noted()).why.sentence_and_hint()[0]
     assert missing_disk(noted()) is None
 
 
@@ -80,7 +83,7 @@ def test_a_start_that_names_no_directory_is_sent_to_the_node_that_is_there(noted
     unnamed = noted("n2", is_data_named=False)
     assert doubt_of(unnamed) is None
     begin(noted())
-    assert doubt(unnamed).remedy == f"start that one: mys3d start --data {noted().data}"
+    assert doubt(unnamed).why.sentence_and_hint()[1] == f"start that one: mys3d start --data {noted().data}"
     noted().data.rename(noted().data.with_name("away"))
     assert doubt_of(unnamed) is None  # it was deleted
 
@@ -123,7 +126,9 @@ def test_the_place_of_a_further_disk_leads_to_its_node_and_founds_no_cluster(
     begin(noted())
     disk = tmp_path / "disk 2"
     Roster(Folder(noted().data)).remember({disk / "blobs": b"\x02"}, [])
-    assert doubt(noted("n2", data=disk)).remedy == f"start that one: mys3d start --data {noted().data}"
+    assert (
+        doubt(noted("n2", data=disk)).why.sentence_and_hint()[1] == f"start that one: mys3d start --data {noted().data}"
+    )
     assert doubt_of(noted("n2", data=tmp_path / "disk 3")) is None
     monkeypatch.setenv("MYS3D_STATE", str(tmp_path / "state"))
     assert data_directory(str(disk)) == noted().data

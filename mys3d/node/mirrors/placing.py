@@ -20,6 +20,7 @@ from mys3d.consensus.mirrors import MirrorSet
 from mys3d.durable import sync_folder
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors import files
@@ -114,9 +115,9 @@ class Placing:
     async def use_data_directory(self, is_used: bool) -> None:
         """Take a data directory on a disk of its own into service again, or out of it. Raises Unavailable."""
         if self._keeper.listed is None:
-            raise Unavailable(f"{self._home} has the only copy of this node's metadata: run `mys3d survive` first")
+            raise Unavailable(Message("ownership.only-mirror", path=self._home))
         if not self._has_begun:
-            raise Unavailable("this node has not caught up with its cluster yet")
+            raise Unavailable(Message("ownership.not-caught-up"))
         if is_used and (missing := await trio.to_thread.run_sync(devices.missing_mount, self._home)) is not None:
             raise Unavailable(f"nothing is mounted at {missing}, where the disk for {self._home} belongs")
         async with self._looking:

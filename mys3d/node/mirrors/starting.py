@@ -18,6 +18,7 @@ from mys3d.config.remembered import read_remembered
 from mys3d.consensus.identity import JournalForgot
 from mys3d.durable import Folder
 from mys3d.errors import Unavailable, Unproven
+from mys3d.messages import Message
 from mys3d.node import founding, rebirth
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.finding import Found
@@ -67,10 +68,9 @@ def choose(config: NodeConfig) -> Start:
     """Decide from which directories the node runs. Raises Unproven, Unavailable."""
     start = prove(config)
     if start.survey.is_copy and not founding.is_founder(identities.load(start.config.data)):
-        risk = f"{objections.describe_copy(start.survey)}, and must not take the place of that member in its cluster"
-        raise Unproven(risk, f"read its objects with `mys3d export`; {objections.HOW_TO_MOVE}")
+        raise Unproven(Message("ownership.copy-of-member", copy=objections.describe_copy(start.survey)))
     if start.survey.is_copy and all(map(devices.is_read_only, start.mirrors)):
-        raise Unproven(f"{objections.describe_copy(start.survey)}, and read-only", "read it with `mys3d export`")
+        raise Unproven(Message("ownership.read-only-copy", copy=objections.describe_copy(start.survey)))
     return start
 
 
@@ -106,7 +106,7 @@ def _by_lists(start: Start) -> Start:
         _refuse_damaged_list(config.named_data)
         return start
     if found.best is None and start.survey.is_copy:
-        raise Unproven(f"{objections.describe_copy(start.survey)}, and has no metadata", "name a copy of every disk")
+        raise Unproven(Message("ownership.copy-without-metadata", copy=objections.describe_copy(start.survey)))
     if found.best is None:
         raise _no_mirror(config, found)
     if newer_elsewhere(start) is not None:  # the note of this place has been out of date since the node left it
@@ -144,8 +144,7 @@ def _by_mounts(start: Start) -> Start:
         return start
     if others := [place for place in start.mirrors if place != home]:
         return start.using(others)
-    risk = f"nothing is mounted at {point}, where the disk of the registry {config.named_registry} belongs"
-    raise Unproven(risk, "mount it and start again; if it is lost, mount an empty disk, or name another --registry")
+    raise Unproven(Message("ownership.registry-unmounted", point=point, registry=config.named_registry))
 
 
 def _conflicts(survey: Survey, mirror: Directory) -> list[Directory]:
@@ -166,8 +165,7 @@ def _refuse_strangers(start: Start, mirror: Directory) -> None:
     for each in strangers if mirror.roster else ():
         is_ours = cluster_of(each.path) == identities.load(mirror.path).cluster_id
         if is_ours and has_begun(mirror.path) and Roster(Folder(mirror.path)).removed_at(each.path) is None:
-            remedy = "correct the mounts; if that node is gone, start without it and run `mys3d disk add --force`"
-            raise Unproven(f"{each.path} belongs to another node of this cluster", remedy)
+            raise Unproven(Message("ownership.other-member", path=each.path))
 
 
 def newer_elsewhere(start: Start) -> str | None:
@@ -187,7 +185,7 @@ def warn_of_old_state(start: Start) -> None:
     node = finding.node_in(start.config.data)
     notes = [note for note in stamps.read_notes(start.config.state) if (note.node, note.path) == (node, home)]
     if start.survey.is_copy:
-        log.warning("this copy now runs as a node of its own", copy=objections.describe_copy(start.survey))
+        log.warning("this copy now runs as a node of its own", copy=str(objections.describe_copy(start.survey)))
     elif any(not lineage.contains(note.lineage.mark) for note in notes):
         log.error("this node was rolled back: it lacks writes that it had in an earlier run", data=home)
     elif (path := newer_elsewhere(start)) is not None:
@@ -214,8 +212,7 @@ def _sound(places: list[Path]) -> tuple[Path, ...]:
 def _refuse_damaged_list(data: Path) -> None:
     path = data / finding.LIST_NAME
     if path.exists():
-        risk = f"{path} is damaged, and no other disk of this node was found, so {data} may be out of date"
-        raise Unproven(risk, "mount the other disks and start again; if they are lost for good, delete that file")
+        raise Unproven(Message("ownership.damaged-list", path=path, data=data))
 
 
 def _missing(found: Found) -> str:
@@ -231,34 +228,22 @@ def disk_name(place: Path, home: Path) -> Path:
 
 def _doubt(config: NodeConfig, found: Found) -> Unproven:
     number, missing = found.evidence.newest.number, _missing(found)
-    if not found.evidence.usable:
-        risk = f"the disks at hand are out of date: the current metadata is on the disks that were at {missing}"
-        loss = "what was written since then is lost, and deleted objects come back"
-    else:
-        risk = (
-            f"disks of this node are missing, empty or out of date ({missing}), and the others may be out of date too"
-        )
-        loss = "objects that are only on the missing disks cannot be read, and what was written last may be lost"
-    remedy = (
-        f"mount the current ones and start again. If they are lost for good, add --accept-data-loss {number}: {loss}"
-    )
+    rollback: Message | str = ""
     if config.state is not None and found.records and evidence_of(list(found.records.values()), None).is_proven:
-        note = finding.note_path(config.state, config.named_data)
-        remedy += f". If you have put back copies of all disks on all nodes, delete {note} instead"
-    return Unproven(risk, remedy, number)
+        rollback = Message("ownership.after-rollback", note=finding.note_path(config.state, config.named_data))
+    if not found.evidence.usable:
+        return Unproven(Message("ownership.mirrors-old", missing=missing, number=number, rollback=rollback), number)
+    return Unproven(Message("ownership.mirrors-unproven", missing=missing, number=number, rollback=rollback), number)
 
 
 def _no_mirror(config: NodeConfig, found: Found) -> Unproven:
     listed = found.evidence.newest
     paths = ", ".join(str(disk_name(Path(listed.disks[disk]), found.home)) for disk in listed.mirrors)
-    risk = f"the metadata of this node is on {paths}, and none of these can be read"
-    others = f"if the cluster has other nodes, {founding.how_to_join_again(config)}"
-    return Unproven(risk, f"mount one and start again. If they are lost for good, restore a backup, or {others}")
+    return Unproven(Message("ownership.no-mirror", paths=paths, rejoin=founding.how_to_join_again(config)))
 
 
 def _two_histories(found: Found) -> Unproven:
     theirs, ours = (
         ", ".join(str(disk_name(place, found.home)) for place in places) for places in (found.rivals, found.records)
     )
-    risk = f"{ours} went on after --accept-data-loss, and {theirs} have writes that these lack: they cannot be merged"
-    return Unproven(risk, "unmount the disks whose writes you give up, start again, and replace them with empty ones")
+    return Unproven(Message("ownership.rival-mirrors", ours=ours, theirs=theirs))

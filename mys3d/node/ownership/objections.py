@@ -14,6 +14,7 @@ from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.config.sources import IDENTITY_NAME
 from mys3d.errors import Unproven
+from mys3d.messages import Message
 from mys3d.model.digest import digest_of
 from mys3d.model.lineage import Lineage
 from mys3d.node.ownership.probing import Directory, probe_all
@@ -22,7 +23,6 @@ from mys3d.node.ownership.survey import Survey, has_outer_registry
 
 _SHARABLE: Final = (IDENTITY_NAME, "journal", "registry", "directory.json", "index")
 _NUMBERS: Final = range(100_000, 1_000_000)  # far from the numbers of lists, which the same option takes
-HOW_TO_MOVE: Final = "to move the node instead, first unmount or rename the directories that it leaves"
 
 
 def refuse_mixture(config: NodeConfig, survey: Survey) -> None:
@@ -31,8 +31,7 @@ def refuse_mixture(config: NodeConfig, survey: Survey) -> None:
         _refuse_shared(config, survey)
     for one, other in combinations(survey.own, 2):
         if one.is_twin_of(other):
-            risk = f"{names_of([one])} and {names_of([other])} are two copies of the same disk"
-            raise Unproven(risk, "unmount or rename the one that this node should not use, and start again")
+            raise Unproven(Message("ownership.twins", one=names_of([one]), other=names_of([other])))
     needed = {each for directory in survey.own for each in directory.roster.values()}
     histories = [each.history for each in survey.own]
     is_leaving_original = survey.is_copy or any(each.adopted for each in histories)
@@ -43,24 +42,20 @@ def refuse_mixture(config: NodeConfig, survey: Survey) -> None:
         if twin is None and (other.blobs_id in needed or other.path == config.named_registry):
             raise _incomplete(survey, other)
         if twin is not None and not is_leaving_original and other.lineage.is_newer_than(twin.lineage):
-            risk = f"{names_of([twin])} is an older copy of {names_of([other])}"
-            raise Unproven(risk, "name the newer one instead; to continue without it, unmount or rename it")
+            raise Unproven(Message("ownership.older-twin", older=names_of([twin]), newer=names_of([other])))
 
 
 def _refuse_shared(config: NodeConfig, survey: Survey) -> None:
-    remedy = f"name only the disks of the copy, or only those of the original; {HOW_TO_MOVE}"
     if survey.uncopied:
-        raise Unproven(f"{describe_copy(survey)}, but the original uses {names_of(survey.uncopied)}", remedy)
+        raise Unproven(Message("ownership.shared-disks", copy=describe_copy(survey), disks=names_of(survey.uncopied)))
     for copy, original in survey.originals.items():
         for name in _SHARABLE:
             with suppress(OSError):  # one of them lacks it, so they do not share it
                 if os.path.samestat(os.stat(copy.path / name), os.stat(original.path / name)):
-                    risk = f"{copy.path / name} is a link to the same data as {original.path / name}"
-                    raise Unproven(risk, "copy the files themselves, as `cp -aL` does")
+                    raise Unproven(Message("ownership.linked", copy=copy.path / name, original=original.path / name))
     registry = config.named_registry
     if has_outer_registry(config) and config.given and registry not in config.given and survey.at(registry) is None:
-        risk = f"{describe_copy(survey)}, whose registry is in {registry}"
-        raise Unproven(risk, f"copy that too, and name the copy with --registry; {HOW_TO_MOVE}")
+        raise Unproven(Message("ownership.shared-registry", copy=describe_copy(survey), registry=registry))
 
 
 def refuse_foreign_registry(config: NodeConfig, mirror: Directory) -> None:
@@ -73,22 +68,18 @@ def refuse_foreign_registry(config: NodeConfig, mirror: Directory) -> None:
         and registry.stamp.node != mirror.node
         and conflicts_with(mirror.history, [registry])
     ):
-        raise Unproven(f"{path} holds the registry of another node", "name this node's own with --registry")
+        raise Unproven(Message("ownership.foreign-registry", path=path))
 
 
 def _incomplete(survey: Survey, other: Directory) -> Unproven:
     if survey.is_copy:
-        risk = f"{describe_copy(survey)}, and no copy of {other.path} was named"
-        remedy = "name a copy of every disk, or list all copied blob directories in MYS3D_BLOBS"
-        return Unproven(risk, f"{remedy}; `mys3d export` also reads a part of a copy; {HOW_TO_MOVE}")
-    risk = f"{other.path} was a disk of the node in {survey.home}, but may belong to another copy of that node now"
-    remedy = "name all disks of this node in the command, with `mys3d server DISK...` or --blobs and --registry"
-    return Unproven(risk, f"{remedy}; to start without that one, unmount or rename it")
+        return Unproven(Message("ownership.incomplete-copy", copy=describe_copy(survey), path=other.path))
+    return Unproven(Message("ownership.unnamed-disk", path=other.path, home=str(survey.home)))
 
 
-def describe_copy(survey: Survey) -> str:
+def describe_copy(survey: Survey) -> Message:
     copy, original = next(iter(survey.originals.items()))
-    return f"{names_of([copy])} is a copy of {names_of([original])}"
+    return Message("ownership.copy", copy=names_of([copy]), original=names_of([original]))
 
 
 def conflicts_with(history: History, directories: Iterable[Directory]) -> list[Directory]:
@@ -114,22 +105,17 @@ def refuse_diverged(survey: Survey, mirror: Directory, conflicts: Sequence[Direc
         has_metadata = each.is_registry or any(it.node and it.path.is_relative_to(each.path) for it in survey.own)
         is_other_fork = each.lineage.origin != ours.origin and (each.lineage.is_fork or ours.is_fork)
         if (is_other_fork and each in survey.uncopied) or (has_metadata and not each.lineage.continues(ours)):
-            remedy = "start with the disks of only one of them, and unmount the others; `mys3d export` reads each"
-            raise Unproven(f"{describe_diverged(mirror, conflicts)}, which cannot be merged", remedy)
+            raise Unproven(Message("ownership.cannot-merge", histories=describe_diverged(mirror, conflicts)))
 
 
 def outdated(mirror: Directory, conflicts: Sequence[Directory]) -> Unproven:
     lineage = mirror.history.lineage
     number = number_for(mirror.node, lineage, conflicts)
     if all(each.lineage.continues(lineage) for each in conflicts):
-        risk = (
-            f"the metadata in {mirror.path} is out of date: a later state of this node wrote to {names_of(conflicts)}"
-        )
-        remedy = "mount the disk with the current metadata, or put back copies of all disks from one moment"
+        message = Message("ownership.outdated", path=mirror.path, disks=names_of(conflicts), number=number)
     else:
-        risk, remedy = describe_diverged(mirror, conflicts), "unmount the disks of one of them"
-    loss = "objects that this metadata does not know are then deleted from these disks"
-    return Unproven(risk, f"{remedy}. To continue with these disks, add --accept-data-loss {number}: {loss}", number)
+        message = Message("ownership.diverged-blobs", histories=describe_diverged(mirror, conflicts), number=number)
+    return Unproven(message, number)
 
 
 def number_for(node: str, lineage: Lineage, conflicts: Sequence[Directory] = ()) -> int:
@@ -138,8 +124,8 @@ def number_for(node: str, lineage: Lineage, conflicts: Sequence[Directory] = ())
     return _NUMBERS[int.from_bytes(digest_of(repr(facts).encode())) % len(_NUMBERS)]
 
 
-def describe_diverged(mirror: Directory, conflicts: Sequence[Directory]) -> str:
-    return f"{names_of([mirror])} and {names_of(conflicts)} belong to two diverged histories of this node"
+def describe_diverged(mirror: Directory, conflicts: Sequence[Directory]) -> Message:
+    return Message("ownership.diverged", one=names_of([mirror]), others=names_of(conflicts))
 
 
 def names_of(directories: Iterable[Directory]) -> str:
