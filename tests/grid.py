@@ -21,7 +21,7 @@ from mys3d.engine import hashing
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
 from mys3d.engine.put import StoredBody, commit_body, store_body
-from mys3d.engine.scheme import Candidates
+from mys3d.engine.replicated import Candidates
 from mys3d.errors import Unavailable
 from mys3d.model.access import Authority
 from mys3d.model.body import BlobRef, Body

@@ -32,6 +32,7 @@ from mys3d.duties.layouts import begin, gains_of, nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.rotation import renew
 from mys3d.duties.scrub import Scrub
+from mys3d.engine.scheme import storing_nodes
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, message_of
 from mys3d.health.reports import Reports, collect_reports
 from mys3d.health.tolerance import Nodes, losses_survived, obstacles
@@ -263,8 +264,7 @@ def _others_count(members: tuple[Member, ...], member: Member) -> int:
 
 
 def _holding(voters: Iterable[NodeId], layout: Layout | None, plan: CodingPlan | None) -> Nodes:
-    homes = () if layout is None else (nodes_of(layout.base), nodes_of(layout.target))
-    return frozenset(voters).union(*homes, () if plan is None else plan.nodes)
+    return storing_nodes(layout, plan).union(voters)
 
 
 @handles(calls.MayStop)

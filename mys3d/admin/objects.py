@@ -17,7 +17,7 @@ from mys3d.admin.handlers import handles
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.service import examined
 from mys3d.engine.get import cut_body
-from mys3d.engine.scheme import present_scheme
+from mys3d.engine.scheme import scheme_of
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.health.object_shards import FoundShards, examine_shards, spare_count
 from mys3d.health.states import NodeShard
@@ -27,10 +27,9 @@ from mys3d.model.digest import partition_of
 from mys3d.model.members import Member
 from mys3d.model.names import ObjectKey
 from mys3d.model.objects import Version
-from mys3d.model.shards import Form
 from mys3d.ports import Ports
 from mys3d.ports.asking import ask_all
-from mys3d.registry import members, queries, references
+from mys3d.registry import members, queries
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import version_ids
 
@@ -160,21 +159,21 @@ def _has_good(copies: dict[Member, Copy]) -> bool:
 
 
 def _shown(ports: Ports, start: int, blob: BlobRef, copies: dict[Member, Copy], found: FoundShards) -> BlobCopies:
-    is_coded = references.form_of(ports.registry.view(), blob.digest) is Form.SHARDS
-    homes = () if is_coded else present_scheme(ports).homes(partition_of(blob.digest))
+    scheme = scheme_of(ports.registry.view(), blob.digest)
+    homes = scheme.homes(partition_of(blob.digest))
     shown = [
         NodeCopy(
             member.name,
             member.id in homes,
             copy.state,
             copy.directory,
-            copy.is_repair_queued and not is_coded,
+            copy.is_repair_queued and bool(homes),
             copy.further_directories,
         )
         for member, copy in copies.items()
         if member.id in homes or copy.state in (CopyState.GOOD, CopyState.DAMAGED, CopyState.UNREADABLE)
     ]
     shown.sort(key=lambda each: (not each.is_home, len(each.node), each.node))
-    shards = found.of(blob.digest, is_coded=is_coded)
-    spare = spare_count(shards) if is_coded or shards else None
-    return BlobCopies(blob.digest.hex(), start, blob.length, tuple(shown), is_coded, shards, spare)
+    shards = found.of(blob.digest, scheme)
+    spare = spare_count(shards) if shards else None
+    return BlobCopies(blob.digest.hex(), start, blob.length, tuple(shown), scheme.is_coded, shards, spare)

@@ -36,7 +36,6 @@ from mys3d.meters import Traffic, Work
 from mys3d.model.members import Intent, Member, MemberState, SingleCopies
 from mys3d.model.problems import Problem, by_urgency
 from mys3d.model.scrub import ScrubReport
-from mys3d.model.shards import Form
 from mys3d.ports import DirectoryUsage, DiskCopies, DiskUsage, NodeStatus, Ports
 from mys3d.registry import imports, levels, queries, usage
 
@@ -177,7 +176,7 @@ async def _away_count(ports: Ports, reports: Reports) -> int:
     partitions = reports.copies_left.keys()
     if not partitions:
         return 0
-    blobs_count, _ = await ports.registry.scan(partial(queries.average_partition, among=partitions, form=Form.COPIES))
+    blobs_count, _ = await ports.registry.scan(partial(queries.average_copies, among=partitions))
     return round(blobs_count * len(partitions))
 
 

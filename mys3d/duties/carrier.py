@@ -16,7 +16,7 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.duty import Duty, is_witness
-from mys3d.engine.scheme import scheme_of
+from mys3d.engine.scheme import copy_scheme
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.digest import Digest, digest_of
@@ -126,7 +126,7 @@ class CarriedBodies:
     def _decide(self) -> int:
         """With more members than homes, all of them would log and store what only some should hold."""
         view = self._ports.registry.view()
-        scheme, found, everyone = scheme_of(view), carried.queue(view), queries.members(view)
+        scheme, found, everyone = copy_scheme(view), carried.queue(view), queries.members(view)
         if scheme is None or scheme.layout.target or found.stop - found.start >= limits.carried_rows_max:
             return 0
         homes, voters = scheme.homes(Partition(0)), self._ports.registry.status().voters

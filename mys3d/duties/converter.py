@@ -21,7 +21,7 @@ from mys3d.duties.shard_fetching import read_in_background
 from mys3d.engine.coding import encode
 from mys3d.engine.holdings import homes_holding, period_seconds
 from mys3d.engine.replicate import put_on
-from mys3d.engine.scheme import Scheme, present_scheme
+from mys3d.engine.scheme import CopyScheme, present_copy_scheme
 from mys3d.engine.shard_holders import complete_in, put_shards
 from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.meters import Counter
@@ -47,7 +47,7 @@ class Batch(NamedTuple):
 
     form: Form
     plan: CodingPlan
-    scheme: Scheme
+    scheme: CopyScheme
     touch: GcEpoch
     names: dict[NodeId, str]
     disks_count: int  # on which each home keeps a copy
@@ -66,7 +66,7 @@ class Converter:
         ports = self._ports
         self.load.forget()
         await self.load.refresh()
-        view, scheme = ports.registry.view(), present_scheme(ports)
+        view, scheme = ports.registry.view(), present_copy_scheme(ports)
         if (plan := queries.coding_plan(view)) is None:
             raise Unavailable("the plan of erasure coding was removed")
         members, touch = queries.members(view), queries.gc_epoch(view)

@@ -27,7 +27,7 @@ from mys3d.duties.idleness import Idleness
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.surplus import Question, Unwanted, Wants
 from mys3d.engine.holdings import look_seconds, period_seconds
-from mys3d.engine.scheme import present_scheme
+from mys3d.engine.scheme import present_copy_scheme
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch, NodeId, Partition
 from mys3d.model.shards import Form
@@ -298,7 +298,7 @@ class Collector:
             return 0
         if self._ports.clock.now() < queries.gc_held_until(self._ports.registry.view()):
             return 0  # a backup may need it: after a long walk, both looks can fall into the epoch that it holds
-        if blob.copy_bytes and present_scheme(self._ports).is_moving(partition) and not self._is_full:
+        if blob.copy_bytes and present_copy_scheme(self._ports).is_moving(partition) and not self._is_full:
             return self._forget(blob._replace(copy_bytes=0))
         return self._forget(blob)
 

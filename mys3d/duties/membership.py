@@ -28,6 +28,7 @@ from mys3d.duties.voting import (
     must_hand_over,
     voting_step,
 )
+from mys3d.engine.scheme import storing_nodes
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.model.members import Intent, Layout, Member, MemberState
 from mys3d.model.names import Epoch, NodeId, Partition
@@ -138,7 +139,7 @@ def holds_nothing(voters: tuple[NodeId, ...], layout: Layout, plan: CodingPlan |
 
 
 def _is_needed(layout: Layout, plan: CodingPlan | None, node: NodeId) -> bool:
-    return bool(layout.target) or node in nodes_of(layout.base) or (plan is not None and node in plan.nodes)
+    return bool(layout.target) or node in storing_nodes(layout, plan)
 
 
 def _is_settled(layout: Layout, cluster: Cluster | None) -> bool:

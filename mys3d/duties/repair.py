@@ -21,7 +21,7 @@ from mys3d.duties.reference_walk import walk
 from mys3d.duties.repair_queue import RepairQueue, Task, backoff_seconds
 from mys3d.duties.shard_repair import MissingShards
 from mys3d.duties.throttle import Throttle
-from mys3d.engine.scheme import is_lacking, present_scheme, scheme_of
+from mys3d.engine.scheme import copy_scheme, is_lacking, present_copy_scheme
 from mys3d.engine.sources import rebuild
 from mys3d.engine.survey import lost_for_good
 from mys3d.errors import Damaged, Unavailable
@@ -86,7 +86,7 @@ class MissingCopies:
     @property
     def blobs_coming(self) -> int:
         """Of those, what this node gets from a running layout change: the current homes have their copies."""
-        scheme = scheme_of(self._ports.registry.view())
+        scheme = copy_scheme(self._ports.registry.view())
         if scheme is None or not scheme.layout.target:
             return 0
         missing = self._known.difference(self._excused())
@@ -160,7 +160,7 @@ class MissingCopies:
         while True:
             started, losses_count = trio.current_time(), self._losses_count()
             checked_at, _ = queries.applied(self._ports.registry.view())
-            moving = frozenset(filter(present_scheme(self._ports).is_moving, partitions))
+            moving = frozenset(filter(present_copy_scheme(self._ports).is_moving, partitions))
             awaited: set[BlobRef] = set()
             await self._scan(partitions, partial(self._hold, awaited, moving))
             await self._wait_for(awaited, moving)
@@ -265,7 +265,7 @@ class MissingCopies:
             view = self._ports.registry.view()
             if queries.form_of(view, blob.digest) is Form.SHARDS:
                 return
-            scheme = scheme_of(view)
+            scheme = copy_scheme(view)
         except Unavailable:  # the rows are damaged: they are rebuilt, or this life ends
             self.request_rescan()
             return
@@ -292,7 +292,7 @@ class MissingCopies:
     def _rank(self, partition: Partition) -> int:
         """How many other homes of a partition can be reached, so that blobs with few copies are fetched first. Blobs
         without a reachable home come last."""
-        scheme = scheme_of(self._ports.registry.view())
+        scheme = copy_scheme(self._ports.registry.view())
         homes = () if scheme is None else scheme.homes(partition)
         copies = sum(node != self._ports.node and self._ports.peers.reachable(node) for node in homes)
         return copies or limits.replicas_max * 2
@@ -367,7 +367,7 @@ class MissingCopies:
         if not self._is_level:
             await caught_up(self._ports)
             self._is_level = True
-        doubts_count, scheme = self._doubts_count, scheme_of(self._ports.registry.view())
+        doubts_count, scheme = self._doubts_count, copy_scheme(self._ports.registry.view())
         self._has_dropped = False
         if scheme is not None:
             partitions = map(Partition, range(limits.partitions_count))

@@ -20,7 +20,7 @@ import trio
 from mys3d import limits
 from mys3d.duties.duty import Duty
 from mys3d.duties.wrong_shards import blob_to_check, check_next_suspect, check_shards, seconds_to_next_suspect
-from mys3d.engine.scheme import is_lacking
+from mys3d.engine.scheme import is_lacking, scheme_of
 from mys3d.engine.shard_holders import confirmed
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
@@ -28,7 +28,7 @@ from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import Instant
 from mys3d.model.scrub import CompleteCopies, ScrubAction, ScrubNote, ScrubReport, ScrubState
-from mys3d.model.shards import Form, ShardAt, Slot
+from mys3d.model.shards import ShardAt, Slot
 from mys3d.ports import Ports, Verification
 from mys3d.registry import queries
 
@@ -253,9 +253,7 @@ class Scrub:
 
     def _slot_of(self, at: ShardAt) -> Slot | None:
         """None: the plan does not want this shard there. Raises Unavailable."""
-        view = self._ports.registry.view()
-        plan, form = queries.coding_plan(view), queries.form_of(view, at.digest)
-        slots = plan.wanted(partition_of(at.digest)) if plan is not None and form is Form.SHARDS else ()
+        slots = scheme_of(self._ports.registry.view(), at.digest).slots(partition_of(at.digest))
         return next((slot for slot in slots if slot.of(at.digest) == at), None)
 
     async def _keep(self, note: ScrubNote) -> None:

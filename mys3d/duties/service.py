@@ -17,7 +17,7 @@ from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.shard_service import ShardService
 from mys3d.duties.wrong_shards import with_suspects
-from mys3d.engine.hashing import names
+from mys3d.engine.hashing import matches_digest
 from mys3d.engine.holdings import held_at
 from mys3d.engine.replicate import disks_min
 from mys3d.engine.sources import read_here
@@ -57,7 +57,7 @@ class Service:
         if is_witness(self._ports):
             raise Unavailable("a witness stores no objects")
         length = sum(map(len, data))
-        if not 0 < length <= limits.blob_bytes_max or not await names(digest, data):
+        if not 0 < length <= limits.blob_bytes_max or not await matches_digest(digest, data):
             raise Damaged(digest, self._ports.node, f"{length} bytes with another digest arrived")
         self._ports.pace.requested_bytes += length
         try:

@@ -7,12 +7,13 @@ from collections.abc import Sequence
 from typing import Final
 
 from mys3d.duties.duty import is_witness
+from mys3d.engine.scheme import scheme_for
 from mys3d.engine.shard_holders import check_pieces
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
-from mys3d.model.digest import Digest
+from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch
-from mys3d.model.shards import Fingerprinted, Form, FoundShard, Shard, ShardAt
+from mys3d.model.shards import Fingerprinted, FoundShard, Shard, ShardAt
 from mys3d.ports import Bytes, Ports
 from mys3d.ports.shards import Placed
 from mys3d.registry import references
@@ -35,7 +36,8 @@ class ShardService:
         answers = await self._ports.shards.have(shards, touch)
         view = self._ports.registry.view()
         for digest in dict.fromkeys(at.digest for at, is_held in zip(shards, answers, strict=True) if not is_held):
-            if (row := references.reference(view, digest)) is not None and row.form is Form.SHARDS:
+            row = references.reference(view, digest)
+            if row is not None and scheme_for(view, row.form).slots(partition_of(digest)):
                 self._ports.repairs.want(BlobRef(digest, row.length))
         return answers
 

@@ -18,11 +18,10 @@ from mys3d import limits
 from mys3d.duties.duty import NEVER, Duty, is_in_charge, is_witness
 from mys3d.duties.repair import MissingCopies
 from mys3d.engine.replicate import remaining_machine
-from mys3d.engine.scheme import present_layout, present_scheme
+from mys3d.engine.scheme import present_copy_scheme, present_layout, scheme_of
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import NodeId, Partition
-from mys3d.model.shards import Form
 from mys3d.ports import Ports
 from mys3d.registry import queries, single_machine
 from mys3d.registry.commands import (
@@ -121,7 +120,7 @@ class CatchUp:
     async def _held(self, holder: NodeId, blobs: Sequence[BlobRef]) -> list[BlobRef]:
         """Those of `blobs` that have their second copy here, or need none. The others are queued, if they fit."""
         ports, held = self._ports, []
-        scheme, touch = present_scheme(ports), queries.gc_epoch(ports.registry.view())
+        scheme, touch = present_copy_scheme(ports), queries.gc_epoch(ports.registry.view())
         for blob in blobs:
             if holder == ports.node or ports.node not in scheme.final_homes(partition_of(blob.digest)):
                 continue
@@ -136,7 +135,5 @@ class CatchUp:
 
 def _is_coded_without(view: Reader, blob: BlobRef, holder: NodeId) -> bool:
     """True if the blob is coded, and other nodes hold eight of its shards. A plan may be from before they joined."""
-    plan = queries.coding_plan(view)
-    if plan is None or queries.form_of(view, blob.digest) is not Form.SHARDS:
-        return False
-    return sum(slot.place.node != holder for slot in plan.base[partition_of(blob.digest)]) >= limits.data_shards_count
+    slots = scheme_of(view, blob.digest).settled_slots(partition_of(blob.digest))
+    return sum(slot.place.node != holder for slot in slots) >= limits.data_shards_count

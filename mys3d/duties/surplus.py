@@ -12,7 +12,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from mys3d.engine.holdings import homes_holding
-from mys3d.engine.scheme import Scheme, scheme_of
+from mys3d.engine.scheme import CopyScheme, copy_scheme
 from mys3d.engine.shard_holders import confirmed, holder_of
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
@@ -47,7 +47,7 @@ class Wants(NamedTuple):
 
     node: NodeId
     member: Member | None  # None: it is not one
-    scheme: Scheme
+    scheme: CopyScheme
     plan: CodingPlan | None
 
     def keeps_copies(self, partition: Partition) -> bool:
@@ -71,7 +71,7 @@ class Wants(NamedTuple):
 
 def wants_of(view: Reader, node: NodeId) -> Wants:
     """Raises Unavailable before the cluster has a layout."""
-    scheme = scheme_of(view)
+    scheme = copy_scheme(view)
     if scheme is None:
         raise Unavailable("this node knows no layout yet")
     return Wants(node, queries.member(view, node), scheme, queries.coding_plan(view))

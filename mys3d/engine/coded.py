@@ -18,8 +18,8 @@ import trio
 
 from mys3d import limits
 from mys3d.engine.coding import decode
-from mys3d.engine.scheme import Capacity, slow_bytes_per_second
-from mys3d.engine.shard_sources import ShardSources, Source
+from mys3d.engine.shard_sources import ShardSources, Source, read_at_hand
+from mys3d.engine.speeds import Capacity, slow_bytes_per_second
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
@@ -56,11 +56,13 @@ class _Part:
 
 
 class CodedBlob:
-    """One blob, read by any number of tasks. It keeps what it has read until `forget`."""
+    """Implements `sources.BlobReader` for shards. It keeps what it has read until `forget`."""
+
+    needs_final_check: Final = True  # a shard can be wrong and still match the digests of its pieces
 
     def __init__(self, ports: ObjectPorts, blob: BlobRef, *, is_background: bool = False) -> None:
         self.blob: Final = blob
-        self.decoded: bytes | None = None
+        self._decoded: bytes | None = None
         self._ports: Final = ports
         self._is_background: Final = is_background
         self._sources: Final = ShardSources(ports, blob, is_background=is_background)
@@ -75,7 +77,7 @@ class CodedBlob:
         sources = map(self._sources.direct, self._numbers(start, stop))
         return all(source is not None and self._sources.is_local(source) for source in sources)
 
-    def can_join(self, start: int, stop: int) -> bool:
+    def is_one_local_read(self, start: int, stop: int) -> bool:
         """True when these bytes are the whole blob, and can be read from this node's data shards in one step."""
         if stop - start < self.blob.length:
             return False
@@ -83,7 +85,7 @@ class CodedBlob:
             self._can_join = not isinstance(self._ports, GatewayPorts) and self.is_local(start, stop)
         return self._can_join
 
-    def must_decode(self, start: int, stop: int) -> bool:
+    def needs_whole_blob(self, start: int, stop: int) -> bool:
         """True when a data shard with some of these bytes is known to be missing or slow, or may be wrong."""
         if self._is_decoding() or self.blob in self._ports.downloads.suspects.blobs:
             return True
@@ -92,6 +94,17 @@ class CodedBlob:
     def shard_stop(self, position: int) -> int:
         """Where the data shard with this byte ends."""
         return min((position // self._size + 1) * self._size, self.blob.length)
+
+    def stripe_stop(self, start: int, stop: int, size: int) -> int:
+        is_whole = self.is_one_local_read(start, stop) or self.needs_whole_blob(start, stop)
+        return stop if is_whole else min(start + size, stop, self.shard_stop(start))
+
+    def is_one_request(self, start: int, stop: int) -> bool:
+        return self.stripe_stop(start, stop, limits.read_piece_bytes) == stop
+
+    def cached_stop(self, position: int) -> int | None:
+        """Reading the rest of a missing shard later would decode the blob again."""
+        return None if self._decoded is None else self.shard_stop(position)
 
     def capacity(self) -> Capacity:
         """On a fast link the next blob is requested during this one, because decoding waits for the last shard."""
@@ -103,18 +116,24 @@ class CodedBlob:
         return capacity._replace(overlap_bytes=max(capacity.overlap_bytes, limits.blob_bytes_max))
 
     def forget(self) -> None:
-        self.decoded = None
+        self._decoded = None
         self._parts.clear()
 
     def report_mismatch(self) -> None:
         """Its ranges did not add up to its digest. It is a suspect until each holder of a data shard was checked."""
         self._suspect(range(_EIGHT))
 
-    async def read(self, start: int, stop: int) -> Bytes:
+    def report_no_local_copy(self) -> None:
+        """A coded blob needs no copy."""
+
+    async def read_local(self, start: int, stop: int) -> Bytes | None:
+        return await read_at_hand(self._ports, self.blob, start, stop)
+
+    async def read(self, start: int, stop: int, *, is_stripe: bool = False) -> Bytes:
         """Return verified bytes [start, stop). Raises Unavailable."""
-        if self.can_join(start, stop) and (joined := await self._join()) is not None:
+        if self.is_one_local_read(start, stop) and (joined := await self._join()) is not None:
             return joined
-        is_degraded = self.must_decode(start, stop)
+        is_degraded = self.needs_whole_blob(start, stop)
         if not is_degraded and stop - start < self.blob.length:
             pieces = await self._read_direct(start, stop)
             if pieces is not None:
@@ -128,17 +147,17 @@ class CodedBlob:
         async with self._decoding:
             if self._failure is not None:
                 raise type(self._failure)(*self._failure.args)
-            if self.decoded is None:
+            if self._decoded is None:
                 try:
                     async with self._room():
-                        self.decoded = await self._decode()
+                        self._decoded = await self._decode()
                 except Unavailable as error:
                     self._failure = type(error)(*error.args)  # without the frames that hold the shards
                     raise
                 finally:
                     self._parts.clear()
                 DEGRADED.add(int(is_degraded and not self._is_background))
-            return self.decoded
+            return self._decoded
 
     async def _join(self) -> Bytes | None:
         """None: a shard is missing, damaged or slow. Reading them one by one shows which."""
@@ -154,7 +173,7 @@ class CodedBlob:
         return nullcontext() if self._is_background else self._ports.downloads.decodings
 
     def _is_decoding(self) -> bool:
-        return self.decoded is not None or self._decoding.locked()
+        return self._decoded is not None or self._decoding.locked()
 
     def _numbers(self, start: int, stop: int) -> range:
         return range(start // self._size, (stop - 1) // self._size + 1)

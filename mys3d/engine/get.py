@@ -1,6 +1,6 @@
 """Verified bytes of a body, from any node that holds them.        Floor: engine. Called by: objects, replicate, admin.
 
-Law: no unverified byte leaves this room: a holder verifies the ranges it reads, and a blob that is fetched whole is
+Invariant: no unverified byte leaves here: a holder verifies the ranges it reads, and a blob that is fetched whole is
 verified here again before its first byte is passed on. A stream that cannot continue raises; it is never silently
 truncated. Over a slow link a blob is passed on in ranges, so that the client gets bytes every few seconds. Blobs that
 are not here are fetched ahead (engine/read_ahead.py), and from several holders (engine/stripes.py). A blob without
@@ -19,12 +19,11 @@ import trio
 from blake3 import blake3
 
 from mys3d import limits
-from mys3d.engine.coded import CodedBlob
 from mys3d.engine.hashing import digest_of_pieces
 from mys3d.engine.holdings import keep_unnamed
 from mys3d.engine.read_ahead import ClientPace, ReadAhead
-from mys3d.engine.shard_sources import read_at_hand
-from mys3d.engine.sources import BlobSource, read_here, source_of, want_copy
+from mys3d.engine.scheme import want_copy
+from mys3d.engine.sources import BlobReader, BlobSource, read_here, source_of
 from mys3d.engine.stripes import StripedFetch
 from mys3d.engine.survey import verdict
 from mys3d.errors import Damaged, NoGoodCopy, Unavailable
@@ -153,12 +152,12 @@ def _row(
 
 
 class _Check:
-    """Compares the pieces of a whole coded blob with a digest while they are passed on."""
+    """Compares the pieces of a whole blob with a digest while they are passed on."""
 
-    def __init__(self, coded: CodedBlob, *, is_verified: bool) -> None:
-        self._coded: Final = coded
-        self._left_bytes = coded.blob.length
-        self._expected: bytes | None = None if is_verified else coded.blob.digest  # None: nothing has to be hashed
+    def __init__(self, reader: BlobReader, *, is_verified: bool) -> None:
+        self._reader: Final = reader
+        self._left_bytes = reader.blob.length
+        self._expected: bytes | None = None if is_verified else reader.blob.digest  # None: nothing has to be hashed
         self._hash: Final = blake3()
 
     def expect_again(self, dropped: Sequence[Bytes]) -> None:
@@ -173,8 +172,8 @@ class _Check:
             return
         self._hash.update(piece)
         if not self._left_bytes and self._hash.digest() != self._expected:
-            self._coded.report_mismatch()
-            raise Unavailable(f"blob {self._coded.blob.digest.hex()} does not match its digest: a shard is wrong")
+            self._reader.report_mismatch()
+            raise Unavailable(f"blob {self._reader.blob.digest.hex()} does not match its digest: a shard is wrong")
 
 
 @dataclass(slots=True)
@@ -208,7 +207,7 @@ class Download:
         self._client: Final = ClientPace()
         self._ahead: ReadAhead | None = None
         self._present: _Unread | None = None  # None: nothing was read yet
-        self._check: _Check | None = None  # of the present blob; None: it has copies, or only a part is wanted
+        self._check: _Check | None = None  # of the present blob; None: it needs none, or only a part is wanted
         self._epoch: GcEpoch | None = None  # of garbage collection, when it was last looked at; None: not yet
 
     def read(self, body: Body, start: int, stop: int) -> Stream:
@@ -317,7 +316,7 @@ class Download:
         source, began = unread.remote, perf_counter()
         try:
             if unread.is_at_hand:
-                piece = await read_at_hand(self._ports, unread.blob, unread.start, stop)
+                piece = await source.reader.read_local(unread.start, stop)
                 if piece is None or self._ports.downloads.waits_for_disks:
                     unread.is_at_hand, self._examined_count = False, 0
                 if piece is not None:
@@ -326,32 +325,32 @@ class Download:
         except NoGoodCopy as error:
             raise await verdict(self._ports, unread.blob, error) from error
         finally:
-            source.forget()
+            source.reader.forget()
             SPENT.get().blobs += perf_counter() - began
 
     async def _fetch(self, unread: _Unread, source: BlobSource, stop: int) -> list[Bytes]:
         """Return the first bytes of `unread`: about those before `stop`, or more if there is room for them and they
         come at once anyway. A few need no task. Raises Unavailable."""
-        start, coded = unread.start, source.coded
+        start = unread.start
         is_whole = unread.stop - start == unread.blob.length
-        if (is_whole or (coded is not None and coded.must_decode(start, unread.stop))) and self._may_hold(unread):
+        if (is_whole or source.reader.needs_whole_blob(start, unread.stop)) and self._may_hold(unread):
             stop = unread.stop
-        if source.is_one_request(start, stop):
+        if source.reader.is_one_request(start, stop):
             pieces = [await source.read(start, stop)]
         else:
             pieces = await StripedFetch(source, start, stop).fetch()
-        if (coded := source.coded) is None or coded.decoded is None:
+        if (cached_stop := source.reader.cached_stop(stop - 1)) is None:
             return pieces
         # What was decoded is kept for the next pieces. Without room for that, the rest of one shard is.
-        stop = unread.stop if self._may_hold(unread) else min(unread.stop, coded.shard_stop(stop - 1))
-        return [await coded.read(start, stop)]
+        stop = unread.stop if self._may_hold(unread) else min(unread.stop, cached_stop)
+        return [await source.reader.read(start, stop)]
 
     def _is_at_hand(self, source: BlobSource, unread: _Unread) -> bool:
         """True when these bytes are in local data shards, and reading several disks at once would gain nothing."""
-        coded, start, stop = source.coded, unread.start, unread.stop
-        if coded is None or (coded.can_join(start, stop) and self._may_hold(unread)):
+        reader, start, stop = source.reader, unread.start, unread.stop
+        if reader.is_one_local_read(start, stop) and self._may_hold(unread):
             return False
-        return not self._ports.downloads.waits_for_disks and coded.is_local(start, stop)
+        return not self._ports.downloads.waits_for_disks and reader.is_local(start, stop)
 
     async def _take(self, unread: _Unread, fetch: StripedFetch) -> list[Bytes]:
         """Empty: the fetch has failed or was discarded. That may be long ago, so every holder is asked again."""
@@ -406,8 +405,7 @@ class Download:
             self._ahead = ReadAhead(downloads, nursery, self._client)
         self._ahead.add(fetch)
         unread.remote, unread.ahead = None, (self._ahead, fetch)
-        if source.coded is None:
-            want_copy(self._ports, unread.blob)
+        source.reader.report_no_local_copy()
         return True
 
     async def _keep(self) -> None:
@@ -425,9 +423,9 @@ class Download:
 def _check_of(unread: _Unread, first: Sequence[Bytes]) -> _Check | None:
     """A blob that has arrived in one step was compared with its digest already."""
     source = unread.remote if unread.ahead is None else unread.ahead[1].source
-    if source is None or source.coded is None or unread.stop - unread.start < unread.blob.length:
+    if source is None or not source.reader.needs_final_check or unread.stop - unread.start < unread.blob.length:
         return None
-    return _Check(source.coded, is_verified=sum(map(len, first)) == unread.blob.length)
+    return _Check(source.reader, is_verified=sum(map(len, first)) == unread.blob.length)
 
 
 class _Range:

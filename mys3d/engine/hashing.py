@@ -186,7 +186,7 @@ def combined(name: str, stretches: Sequence[tuple[bytes, int]]) -> bytes:
     return value.to_bytes(size, "big")
 
 
-async def names(digest: Digest, data: Sequence[Buffer]) -> bool:
+async def matches_digest(digest: Digest, data: Sequence[Buffer]) -> bool:
     """True when `data` in order has this BLAKE3 digest."""
     if sum(map(len, data)) <= limits.hash_batch_bytes:  # 0.15 ms
         return digest_of_pieces(data) == digest

@@ -12,15 +12,14 @@ from itertools import compress
 import trio
 
 from mys3d import limits
-from mys3d.engine.scheme import Scheme, scheme_of
+from mys3d.engine.scheme import CopyScheme, copy_scheme, want_copy
 from mys3d.engine.shard_holders import holder_of
 from mys3d.engine.shard_sources import find_shards, may_hold_shards
-from mys3d.engine.sources import want_copy
+from mys3d.engine.sources import may_be_coded
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch, NodeId
-from mys3d.model.shards import Form
 from mys3d.ports import GatewayPorts, ObjectPorts
 from mys3d.ports.asking import ask_all, is_within_reach
 from mys3d.registry import coding_plans, queries
@@ -44,7 +43,7 @@ async def held_at(ports: ObjectPorts, node: NodeId, blobs: Sequence[BlobRef], to
 
 
 async def homes_holding(
-    ports: ObjectPorts, scheme: Scheme, blobs: Sequence[BlobRef], touch: GcEpoch
+    ports: ObjectPorts, scheme: CopyScheme, blobs: Sequence[BlobRef], touch: GcEpoch
 ) -> dict[BlobRef, set[NodeId]]:
     """Ask all final homes of all blobs at once."""
     holders: dict[BlobRef, set[NodeId]] = {blob: set() for blob in blobs}
@@ -70,7 +69,7 @@ async def keep_unnamed(ports: ObjectPorts, blobs: Sequence[BlobRef]) -> None:
 async def _touch(ports: ObjectPorts, blobs: Sequence[BlobRef]) -> None:
     """Touch `blobs` at the present epoch, on every node that has a copy or shards, and answers in time."""
     view = ports.registry.view()
-    if blobs and (scheme := scheme_of(view)) is not None:
+    if blobs and (scheme := copy_scheme(view)) is not None:
         touch = queries.gc_epoch(view)
         large = [blob for blob in blobs if blob.length >= limits.coded_bytes_min]
         asks: list[Callable[[], Awaitable[object]]] = [partial(homes_holding, ports, scheme, blobs, touch)]
@@ -86,7 +85,7 @@ async def touch_shards(ports: ObjectPorts, blobs: Sequence[BlobRef], touch: GcEp
         await ports.delegate.touch_shards(blobs, touch)
         return
     view = ports.registry.view()
-    digests = [blob.digest for blob in blobs if queries.form_of(view, blob.digest) is not Form.COPIES]
+    digests = [blob.digest for blob in blobs if may_be_coded(view, blob.digest)]
     members = [each.id for each in queries.members(view) if may_hold_shards(each) and is_within_reach(ports, each.id)]
 
     async def touch_at(node: NodeId) -> None:

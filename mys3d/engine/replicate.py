@@ -20,7 +20,7 @@ from mys3d import limits
 from mys3d.engine.chain import Transfer
 from mys3d.engine.get import read_blob
 from mys3d.engine.holdings import homes_holding, keep_touched
-from mys3d.engine.scheme import others, present_layout, present_scheme
+from mys3d.engine.scheme import others, present_copy_scheme, present_layout
 from mys3d.errors import Damaged, Unavailable, WritesPaused
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
@@ -300,7 +300,7 @@ class _Pushes:
 async def reaffirm(ports: ObjectPorts, blobs: Sequence[BlobRef]) -> tuple[Epoch, GcEpoch]:
     """Make `blobs` durable under the current epochs, sending only the bytes that are missing. Raises Unavailable."""
     await ports.registry.barrier()
-    scheme, touch = present_scheme(ports), queries.gc_epoch(ports.registry.view())
+    scheme, touch = present_copy_scheme(ports), queries.gc_epoch(ports.registry.view())
     holders = await homes_holding(ports, scheme, blobs, touch)
     lacking = [
         blob

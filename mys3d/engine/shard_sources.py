@@ -12,8 +12,8 @@ from typing import Final, NamedTuple
 import trio
 
 from mys3d import limits
-from mys3d.engine.scheme import Capacity, capacity_of, slow_bytes_per_second, watched_fetch
 from mys3d.engine.shard_holders import holder_of
+from mys3d.engine.speeds import Capacity, capacity_of, slow_bytes_per_second, watched_fetch
 from mys3d.errors import Damaged, NoGoodCopy, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
@@ -163,9 +163,9 @@ class ShardSources:
         """Verified bytes of a shard. None: the source has failed, and is dropped. Raises TooSlowError."""
         ports, size, began = self._ports, stop - start, trio.current_time()
         fetch = partial(read_shard, ports, source.node, self._blob.digest, source.number, start, stop)
-        telling_bytes = min(self.shard_bytes, limits.read_piece_bytes)
+        sample_bytes_min = min(self.shard_bytes, limits.read_piece_bytes)
         try:
-            data = await watched_fetch(ports, source.lane, fetch, size, patience_seconds, telling_bytes)
+            data = await watched_fetch(ports, source.lane, fetch, size, patience_seconds, sample_bytes_min)
         except trio.TooSlowError:
             self._stalled.add(source.lane)
             raise

@@ -1,25 +1,74 @@
-"""One blob, read from copies or from shards.        Floor: engine. Called by: get, stripes, holdings, repair.
+"""How a blob is read: one interface, with copies and shards behind it. `scheme` says where they belong.
 
-The row of a blob only says which form is tried first. It may be old or gone, and the blob may be converted while it is
-read. So a read fails only after both forms were looked for on every member.
+Invariant: a read fails only after both forms were looked for on every member. The row of a blob only says which form is
+tried first, because it may be old or gone, and the blob may be converted while it is read.
 """
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Final
+from typing import Final, Protocol
 
 import trio
 
 from mys3d import limits
 from mys3d.engine.coded import CodedBlob
-from mys3d.engine.hashing import names
-from mys3d.engine.scheme import Capacity, RemoteBlob
+from mys3d.engine.hashing import matches_digest
+from mys3d.engine.replicated import ReplicatedBlob
+from mys3d.engine.speeds import Capacity
 from mys3d.errors import Damaged, NoGoodCopy, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.shards import Form
 from mys3d.ports import Bytes, GatewayPorts, ObjectPorts, Ports
 from mys3d.registry import coding_plans, queries
+from mys3d.registry.transaction import Reader
+
+
+class BlobReader(Protocol):
+    """Reads one blob in one form, for any number of tasks. Ranges are bytes [start, stop) of the blob."""
+
+    @property
+    def blob(self) -> BlobRef: ...
+
+    @property
+    def needs_final_check(self) -> bool:
+        """True when ranges that their holders have verified may still not add up to the blob's digest."""
+
+    def capacity(self) -> Capacity:
+        """What the holders can send now."""
+
+    def stripe_stop(self, start: int, stop: int, size: int) -> int:
+        """Where the first request for a range ends, if requests should have about `size` bytes."""
+
+    def is_one_request(self, start: int, stop: int) -> bool:
+        """True when stripes would not bring a range sooner."""
+
+    def needs_whole_blob(self, start: int, stop: int) -> bool:
+        """True when reading a range costs as much as reading the whole blob."""
+
+    def is_local(self, start: int, stop: int) -> bool:
+        """True when `read_local` is expected to find a range."""
+
+    def is_one_local_read(self, start: int, stop: int) -> bool:
+        """True when `read` gets a range from this node's disks in one step, which is cheaper than `read_local`."""
+
+    async def read_local(self, start: int, stop: int) -> Bytes | None:
+        """Return the first verified bytes of a range from a disk of this node. None: `read` has to find them."""
+
+    async def read(self, start: int, stop: int, *, is_stripe: bool = False) -> Bytes:
+        """Return a verified range. `is_stripe`: other ranges are being read concurrently. Raises Unavailable."""
+
+    def cached_stop(self, position: int) -> int | None:
+        """Up to where the bytes from `position` are most worth taking before `forget`. None: the blob is not cached."""
+
+    def forget(self) -> None:
+        """Drop the cached bytes."""
+
+    def report_mismatch(self) -> None:
+        """Record that the ranges did not add up to the blob's digest."""
+
+    def report_no_local_copy(self) -> None:
+        """Queue a repair if this form wants a copy here."""
 
 
 async def read_here(ports: ObjectPorts, digest: Digest, start: int, stop: int) -> Bytes | None:
@@ -32,20 +81,18 @@ def has_plan(ports: ObjectPorts) -> bool:
     return queries.coding_plan(ports.registry.view()) is not None
 
 
+def may_be_coded(view: Reader, digest: Digest) -> bool:
+    """True when a read may depend on shards of the blob. The form of an unreferenced blob is not known."""
+    return queries.form_of(view, digest) is not Form.COPIES
+
+
 def is_coded_by_row(ports: Ports, digest: Digest) -> bool:
     """A blob without a row counts as coded: missing shards are noticed sooner than missing copies."""
-    return has_plan(ports) and queries.form_of(ports.registry.view(), digest) is not Form.COPIES
-
-
-def want_copy(ports: ObjectPorts, blob: BlobRef) -> None:
-    """Queue the repair of this node's copy, unless the blob is coded. For a gateway its node decides that."""
-    needs_no_row = blob.length < limits.coded_bytes_min or isinstance(ports, GatewayPorts)
-    if needs_no_row or queries.form_of(ports.registry.view(), blob.digest) is not Form.SHARDS:
-        ports.repairs.want(blob)
+    return has_plan(ports) and may_be_coded(ports.registry.view(), digest)
 
 
 async def source_of(ports: ObjectPorts, blob: BlobRef, *, is_background: bool = False) -> "BlobSource":
-    """For a blob of which this node has no copy. Raises Unavailable."""
+    """Open a blob of which this node has no copy. Raises Unavailable."""
     if blob.length < limits.coded_bytes_min or not has_plan(ports):
         is_coded = False
     elif isinstance(ports, GatewayPorts):
@@ -56,7 +103,12 @@ async def source_of(ports: ObjectPorts, blob: BlobRef, *, is_background: bool = 
 
 
 class BlobSource:
-    """Read by any number of tasks. When one form fails, all of them turn to the other one."""
+    """Reads a blob in whichever form it has, for any number of tasks.
+
+    `reader` is that of the form being tried. When it fails, all tasks switch to a new reader of the other form, so look
+    at `reader` again after an await. After the last attempt the source is exhausted, and every read raises the errors
+    of all attempts.
+    """
 
     def __init__(self, ports: ObjectPorts, blob: BlobRef, form: Form, *, is_background: bool) -> None:
         self.blob: Final = blob
@@ -64,53 +116,22 @@ class BlobSource:
         self._is_background: Final = is_background
         self._errors: Final[list[tuple[bool, str]]] = []  # of the attempts: whether all members answered, and why
         self._is_exhausted = False
-        self._reader = self._open(form)
-
-    @property
-    def coded(self) -> CodedBlob | None:
-        """None: it is being read from copies."""
-        return self._reader if isinstance(self._reader, CodedBlob) else None
-
-    def capacity(self) -> Capacity:
-        return self._reader.capacity()
-
-    def stripe_stop(self, start: int, stop: int, size: int) -> int:
-        """Where the first request for bytes [start, stop) ends, if requests should have about `size` bytes."""
-        coded = self.coded
-        if coded is None:
-            return min(start + size, stop)
-        is_whole = coded.can_join(start, stop) or coded.must_decode(start, stop)
-        return stop if is_whole else min(start + size, stop, coded.shard_stop(start))
-
-    def is_one_request(self, start: int, stop: int) -> bool:
-        """True when stripes would not bring these bytes sooner."""
-        size = stop - start
-        if isinstance(self._reader, CodedBlob):
-            return self.stripe_stop(start, stop, limits.read_piece_bytes) == stop
-        return size <= limits.read_piece_bytes or (
-            size <= limits.read_piece_bytes_max and self._reader.expected_seconds(size) <= limits.fetch_piece_seconds
-        )
-
-    def forget(self) -> None:
-        """Drop the bytes that were kept for decoding, or were decoded."""
-        if (coded := self.coded) is not None:
-            coded.forget()
+        self._form = form
+        self.reader = self._open()
 
     async def read(self, start: int, stop: int, *, is_stripe: bool = False) -> Bytes:
         """Return verified bytes [start, stop). `is_stripe`: concurrent calls spread over the holders of copies.
 
         Raises Unavailable, which is a NoGoodCopy if all members have answered."""
         while not self._is_exhausted:
-            reader = self._reader
+            reader = self.reader
             try:
-                if isinstance(reader, CodedBlob):
-                    return await reader.read(start, stop)
                 if self._errors and (local := await self._read_new_copy(start, stop)) is not None:
                     return local
-                return await (reader.read_from_quickest if is_stripe else reader.read)(start, stop)
+                return await reader.read(start, stop, is_stripe=is_stripe)
             except Unavailable as error:
-                if reader is self._reader and not self._is_exhausted:
-                    self._turn(error)
+                if reader is self.reader and not self._is_exhausted:
+                    self._switch_form(error)
         kind = NoGoodCopy if all(have_all_answered for have_all_answered, _ in self._errors) else Unavailable
         raise kind("; ".join(dict.fromkeys(why for _, why in self._errors)))
 
@@ -119,17 +140,17 @@ class BlobSource:
 
         Only a whole copy shows which holder sent other bytes. A decoding may choose other shards and never meet the
         wrong one, so the blob is reported first."""
-        if self.coded is not None:
-            self.coded.report_mismatch()
+        self.reader.report_mismatch()
         return await self.read(0, self.blob.length)
 
     async def _read_new_copy(self, start: int, stop: int) -> Bytes | None:
         """The shards may be gone because the blob has copies again, and one of them is here."""
-        with suppress(Damaged):
-            return await read_here(self._ports, self.blob.digest, start, stop)
+        if self._form is Form.COPIES:
+            with suppress(Damaged):
+                return await read_here(self._ports, self.blob.digest, start, stop)
         return None
 
-    def _turn(self, error: Unavailable) -> None:
+    def _switch_form(self, error: Unavailable) -> None:
         """A form that was missing everywhere is tried again at the end: the blob may have been converted to it."""
         self._errors.append((isinstance(error, NoGoodCopy), str(error)))
         if self.blob.length < limits.coded_bytes_min:
@@ -139,10 +160,11 @@ class BlobSource:
         if len(self._errors) >= attempts_max:
             self._is_exhausted = True
         else:
-            self._reader = self._open(Form.SHARDS if self.coded is None else Form.COPIES)
+            self._form = Form.SHARDS if self._form is Form.COPIES else Form.COPIES
+            self.reader = self._open()
 
-    def _open(self, form: Form) -> RemoteBlob | CodedBlob:
-        kind = CodedBlob if form is Form.SHARDS else RemoteBlob
+    def _open(self) -> BlobReader:
+        kind = CodedBlob if self._form is Form.SHARDS else ReplicatedBlob
         return kind(self._ports, self.blob, is_background=self._is_background)
 
 
@@ -166,6 +188,6 @@ async def rebuild(
         fetched(size, trio.current_time() - began)
         start += size
     whole, pieces[:] = pieces[:], []
-    if len(whole) == 1 or await names(blob.digest, whole):
+    if len(whole) == 1 or await matches_digest(blob.digest, whole):
         return whole
     return [await (await source_of(ports, blob, is_background=True)).read_after_mismatch()]

@@ -14,7 +14,7 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.engine.hashing import names
+from mys3d.engine.hashing import matches_digest
 from mys3d.engine.sources import BlobSource
 from mys3d.ports import Bytes
 
@@ -65,7 +65,7 @@ class StripedFetch:
     async def request(self, nursery: trio.Nursery, in_flight: InFlight, seconds: float = math.inf) -> None:
         """Start a task for each stripe. Returns when the last one was started, or after `seconds`."""
         while self._start < self._stop and self._error is None and trio.current_time() < self._began_at + seconds:
-            capacity = self._remote.capacity()
+            capacity = self._remote.reader.capacity()
             count = int(capacity.room_bytes / capacity.stripe_bytes)
             is_early = self._began_at == math.inf and in_flight.size > capacity.overlap_bytes
             if in_flight.size and (is_early or not count):
@@ -76,7 +76,7 @@ class StripedFetch:
             while self._start < self._stop and room > 0:
                 start, self._start = (
                     self._start,
-                    self._remote.stripe_stop(self._start, self._stop, capacity.stripe_bytes),
+                    self._remote.reader.stripe_stop(self._start, self._stop, capacity.stripe_bytes),
                 )
                 room -= self._start - start
                 self._stripes.append(stripe := _Stripe(start, self._start))
@@ -101,7 +101,7 @@ class StripedFetch:
         """Drop what has arrived, and make `take` raise."""
         self._error = self._error or error
         self._stripes.clear()
-        self._remote.forget()
+        self._remote.reader.forget()
         self._changed.unpark_all()
 
     async def _fetch_stripe(self, in_flight: InFlight) -> None:
@@ -109,7 +109,7 @@ class StripedFetch:
         try:
             stripe.data = await self._remote.read(stripe.start, stripe.stop, is_stripe=True)
             if self._is_ahead and self._is_complete():
-                self._remote.forget()  # only the range counts in the budget
+                self._remote.reader.forget()  # only the range counts in the budget
             self._changed.unpark_all()
         except Exception as error:  # noqa: BLE001 (`take` raises it in the request; here it would end the process)
             self.fail(error)
@@ -135,10 +135,12 @@ class StripedFetch:
 
     async def _verified(self, pieces: list[Bytes]) -> list[Bytes]:
         blob = self._remote.blob
-        if len(pieces) == 1 or await names(blob.digest, pieces):  # a single stripe was verified when it arrived
+        if len(pieces) == 1 or await matches_digest(
+            blob.digest, pieces
+        ):  # a single stripe was verified when it arrived
             return pieces
         try:
             return [await self._remote.read_after_mismatch()]
         finally:
             if self._is_ahead:
-                self._remote.forget()
+                self._remote.reader.forget()

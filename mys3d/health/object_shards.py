@@ -10,6 +10,7 @@ import structlog
 
 from mys3d import limits
 from mys3d.duties.wrong_shards import check_shards
+from mys3d.engine.scheme import Scheme
 from mys3d.engine.shard_holders import holder_of
 from mys3d.errors import Unavailable
 from mys3d.health.states import NodeShard
@@ -17,7 +18,7 @@ from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.members import Member
-from mys3d.model.shards import DirectoryId, FoundShard, Slots
+from mys3d.model.shards import DirectoryId, FoundShard
 from mys3d.ports import DirectoryUsage, Ports
 from mys3d.ports.asking import ask_all, statuses
 from mys3d.registry import members, queries
@@ -62,13 +63,10 @@ class FoundShards:
             states = dict.fromkeys(good, CopyState.UNREADABLE)
         found[:] = [(member, FoundShard(each.at, states.get(each.at, each.state), each.path)) for member, each in found]
 
-    def of(self, digest: Digest, *, is_coded: bool) -> tuple[NodeShard, ...]:
+    def of(self, digest: Digest, scheme: Scheme) -> tuple[NodeShard, ...]:
         """The shards that exist, and those that should, by number."""
-        required: Slots = ()
-        wanted = set()
-        if is_coded and self._plan is not None:
-            required = self._plan.base[partition_of(digest)]
-            wanted = {slot.of(digest) for slot in self._plan.wanted(partition_of(digest))}
+        required = scheme.settled_slots(partition_of(digest))
+        wanted = {slot.of(digest) for slot in scheme.slots(partition_of(digest))}
         found = self._found.get(digest, [])
         shards = [
             NodeShard(each.at.number, member.name, each.path, each.at.directory, each.state, each.at in wanted)

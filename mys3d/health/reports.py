@@ -19,7 +19,7 @@ from mys3d.duties.rebuilds import reached
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.duties.service import own_status
-from mys3d.engine.scheme import Scheme
+from mys3d.engine.scheme import CopyScheme
 from mys3d.errors import Unavailable
 from mys3d.health.coding_state import ShardHealth, coding_state, keeps_promise, shard_health
 from mys3d.health.redundancy import redundancy_of, writable_count
@@ -165,12 +165,12 @@ class Reports:
         return frozenset(node for node, inside in self.redundancy.items() if not inside.writes) - self.witnesses
 
     @cached_property
-    def scheme(self) -> Scheme:
-        return Scheme(self.layout, self.settings.write_quorum)
+    def scheme(self) -> CopyScheme:
+        return CopyScheme(self.layout, self.settings.write_quorum)
 
     @property
     def copies_count(self) -> int:
-        return self.scheme.copies_count
+        return self.scheme.replication_factor
 
     @cached_property
     def machines_count(self) -> int:

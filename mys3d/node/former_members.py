@@ -9,7 +9,7 @@ Source: docs/decisions/0099-a-recovery-waits-for-the-shards-of-former-members.md
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
-from functools import lru_cache
+from functools import cache, lru_cache, partial
 from itertools import accumulate
 from pathlib import Path
 from typing import NamedTuple
@@ -19,6 +19,7 @@ import msgspec
 from mys3d import limits
 from mys3d.blobs.identity import may_hold_shards
 from mys3d.cluster_settings import ErasureCoding
+from mys3d.engine.scheme import scheme_for
 from mys3d.model.access import Authority
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
@@ -119,7 +120,7 @@ def shortfall(
         here = frozenset(shards_of(blob.digest) if blob.length >= limits.coded_bytes_min else ())
         if len(here) >= limits.data_shards_count:
             return None
-        return locate(partition_of(blob.digest), references.form_of(rows, blob.digest) is Form.SHARDS, here)
+        return locate(partition_of(blob.digest), references.form_of(rows, blob.digest), here)
 
     totals, counts = [0, 0, 0, 0], set[int | None]()
     for key, row in rows.scan(*keys.stretch(keys.REFERENCES)):
@@ -138,16 +139,13 @@ def shortfall(
     return Shortfall(totals[0], totals[1], totals[2], totals[3], incomplete_count, by_name, enough_count)
 
 
-def _locator(rows: Reader, others: Sequence[NodeId]) -> Callable[[Partition, bool, frozenset[int]], _Need]:
-    """Return a function of a blob's partition, whether it is coded, and the numbers of its shards that are here."""
-    plan, layout = queries.coding_plan(rows), queries.layout(rows)
+def _locator(rows: Reader, others: Sequence[NodeId]) -> Callable[[Partition, Form | None, frozenset[int]], _Need]:
+    """Return a function of a blob's partition, its form, and the numbers of its shards that are here."""
+    cached_scheme = cache(partial(scheme_for, rows))
 
     @lru_cache(maxsize=4 * limits.partitions_count)
-    def locate(partition: Partition, is_coded: bool, here: frozenset[int]) -> _Need:
-        if is_coded and plan is not None:
-            shares = Counter(slot.place.node for slot in plan.base[partition] if slot.number not in here)
-        else:  # a copy is worth all shards
-            shares = Counter(dict.fromkeys(layout.base[partition] if layout else (), limits.data_shards_count))
+    def locate(partition: Partition, form: Form | None, here: frozenset[int]) -> _Need:
+        shares = cached_scheme(form).suppliers(partition, here)
         sums = accumulate(sorted(shares[node] for node in others), initial=len(here))
         enough_count = next((count for count, total in enumerate(sums) if total >= limits.data_shards_count), None)
         return _Need(frozenset(node for node in others if shares[node]), enough_count)

@@ -7,6 +7,7 @@ only what is lacking, up to a limit.
 import enum
 import heapq
 from collections.abc import Iterable, Iterator, Mapping
+from functools import cache, partial
 from itertools import groupby, islice
 from operator import itemgetter
 from pathlib import Path
@@ -15,11 +16,11 @@ from typing import NamedTuple
 from mys3d import limits
 from mys3d.blobs import examine
 from mys3d.blobs.identity import directory_of
-from mys3d.engine.scheme import scheme_of
+from mys3d.engine.scheme import scheme_for
 from mys3d.messages.units import counted
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import NodeId
-from mys3d.model.shards import Form, Slots
+from mys3d.model.shards import Slots
 from mys3d.model.snapshots import where_held
 from mys3d.registry import carried, keys, queries, references
 from mys3d.registry.naming import namings
@@ -81,7 +82,7 @@ def _lacks(
     reader: Reader, node: NodeId, directories: set[str], held: Iterable[_Record]
 ) -> Iterator[tuple[Digest, _Lack]]:
     """`held`: in the order of digests, as the rows are."""
-    scheme, plan, groups = scheme_of(reader), queries.coding_plan(reader), groupby(held, key=itemgetter(0))
+    cached_scheme, groups = cache(partial(scheme_for, reader)), groupby(held, key=itemgetter(0))
     group = next(groups, None)
     for key, row in reader.scan(*keys.stretch(keys.REFERENCES)):
         digest = references.blob_of(key, row)[0].digest
@@ -90,15 +91,13 @@ def _lacks(
         here = {each[1:] for each in group[1]} if group is not None and group[0] == digest else set()
         numbers, partition = {number for number, _ in here}, partition_of(digest)
         is_readable = _COPY in numbers or len(numbers) >= limits.data_shards_count
-        if plan is not None and references.form_in(row) is Form.SHARDS:
-            slots = plan.base[partition]
-            own = tuple(slot for slot in slots if slot.place.node == node or slot.place.directory in directories)
-            if _is_incomplete(own, here):
-                yield digest, _Lack.REBUILDABLE if is_readable else _Lack.UNDECODABLE if own == slots else _Lack.SHARD
-        elif _COPY not in numbers and scheme is not None:
-            is_home = node in scheme.final_homes(partition) and not scheme.is_moving_to(node, partition)
-            if is_home:
-                yield digest, _Lack.REBUILDABLE if is_readable else _Lack.COPY
+        scheme = cached_scheme(references.form_in(row))
+        slots = scheme.settled_slots(partition)
+        own = tuple(slot for slot in slots if slot.place.node == node or slot.place.directory in directories)
+        if _is_incomplete(own, here):
+            yield digest, _Lack.REBUILDABLE if is_readable else _Lack.UNDECODABLE if own == slots else _Lack.SHARD
+        elif _COPY not in numbers and node in scheme.settled_homes(partition):
+            yield digest, _Lack.REBUILDABLE if is_readable else _Lack.COPY
 
 
 def _is_incomplete(own: Slots, here: set[tuple[int, str]]) -> bool:

@@ -176,6 +176,6 @@ def average_partition(
     return blobs_count / partitions_count, bytes_count / partitions_count
 
 
-def average_copies(reader: Reader) -> tuple[float, float]:
+def average_copies(reader: Reader, among: Collection[int] = range(limits.partitions_count)) -> tuple[float, float]:
     """As `average_partition`, of the blobs that are stored as copies: what moves when a partition gets a new home."""
-    return average_partition(reader, form=Form.COPIES)
+    return average_partition(reader, among, Form.COPIES)

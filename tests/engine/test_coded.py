@@ -9,8 +9,8 @@ import trio
 from mys3d import limits
 from mys3d.engine.coded import DEGRADED, read_coded
 from mys3d.engine.get import Download, read_body
-from mys3d.engine.scheme import Capacity
 from mys3d.engine.sources import source_of
+from mys3d.engine.speeds import Capacity
 from mys3d.engine.stripes import InFlight, StripedFetch
 from mys3d.errors import NoGoodCopy, Reason, Rejected, Unavailable
 from mys3d.model.body import InlineBlobs
@@ -183,8 +183,8 @@ async def test_stripes_that_arrive_late_and_together_are_verified(make_grid, aut
         return await read(start, stop, **more)
 
     source.read = first_is_late
-    source.stripe_stop = lambda start, *_: source.coded.shard_stop(start)
-    source.capacity = lambda: Capacity(SHARD, 8 * SHARD, 8 * SHARD, 1e9)
+    source.reader.stripe_stop = lambda start, *_: source.reader.shard_stop(start)
+    source.reader.capacity = lambda: Capacity(SHARD, 8 * SHARD, 8 * SHARD, 1e9)
     fetch = StripedFetch(source, 0, coded.blob.length)
     nursery.start_soon(fetch.request, nursery, InFlight())
     assert b"".join(await fetch.take()) == coded.data

@@ -6,7 +6,7 @@ import zlib
 import pytest
 
 from mys3d import limits
-from mys3d.engine.hashing import INLINE_BYTES_MAX, NAMES, BodyHashes, combined, hash_of, names
+from mys3d.engine.hashing import INLINE_BYTES_MAX, NAMES, BodyHashes, combined, hash_of, matches_digest
 from mys3d.model.digest import digest_of
 
 CHECK = b"123456789"  # the input of every catalogue of CRC parameters
@@ -87,8 +87,8 @@ def test_an_unknown_hash_is_a_broken_promise() -> None:
 @pytest.mark.parametrize("size", [1, limits.blob_bytes_max])
 async def test_bytes_are_known_by_their_name(size: int) -> None:
     data = [bytes(size), b"end"]
-    assert await names(digest_of(b"".join(data)), data)
-    assert not await names(digest_of(b"other"), data)
+    assert await matches_digest(digest_of(b"".join(data)), data)
+    assert not await matches_digest(digest_of(b"other"), data)
 
 
 @pytest.mark.parametrize("wanted", [frozenset(), frozenset({"md5"})])

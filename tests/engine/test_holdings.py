@@ -5,7 +5,7 @@ from typing import Any
 
 from mys3d.engine.holdings import homes_holding, keep_unnamed
 from mys3d.engine.intake import DurableBlobs
-from mys3d.engine.scheme import present_scheme
+from mys3d.engine.scheme import present_copy_scheme
 from mys3d.engine.staging import Staging
 from mys3d.model.names import Epoch, GcEpoch
 from mys3d.registry import queries
@@ -17,7 +17,7 @@ MakeGrid = Callable[[int], Awaitable[Any]]
 async def test_who_holds_a_blob_says_so_and_touches_it(make_grid: MakeGrid) -> None:
     grid = await make_grid(3)
     blob = await grid.hold(b"bytes", [0, 2])
-    holders = await homes_holding(grid[0].ports, present_scheme(grid[0].ports), [blob], GcEpoch(7))
+    holders = await homes_holding(grid[0].ports, present_copy_scheme(grid[0].ports), [blob], GcEpoch(7))
     assert holders == {blob: {grid.ids[0], grid.ids[2]}}
     assert [grid[number].blobs.touches[blob.digest] for number in (0, 2)] == [7, 7]
 
@@ -26,7 +26,7 @@ async def test_who_does_not_answer_holds_nothing(make_grid: MakeGrid) -> None:
     grid = await make_grid(3)
     blob = await grid.hold(b"bytes", [0, 1, 2])
     grid.network.partition(grid.ids[1])
-    holders = await homes_holding(grid[0].ports, present_scheme(grid[0].ports), [blob], GcEpoch(7))
+    holders = await homes_holding(grid[0].ports, present_copy_scheme(grid[0].ports), [blob], GcEpoch(7))
     assert holders == {blob: {grid.ids[0], grid.ids[2]}}
 
 

@@ -8,33 +8,18 @@ import pytest
 from mys3d import limits
 from mys3d.cluster_settings import WriteQuorum
 from mys3d.engine.replicate import refuse_without_quorum
-from mys3d.engine.scheme import Scheme, others, present_layout
+from mys3d.engine.scheme import CopyScheme, ShardScheme, others, present_layout, scheme_for, scheme_of, storing_nodes
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
-from mys3d.model.digest import digest_of
+from mys3d.model.digest import digest_of, partition_of
 from mys3d.model.members import Layout
 from mys3d.model.names import Partition
+from mys3d.model.shards import CodingPlan, Form, Goal, ShardPlace, Slot
 from mys3d.registry import queries
-from tests.grid import holders
+from mys3d.registry.memory import MemoryRows
+from tests.engine.coded_grid import coded_on
 
 MakeGrid = Callable[[int], Awaitable[Any]]
-
-
-async def test_holders_are_the_other_homes_first_and_then_all_others(make_grid: MakeGrid) -> None:
-    grid = await make_grid(5)
-    for partition in map(Partition, range(0, limits.partitions_count, 37)):
-        homes = present_layout(grid[0].ports).homes(partition)
-        order = holders(grid[0].ports, partition)
-        assert sorted([*order, grid.ids[0]]) == sorted(grid.ids)
-        mine = [node for node in homes if node != grid.ids[0]]
-        assert list(order[: len(mine)]) == mine
-
-
-async def test_a_node_known_to_be_unreachable_is_tried_last(make_grid: MakeGrid) -> None:
-    grid = await make_grid(3)
-    first = holders(grid[0].ports, Partition(5))[0]
-    grid.network.cut(grid.ids[0], first)
-    assert holders(grid[0].ports, Partition(5))[-1] == first
 
 
 async def test_the_order_of_substitutes_differs_between_partitions(make_grid: MakeGrid) -> None:
@@ -44,10 +29,10 @@ async def test_the_order_of_substitutes_differs_between_partitions(make_grid: Ma
     assert firsts == set(grid.ids)
 
 
-def moving(old: str, new: str, reported: str = "", quorum: WriteQuorum = WriteQuorum.MAJORITY) -> Scheme:
+def moving(old: str, new: str, reported: str = "", quorum: WriteQuorum = WriteQuorum.MAJORITY) -> CopyScheme:
     """Each letter is a node."""
     base, target = ((tuple(homes),) * limits.partitions_count if homes else () for homes in (old, new))
-    return Scheme(Layout(1, 2, 1, 1, base, target, tuple(reported)), quorum)
+    return CopyScheme(Layout(1, 2, 1, 1, base, target, tuple(reported)), quorum)
 
 
 def test_while_a_partition_moves_its_old_and_new_homes_hold_it() -> None:
@@ -85,3 +70,37 @@ async def test_a_write_is_hopeless_while_too_few_nodes_are_within_reach(make_gri
     grid.network.partition(grid.ids[0])
     with pytest.raises(Unavailable, match="1 of the 2 nodes"):
         refuse_without_quorum(grid[0].ports)
+
+
+def test_copies_that_move_are_expected_only_on_the_homes_that_stay() -> None:
+    scheme, partition = moving("abc", "abd"), Partition(0)
+    assert scheme.settled_homes(partition) == tuple("ab")
+    assert scheme.suppliers(partition, {0}) == dict.fromkeys("abc", 8)
+    assert scheme.slots(partition) == scheme.settled_slots(partition) == ()
+    assert storing_nodes(scheme.layout, None) == set("abcd")
+
+
+def test_shards_that_move_are_expected_only_in_their_old_slots() -> None:
+    old, new = (
+        tuple(Slot(number, ShardPlace(node, node, node, 1)) for number, node in enumerate(nodes))
+        for nodes in ("aaabbbccc", "aaabbbccd")
+    )
+    partition = Partition(0)
+    scheme = ShardScheme(CodingPlan(2, 1, Goal.SHARDS, (old,), (new,), {"d": frozenset({partition})}))
+    assert (scheme.settled_slots(partition), scheme.slots(partition)) == (old, (*old, new[8]))
+    assert scheme.suppliers(partition, {0, 1, 2, 3}) == {"b": 2, "c": 3}
+    assert scheme.homes(partition) == scheme.settled_homes(partition) == ()
+    assert storing_nodes(moving("e", "").layout, scheme.plan) == set("abcde")
+
+
+async def test_the_row_of_a_blob_chooses_its_scheme(make_grid: MakeGrid) -> None:
+    coded = await coded_on(make_grid, (4,))
+    view, partition = coded.grid[0].ports.registry.view(), partition_of(coded.blob.digest)
+    assert scheme_of(view, coded.blob.digest).slots(partition) == coded.slots
+    assert scheme_of(view, digest_of(b"unreferenced")).homes(partition) == tuple(coded.grid.ids)
+
+
+@pytest.mark.parametrize("form", [*Form, None])
+def test_without_a_layout_and_a_plan_a_blob_belongs_nowhere(form: Form | None) -> None:
+    scheme, partition = scheme_for(MemoryRows(), form), Partition(limits.partitions_count - 1)
+    assert (scheme.homes(partition), scheme.slots(partition), scheme.suppliers(partition, ())) == ((), (), {})

@@ -34,7 +34,7 @@ from mys3d.duties.shard_scan import ShardScan
 from mys3d.duties.voting import Electorate
 from mys3d.engine import intake, replicate
 from mys3d.engine.chain import Transfer
-from mys3d.engine.scheme import Scheme
+from mys3d.engine.scheme import CopyScheme
 from mys3d.errors import Unavailable
 from mys3d.health import reports, tolerance
 from mys3d.health.reports import Reports
@@ -461,7 +461,7 @@ def drop_without_confirmation(stack: ExitStack) -> None:
 
 @mutant("shards are dropped as soon as the row says copies", "coded-machine")
 def drop_without_asking_homes(stack: ExitStack) -> None:
-    async def holding(_: object, scheme: Scheme, blobs: Sequence[BlobRef], touch: int) -> dict[BlobRef, set[str]]:
+    async def holding(_: object, scheme: CopyScheme, blobs: Sequence[BlobRef], touch: int) -> dict[BlobRef, set[str]]:
         return {blob: set(scheme.homes(partitions.partition_of(blob.digest))) for blob in blobs}
 
     stack.enter_context(patch.object(surplus, "homes_holding", holding))

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from mys3d import limits
 from mys3d.backup.export.inventory import Inventory
+from mys3d.engine.scheme import shard_scheme
 from mys3d.erasure.shards import Buffer, decode
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRef
@@ -53,9 +54,7 @@ def _decoded(blob: BlobRef, earlier: dict[int, Buffer], number: int, data: Buffe
 def shortage(inventory: Inventory, blob: BlobRef, found: Collection[int]) -> str:
     """Why the shards with these numbers are not enough, and where the others belong."""
     count = f"only {len(found)} of the {limits.data_shards_count} shards that a blob needs were found"
-    plan = queries.coding_plan(inventory)
-    nodes = (
-        {slot.place.node for slot in plan.base[partition_of(blob.digest)] if slot.number not in found} if plan else ()
-    )
+    scheme = shard_scheme(inventory)
+    nodes = () if scheme is None else scheme.suppliers(partition_of(blob.digest), found)
     names = sorted(member.name for member in queries.members(inventory) if member.id in nodes)
     return f"{count}, and the others belong on {', '.join(names)}" if names else count
