@@ -65,7 +65,8 @@ class Photos:
 
     async def plan(self, name: str = "monday", caller: Author | None = None, **fields: Any) -> Any:
         request = calls.RestoreSnapshot("photos", name, **fields)
-        return await restores.restore_snapshot(self.ports, self.vault, request, caller)
+        result = await restores.restore_snapshot(self.ports, self.vault, request, caller)
+        return result.plan() if request.dry_run else result.status()
 
     async def begin(self, name: str = "monday", caller: Author | None = None, **fields: Any) -> Any:
         return await self.plan(name, caller, dry_run=False, **fields)

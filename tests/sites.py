@@ -14,6 +14,7 @@ from mys3d.admin import replication as admin
 from mys3d.duties.probing import PROBE_NAME
 from mys3d.duties.replication import Replicator
 from mys3d.errors import Unavailable
+from mys3d.messages.wire import to_plain
 from mys3d.ports import HttpAnswer, HttpRequest, Streamed
 from mys3d.registry import buckets, invariants, listing
 from mys3d.remote.client import load_protocol
@@ -93,16 +94,19 @@ class Site:
 
     async def replicate_to(self, other: "Site", **given: Any) -> Any:
         usual = {"url": f"http://{other.name}/photos", "access_key": ACCESS_KEY, "secret": SECRET, "name": other.name}
-        return await admin.add(self.ports, self.client.services.vault, calls.AddReplication("photos", **usual | given))
+        request = calls.AddReplication("photos", **usual | given)
+        return to_plain(await admin.add(self.ports, self.client.services.vault, request))
 
     async def progress(self) -> Any:
-        return (await admin.status(self.ports, calls.ReplicationStatus("photos")))[0]
+        return to_plain((await admin.status(self.ports, calls.ReplicationStatus("photos")))[0])
 
     async def reasons(self) -> dict[str, str]:
         return {each["key"]: each["reason"] for each in (await self.progress())["failures"]}
 
     async def retry(self) -> Any:
-        return await admin.retry(self.ports, self.client.services.vault, calls.RetryReplication("photos", "b"))
+        return to_plain(
+            await admin.retry(self.ports, self.client.services.vault, calls.RetryReplication("photos", "b"))
+        )
 
     def writes(self, word: str = "") -> list[HttpRequest]:
         """The requests that could change something, apart from those of probes."""

@@ -15,16 +15,17 @@ from blake3 import blake3
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.calls.buckets import BucketInfo, Contents, Emptied
 from mys3d.admin.handlers import handles
 from mys3d.admin.rights import find_user, name_of
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
-from mys3d.duties.trends import Trend
 from mys3d.duties.usage import Usage
 from mys3d.errors import Reason, Rejected
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket, BucketConfiguration
 from mys3d.model.names import NULL_VERSION, BucketName, LogIndex, UserId, parse_bucket_name
+from mys3d.model.usage import Trend
 from mys3d.objects.bulk_delete import Progress, Result, delete_page, resume
 from mys3d.policy.decide import Resource
 from mys3d.ports import Ports
@@ -36,50 +37,12 @@ from mys3d.registry.transaction import Reader
 _CHECK_BYTES: Final = 8
 
 
-class BucketAnswer(msgspec.Struct, frozen=True):
-    """One bucket. The figures are None while a bucket of an earlier release is still being counted."""
-
-    name: str
-    owner: str  # the name of a user; `root`
-    created_at: int
-    versioning: str  # as S3 has it: "Enabled", "Suspended", or empty
-    objects_count: int | None = None
-    versions_count: int | None = None  # those of the objects included
-    bytes_count: int | None = None  # of all versions
-
-
-class Contents(msgspec.Struct, frozen=True):
-    """What was counted so far. `after` is empty once that is all, and then `confirm` is what bucket-empty takes."""
-
-    bucket: str
-    prefix: str
-    objects_count: int
-    versions_count: int  # those of the objects included
-    markers_count: int  # delete markers
-    uploads_count: int  # begun, and neither completed nor aborted
-    bytes_count: int  # of all versions
-    after: str = ""
-    confirm: str = ""
-    trash_days: int = 0  # for which the bucket keeps what is deleted
-    has_snapshots: bool = False  # they stay when the bucket is emptied, and are deleted with the bucket
-
-
-class Emptied(msgspec.Struct, frozen=True):
-    """What became of what was counted: versions, delete markers and uploads."""
-
-    removed_count: int  # by this call
-    left_count: int
-    confirm: str  # for the next call; empty: there is nothing more to do
-    kept_because: str = ""  # why something stays, or the bucket; empty: nothing does
-    is_bucket_deleted: bool = False
-
-
 @handles(calls.ListBuckets)
-async def list_buckets(ports: Ports, request: calls.ListBuckets) -> list[BucketAnswer]:
+async def list_buckets(ports: Ports, request: calls.ListBuckets) -> list[BucketInfo]:
     """At most `limits.buckets_listed_max`. Raises Unavailable."""
     await ports.registry.barrier()
 
-    def shown(reader: Reader) -> list[BucketAnswer]:
+    def shown(reader: Reader) -> list[BucketInfo]:
         root = queries.root_credential(reader)
         found = []
         for each in queries.buckets(reader, request.after, limits.buckets_listed_max):
@@ -87,10 +50,10 @@ async def list_buckets(ports: Ports, request: calls.ListBuckets) -> list[BucketA
             figures = counters.held(reader, each.id)
             plain = (each.name, "root" if is_roots else name_of(reader, each.owner), each.created_at, each.versioning)
             if figures is None:
-                found.append(BucketAnswer(*plain))
+                found.append(BucketInfo(*plain))
                 continue
             counts = (figures.objects_count, figures.versions_count, figures.bytes_count)
-            found.append(BucketAnswer(*plain, *counts))
+            found.append(BucketInfo(*plain, *counts))
         return found
 
     return await ports.registry.scan(shown)
@@ -106,12 +69,12 @@ async def bucket_trend(ports: Ports, usage: Usage, request: calls.BucketTrend) -
 
 
 @handles(calls.CreateBucket)
-async def create_bucket(ports: Ports, request: calls.CreateBucket) -> BucketAnswer:
+async def create_bucket(ports: Ports, request: calls.CreateBucket) -> BucketInfo:
     """Raises Rejected (BUCKET_EXISTS, BUCKET_OWNED_BY_YOU, NO_SUCH_USER, INVALID_COMMAND), Unavailable,
     OutcomeUnknown."""
     await ports.registry.barrier()
     made = await add_bucket(ports, request.bucket, request.owner)
-    return BucketAnswer(made.name, request.owner or "root", made.created_at, made.versioning, 0, 0, 0)
+    return BucketInfo(made.name, request.owner or "root", made.created_at, made.versioning, 0, 0, 0)
 
 
 async def add_bucket(ports: Ports, name: str, owner: str = "") -> Bucket:

@@ -5,7 +5,6 @@ deleted or written here: a repair only queues versions. One that changes meanwhi
 """
 
 import os.path
-from typing import TypedDict
 
 import msgspec
 import trio
@@ -13,6 +12,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.calls.replication import ReplicaDifference, VerifiedPage
 from mys3d.admin.handlers import handles
 from mys3d.admin.replication import route_to
 from mys3d.auth.vault import Vault
@@ -30,26 +30,6 @@ from mys3d.remote.errors import Refused, printable
 from mys3d.s3 import version_ids
 
 
-class Difference(TypedDict):
-    key: str
-    version: str  # empty: only the target has the key
-    kind: str
-    detail: str
-    can_repair: bool  # by sending the version again
-    is_queued: bool  # that was asked for, and is under way
-
-
-class Verified(TypedDict):
-    """One page."""
-
-    compared_count: int
-    read_bytes: int
-    uncompared_count: int  # versions that the target does not keep, or that cannot be read there
-    retained_count: int  # objects that only the target has, where deletions are not replicated
-    differences: list[Difference]
-    cursor: str  # for the next call; empty: this was the last page
-
-
 class _Cursor(msgspec.Struct, frozen=True, omit_defaults=True):
     key: str = ""  # after this version
     version: int | None = None
@@ -59,15 +39,15 @@ class _Cursor(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 @handles(calls.VerifyReplication)
-async def verify(ports: Ports, vault: Vault, request: calls.VerifyReplication) -> Verified:
+async def verify(ports: Ports, vault: Vault, request: calls.VerifyReplication) -> VerifiedPage:
     """Raises Rejected, Unavailable, OutcomeUnknown."""
     cursor = _parse(request.cursor)
     route = await route_to(ports, vault, request.bucket, request.name)
     await probing.refresh(ports, route.bucket, route.remote, route.rules)
     page = _Page(route, request)
     following = await (page.compare_versions(cursor) if cursor.token is None else page.find_extras(cursor.token))
-    page.result["cursor"] = "" if following is None else msgspec.json.encode(following).decode()
-    page.result["differences"].sort(key=lambda each: (each["key"], each["version"]))
+    page.result.cursor = "" if following is None else msgspec.json.encode(following).decode()
+    page.result.differences.sort(key=lambda each: (each.key, each.version))
     return page.result
 
 
@@ -83,7 +63,7 @@ def _parse(text: str) -> _Cursor:
 
 class _Page:
     def __init__(self, route: Route, request: calls.VerifyReplication) -> None:
-        self.result = Verified(
+        self.result = VerifiedPage(
             compared_count=0, read_bytes=0, uncompared_count=0, retained_count=0, differences=[], cursor=""
         )
         self._route, self._request, self._registry = route, request, route.ports.registry
@@ -188,16 +168,16 @@ class _Page:
         version_id = "" if entry.is_latest else route.version_id(key, version.id, copy)
         is_kept = entry.is_latest or (version_id and not version.is_marker)
         if not is_kept or copy.remote.state is not State.PRESENT or has_customer_key(version):
-            self.result["uncompared_count"] += not span.start
+            self.result.uncompared_count += not span.start
             return {}
         differences = {}
         if not span.start:
             differences = (await compare(route, key, version, version_id)).differences
-            self.result["compared_count"] += 1
+            self.result.compared_count += 1
         if span and not differences.keys() & {Kind.MISSING, Kind.SIZE}:
             if detail := await compare_bytes(route, key, version, version_id, span):
                 differences[Kind.DATA] = detail
-            self.result["read_bytes"] += len(span)
+            self.result.read_bytes += len(span)
         return differences
 
     async def _report(self, entry: Entry, copy: Copy | None, differences: dict[Kind, str]) -> None:
@@ -218,8 +198,8 @@ class _Page:
             )
 
     def _add(self, key: str, version: str, kind: Kind, detail: str, *, can_repair: bool, is_queued: bool) -> None:
-        self.result["differences"].append(
-            Difference(
+        self.result.differences.append(
+            ReplicaDifference(
                 key=key,
                 version=version,
                 kind=kind,
@@ -247,7 +227,7 @@ class _Page:
             if route.rules.copies_deletes(route.link.target, key):
                 self._add(key, "", Kind.EXTRA, "only the target has this key", can_repair=False, is_queued=False)
             else:
-                self.result["retained_count"] += 1
+                self.result.retained_count += 1
         if page.get("IsTruncated") is False:
             return None
         if page.get("NextContinuationToken", token) in ("", token):

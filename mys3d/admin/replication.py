@@ -5,9 +5,17 @@ Law: nothing is changed here before the other store has accepted the credentials
 
 from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import Final, TypedDict
+from typing import Final
 
 from mys3d.admin import calls
+from mys3d.admin.calls.replication import (
+    AddedLink,
+    FailedCopy,
+    LinkProgress,
+    ProbedLink,
+    ReplicationLink,
+    TargetCapabilities,
+)
 from mys3d.admin.handlers import handles
 from mys3d.admin.targets import target_of
 from mys3d.auth import authors
@@ -39,52 +47,8 @@ WOULD_CREATE: Final = "the other bucket does not exist, and would be created"  #
 _FAILURES_MAX: Final = 100  # of one link in one answer
 
 
-class Named(TypedDict):
-    bucket: str
-    target: str
-
-
-class Supported(TypedDict):
-    """What the last probe of a target found."""
-
-    is_mys3d: bool
-    features: dict[str, str]  # yes, no or unproven
-    allowed_without: list[str]
-    note: str
-
-
-class Probed(Named):
-    capabilities: Supported | None  # None: the target was not probed yet
-
-
-class Added(Probed):
-    notes: list[str]  # what else was done, or should be known
-
-
-class Failure(TypedDict):
-    sequence: int
-    key: str
-    version: str
-    reason: str
-    is_permanent: bool  # it is not retried until something changes
-
-
-class Progress(Probed):
-    is_enabled: bool
-    is_listing: bool  # existing versions are still being queued, so more wait than are counted
-    pending_count: int
-    failed_count: int
-    waiting_bytes: int
-    lag_seconds: float
-    copied_count: int
-    copied_bytes: int
-    skipped_count: int
-    trouble: str
-    failures: list[Failure]
-
-
 @handles(calls.AddReplication)
-async def add(ports: Ports, vault: Vault, request: calls.AddReplication, caller: Author | None = None) -> Added:
+async def add(ports: Ports, vault: Vault, request: calls.AddReplication, caller: Author | None = None) -> AddedLink:
     """Raises Rejected, S3Error AccessDenied, Unavailable, OutcomeUnknown."""
     bucket = await bucket_named(ports, request.bucket)
     name, before = request.name or bucket.name, REPLICATION.of(ports.registry.view(), bucket.id) or Replication()
@@ -92,7 +56,7 @@ async def add(ports: Ports, vault: Vault, request: calls.AddReplication, caller:
     await authors.check(ports, caller, needs_of(bucket, [added, *(old for old in before.rules if old.target == name)]))
     target, notes = await connect(ports, vault, bucket, request, Replication((added, *before.rules)))
     if request.dry_run:
-        return {"bucket": bucket.name, "target": target.name, "notes": notes, "capabilities": None}
+        return AddedLink(bucket=bucket.name, target=target.name, notes=notes, capabilities=None)
     if bucket.versioning is not Versioning.ENABLED:
         await ports.registry.propose(SetVersioning(bucket.id, Versioning.ENABLED))
         notes.append(f"enabled versioning on {bucket.name}")
@@ -111,7 +75,7 @@ async def add(ports: Ports, vault: Vault, request: calls.AddReplication, caller:
     )
     await _store(ports, bucket, [*others, (target.name, rule)], {target.name: caller})
     capabilities = _supported(ports.registry.view(), bucket.id, target.name)
-    return {"bucket": bucket.name, "target": target.name, "notes": notes, "capabilities": capabilities}
+    return AddedLink(bucket=bucket.name, target=target.name, notes=notes, capabilities=capabilities)
 
 
 async def bucket_named(ports: Ports, name: str) -> Bucket:
@@ -248,54 +212,54 @@ async def route_to(ports: Ports, vault: Vault, bucket_name: str, name: str) -> R
 
 
 @handles(calls.RetryReplication)
-async def retry(ports: Ports, vault: Vault, request: calls.RetryReplication) -> Probed:
+async def retry(ports: Ports, vault: Vault, request: calls.RetryReplication) -> ProbedLink:
     """New results of a probe make all failed jobs due. Raises Rejected, Unavailable, OutcomeUnknown."""
     route = await route_to(ports, vault, request.bucket, request.name)
     capabilities = await probing.probe(ports, route.bucket, route.remote, route.rules)
     await probing.store(ports, route.bucket, request.name, capabilities)
     supported = _supported(ports.registry.view(), route.bucket, request.name)
-    return {"bucket": request.bucket, "target": request.name, "capabilities": supported}
+    return ProbedLink(bucket=request.bucket, target=request.name, capabilities=supported)
 
 
-def _supported(reader: Reader, bucket: BucketId, name: str) -> Supported | None:
+def _supported(reader: Reader, bucket: BucketId, name: str) -> TargetCapabilities | None:
     known, target = CAPABILITIES.of(reader, bucket, name), targets.target(reader, name)
     if known is None or target is None:
         return None
     rules = (REPLICATION.of(reader, bucket) or Replication()).rules
     has_key = any(rule.key_id for rule in rules if rule.target == name)
-    return {
-        "is_mys3d": known.is_mys3d,
-        "features": {each.value: known.of(each).value for each in Feature if has_key or each is not Feature.KMS},
-        "allowed_without": [each.value for each in OPTIONAL if target.allows_without(each)],
-        "note": known.note,
-    }
+    return TargetCapabilities(
+        is_mys3d=known.is_mys3d,
+        features={each.value: known.of(each).value for each in Feature if has_key or each is not Feature.KMS},
+        allowed_without=[each.value for each in OPTIONAL if target.allows_without(each)],
+        note=known.note,
+    )
 
 
 @handles(calls.ResyncReplication)
-async def resync(ports: Ports, request: calls.ResyncReplication) -> Named:
+async def resync(ports: Ports, request: calls.ResyncReplication) -> ReplicationLink:
     """Raises Rejected, Unavailable, OutcomeUnknown."""
     bucket, found = await _replicated(ports, request.bucket, request.name)
     await ports.registry.propose(SetReplication(bucket.id, found, request.name))
-    return {"bucket": bucket.name, "target": request.name}
+    return ReplicationLink(bucket=bucket.name, target=request.name)
 
 
 @handles(calls.RemoveReplication)
-async def remove(ports: Ports, request: calls.RemoveReplication) -> Named:
+async def remove(ports: Ports, request: calls.RemoveReplication) -> ReplicationLink:
     """Raises Rejected, Unavailable, OutcomeUnknown."""
     bucket, _ = await _replicated(ports, request.bucket, request.name)
     await _store(ports, bucket, [each for each in _rules(ports, bucket) if each[0] != request.name], {})
-    return {"bucket": bucket.name, "target": request.name}
+    return ReplicationLink(bucket=bucket.name, target=request.name)
 
 
 @handles(calls.ReplicationStatus)
-async def status(ports: Ports, request: calls.ReplicationStatus) -> list[Progress]:
+async def status(ports: Ports, request: calls.ReplicationStatus) -> list[LinkProgress]:
     """Raises Rejected NO_SUCH_BUCKET, Unavailable."""
     await (bucket_named(ports, request.bucket) if request.bucket else ports.registry.barrier())
     return await ports.registry.scan(partial(_all_progress, request=request, now=ports.clock.now()))
 
 
-def _all_progress(reader: Reader, request: calls.ReplicationStatus, now: Instant) -> list[Progress]:
-    found: list[Progress] = []
+def _all_progress(reader: Reader, request: calls.ReplicationStatus, now: Instant) -> list[LinkProgress]:
+    found: list[LinkProgress] = []
     for plan in replication.plans(reader):
         name, rules = buckets.bucket_name(reader, plan.bucket), REPLICATION.of(reader, plan.bucket)
         if name is None or rules is None or request.bucket not in ("", name):
@@ -304,7 +268,7 @@ def _all_progress(reader: Reader, request: calls.ReplicationStatus, now: Instant
             pending_count, since = replication.lag(reader, plan, link)
             failed = replication.jobs(reader, link, True, request.after, _FAILURES_MAX if request.bucket else 0)
             found.append(
-                Progress(
+                LinkProgress(
                     bucket=name,
                     target=link.target,
                     is_enabled=rules.is_enabled(link.target),
@@ -321,11 +285,13 @@ def _all_progress(reader: Reader, request: calls.ReplicationStatus, now: Instant
                     failures=[_failure(reader, plan, job) for job in failed],
                 )
             )
-    return sorted(found, key=lambda each: (each["bucket"], each["target"]))
+    return sorted(found, key=lambda each: (each.bucket, each.target))
 
 
-def _failure(reader: Reader, plan: Plan, job: Job) -> Failure:
+def _failure(reader: Reader, plan: Plan, job: Job) -> FailedCopy:
     found = versions.made_at(reader, plan.bucket, job.key, job.version)
     version = version_ids.text_of(job.version, found is not None and found.is_null)
     is_permanent = job.backoff is not None and job.backoff.retry_at is None
-    return Failure(sequence=job.sequence, key=job.key, version=version, reason=job.failure, is_permanent=is_permanent)
+    return FailedCopy(
+        sequence=job.sequence, key=job.key, version=version, reason=job.failure, is_permanent=is_permanent
+    )

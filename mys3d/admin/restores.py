@@ -10,10 +10,9 @@ import time
 from collections.abc import Iterator
 from itertools import count
 
-import msgspec
-
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.calls.restores import PlanOrRestore, RestoreBlock, RestorePlan, RestoreStatus
 from mys3d.admin.contents import bucket_of, open_state, seal_state
 from mys3d.admin.handlers import handles
 from mys3d.admin.snapshots import snapshot_of
@@ -25,10 +24,9 @@ from mys3d.messages.units import counted, size
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import Instant, LogIndex
-from mys3d.model.problems import Problem
-from mys3d.model.restores import Action, Restore, RestoreScope, State
+from mys3d.model.restores import Action, Amount, Restore, RestoreScope, State
 from mys3d.model.snapshots import Snapshot
-from mys3d.objects.restore import Amount, Tally, plan_page
+from mys3d.objects.restore import Tally, plan_page
 from mys3d.ports import Ports
 from mys3d.registry import members, queries, quotas, restores, snapshots, users
 from mys3d.registry.commands import BeginRestore, CancelRestore, ResumeRestore
@@ -37,55 +35,10 @@ from mys3d.registry.restore_plans import Comparison
 from mys3d.registry.transaction import Overlay, Reader
 
 
-class Block(msgspec.Struct, frozen=True):
-    """Something that would stop a restore."""
-
-    kind: str  # a `Blocker`, or "cannot-begin"
-    text: str
-    remedy: str  # commands stand in backticks; empty: the text has it
-    needed_bytes: int = 0  # the least quota that is enough; 0: it is not a quota of this unit
-    needed_objects: int = 0
-
-
-class RestorePlan(msgspec.Struct, frozen=True):
-    """Of all keys that were compared so far."""
-
-    bucket: str
-    snapshot: str
-    snapshot_id: int
-    taken_at: int
-    undo_snapshot: str  # the name that it would get
-    actions: dict[Action, Amount]
-    planned_count: int  # keys that would be written or deleted
-    blocks: list[Block]
-    notes: list[str]
-    after: str  # empty: all keys were compared
-
-
-class RestoreStatus(msgspec.Struct, frozen=True):
-    """A restore, running or ended."""
-
-    bucket: str
-    id: int
-    snapshot: str
-    prefix: str
-    is_key: bool
-    state: State
-    began_at: int
-    changed_at: int
-    planned_count: int  # 0: not known
-    next_key: str  # all keys below it are done
-    actions: dict[Action, Amount]  # without examples
-    left_out: list[tuple[str, str]]  # the first keys that were skipped or in conflict, each with the reason
-    problem: Problem | None  # why it waits
-    undo_snapshot: str
-    undo_command: str  # empty: the undo snapshot was deleted
-
-
 @handles(calls.RestoreSnapshot)
 async def restore_snapshot(
     ports: Ports, vault: Vault, request: calls.RestoreSnapshot, caller: Author | None = None
-) -> RestorePlan | RestoreStatus:
+) -> PlanOrRestore:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND, and as BeginRestore), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     if old := members.below(ports.registry.view(), members.RESTORES):
@@ -103,11 +56,11 @@ async def restore_snapshot(
     if fault := command.fault():
         raise Rejected(Reason.INVALID_COMMAND, f"this restore is not valid: {fault}")
     if request.dry_run:
-        return await _plan(ports, vault, bucket, snapshot, command, request.after)
+        return PlanOrRestore.of(await _plan(ports, vault, bucket, snapshot, command, request.after))
     wanted = (snapshot.id, undo_name, scope)
     job = next((job for job in _jobs(view, bucket) if (job.snapshot, job.undo_name, job.scope) == wanted), None)
     job_id = (await ports.registry.propose(command)).index if job is None else job.id
-    return _status(ports.registry.view(), bucket, job_id)
+    return PlanOrRestore.of(_status(ports.registry.view(), bucket, job_id))
 
 
 @handles(calls.ShowRestore)
@@ -225,11 +178,11 @@ async def _plan(
     )
 
 
-def _blocks(reader: Reader, bucket: Bucket, command: BeginRestore, tally: Tally) -> Iterator[Block]:
+def _blocks(reader: Reader, bucket: Bucket, command: BeginRestore, tally: Tally) -> Iterator[RestoreBlock]:
     trial = command.apply(Overlay(reader), Moment(LogIndex(queries.applied(reader)[0] + 1), queries.now(reader)))
     if isinstance(trial, Rejected):
         text, _, remedy = trial.detail.partition(": ")
-        yield Block("cannot-begin", text, remedy)
+        yield RestoreBlock("cannot-begin", text, remedy)
     objects_count, bytes_count = tally.growth
     for excess in quotas.excesses(reader, bucket.id, objects_count, bytes_count):
         user = None if excess.user is None else users.called(reader, excess.user)
@@ -240,10 +193,10 @@ def _blocks(reader: Reader, bucket: Bucket, command: BeginRestore, tally: Tally)
             added, most, option = counted(objects_count, "object"), f"{excess.most:,}", f"--objects {excess.needed}"
         text = f"the restore adds {added}, which exceeds the quota of {whose}, {most}; what snapshots hold counts too"
         needed = (excess.needed, 0) if excess.unit == "bytes" else (0, excess.needed)
-        yield Block("quota", text, f"raise it to at least `mys3d quota {words} {option}`", *needed)
+        yield RestoreBlock("quota", text, f"raise it to at least `mys3d quota {words} {option}`", *needed)
     for kind, (blocked_count, first) in () if command.skips_blocked else tally.blocked.items():
         text = f"{counted(blocked_count, 'object')} cannot be restored, such as {first.key}: {first.reason}"
-        yield Block(kind, text, "correct that, or leave them out with --skip-blocked")
+        yield RestoreBlock(kind, text, "correct that, or leave them out with --skip-blocked")
 
 
 def _notes(bucket: Bucket, command: BeginRestore, tally: Tally) -> Iterator[str]:

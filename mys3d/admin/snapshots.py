@@ -5,10 +5,9 @@ Law: a call that is repeated after a lost answer neither takes nor deletes a sec
 
 from functools import partial
 
-import msgspec
-
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.calls.snapshots import BucketSnapshots, SnapshotInfo, SnapshotPage
 from mys3d.admin.contents import bucket_of
 from mys3d.admin.handlers import handles
 from mys3d.auth import authors, needs
@@ -17,7 +16,7 @@ from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.messages.units import span
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
-from mys3d.model.snapshot_schedules import Retention, Schedule, fault_of_manual_name
+from mys3d.model.snapshot_schedules import Schedule, fault_of_manual_name
 from mys3d.model.snapshots import Snapshot, bucket_name_of, fault_of_name
 from mys3d.model.usage import Held
 from mys3d.policy.decide import admin_resource
@@ -25,34 +24,6 @@ from mys3d.ports import Ports
 from mys3d.registry import counters, queries, snapshots
 from mys3d.registry.commands import CreateSnapshot, DeleteSnapshot, SetSnapshotSchedule
 from mys3d.registry.transaction import Reader
-
-
-class SnapshotInfo(msgspec.Struct, frozen=True):
-    """One snapshot."""
-
-    bucket: str
-    name: str
-    id: int
-    created_at: int
-    objects_count: int | None  # None: the bucket was still being counted
-    bytes_count: int | None  # None: not known, because the bucket had older versions
-    schedule: str  # the period whose schedule took it; empty: it stays until it is deleted
-    read_as: str  # the name of the read-only bucket for S3 clients
-
-
-class BucketSnapshots(msgspec.Struct, frozen=True):
-    """The snapshots of one bucket."""
-
-    bucket: str
-    snapshots: list[SnapshotInfo]  # oldest first
-    snapshot_count: int  # versions that only snapshots still hold
-    snapshot_bytes: int
-    schedule: Retention  # all 0: it has none
-
-
-class SnapshotPage(msgspec.Struct, frozen=True):
-    buckets: list[BucketSnapshots]  # the one that was named, or those with snapshots or a schedule
-    after: str = ""  # empty: these were the last
 
 
 @handles(calls.CreateSnapshot)

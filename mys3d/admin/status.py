@@ -16,7 +16,7 @@ from mys3d.admin.backup_status import backup_states
 from mys3d.admin.calls import BackupState, ImportState
 from mys3d.admin.handlers import handles
 from mys3d.admin.imports import state_of
-from mys3d.admin.targets import Waiting, all_waiting
+from mys3d.admin.targets import all_waiting
 from mys3d.admin.warnings import cluster_warnings
 from mys3d.duties.membership import holds_nothing
 from mys3d.duties.rebuilds import Outlook, Rebuild, rebuilds
@@ -36,6 +36,7 @@ from mys3d.meters import Traffic, Work
 from mys3d.model.members import Intent, Member, MemberState, SingleCopies
 from mys3d.model.problems import Problem, by_urgency
 from mys3d.model.scrub import ScrubReport
+from mys3d.model.targets import EventBacklog
 from mys3d.ports import DirectoryUsage, DiskCopies, DiskUsage, NodeStatus, Ports
 from mys3d.registry import imports, levels, queries, usage
 
@@ -119,7 +120,7 @@ class ClusterStatus(msgspec.Struct, frozen=True):
     garbage: GarbageState
     nodes: tuple[NodeState, ...]
     to_upgrade: tuple[str, ...] = ()  # names of members that run older software than others
-    events: tuple[Waiting, ...] = ()  # by target
+    events: tuple[EventBacklog, ...] = ()  # by target
     troubles: tuple[Trouble, ...] = ()  # why it is not healthy
     tolerance: Tolerance = Tolerance()
     space: Space = Space()

@@ -5,11 +5,19 @@ Law: the secret of a target is never shown again.
 
 import ssl
 from contextlib import aclosing, suppress
-from typing import Final, TypedDict
+from typing import Final
 
 from msgspec.structs import replace
 
 from mys3d.admin import calls
+from mys3d.admin.calls.targets import (
+    AcknowledgedEvents,
+    DroppedEvents,
+    NamedTarget,
+    SkippedEvents,
+    TargetInfo,
+    TriedTarget,
+)
 from mys3d.admin.handlers import handles
 from mys3d.auth.targets import seal, secret_of
 from mys3d.auth.vault import Vault
@@ -18,7 +26,7 @@ from mys3d.duties.remote_bucket import RemoteBucket
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.changes import Dropped, Stream
-from mys3d.model.targets import INTERNAL, Kind, Target, mistake
+from mys3d.model.targets import INTERNAL, EventBacklog, Kind, Target, mistake
 from mys3d.ports import Ports
 from mys3d.registry import dropped_events, outbox, targets
 from mys3d.registry.codec import FORMAT
@@ -32,52 +40,8 @@ from mys3d.s3.notification import arns_of
 _NO_SITE: Final = "0" * 16  # in the place of a bucket's site, for a test on behalf of no bucket
 
 
-class Named(TypedDict):
-    name: str
-
-
-class Tried(Named):
-    trouble: str  # empty: none
-
-
-class Skipped(Named):
-    messages: list[str]  # JSON, oldest first
-
-
-class Waiting(Tried):
-    """The events that a target has not accepted yet."""
-
-    events_count: int
-    oldest_seconds: int
-
-
-class Loss(TypedDict):
-    """The events that were dropped for a target. The times are those of their changes."""
-
-    events_count: int
-    refused_count: int  # of these, the target refused so many; the others did not fit into its backlog
-    first: str
-    last: str
-
-
-class Acknowledged(Named):
-    dropped: Loss | None  # None: none were
-
-
-class Shown(Named):
-    """One target, as callers see it."""
-
-    kind: str
-    address: str
-    options: dict[str, str]
-    buckets: list[str]
-    arns: list[str]  # for notification configurations
-    waiting: Waiting | None  # None: no events wait
-    dropped: Loss | None  # None: none since the last acknowledgement
-
-
 @handles(calls.AddTarget)
-async def add(ports: Ports, vault: Vault, request: calls.AddTarget) -> Shown:
+async def add(ports: Ports, vault: Vault, request: calls.AddTarget) -> TargetInfo:
     """Raises Rejected (INVALID_COMMAND, NAME_TAKEN, TOO_MANY, KEYS_ROTATED), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     if request.keep_secret:
@@ -126,19 +90,19 @@ def target_of(ports: Ports, vault: Vault, request: calls.AddTarget) -> Target:
 
 
 @handles(calls.ListTargets)
-async def list_all(ports: Ports, request: calls.ListTargets) -> list[Shown]:
+async def list_all(ports: Ports, request: calls.ListTargets) -> list[TargetInfo]:
     """Raises Unavailable."""
     await ports.registry.barrier()
     return [_shown(ports, each) for each in await ports.registry.scan(targets.targets)]
 
 
 @handles(calls.RemoveTarget)
-async def remove(ports: Ports, request: calls.RemoveTarget) -> Named:
+async def remove(ports: Ports, request: calls.RemoveTarget) -> NamedTarget:
     """Raises Rejected NO_SUCH_TARGET, Unavailable, OutcomeUnknown."""
     if request.name in INTERNAL:
         raise Rejected(Reason.NO_SUCH_TARGET, request.name)
     await ports.registry.propose(RemoveTarget(request.name))
-    return {"name": request.name}
+    return NamedTarget(name=request.name)
 
 
 async def _receiver(ports: Ports, name: str) -> Target:
@@ -153,7 +117,7 @@ async def _receiver(ports: Ports, name: str) -> Target:
 
 
 @handles(calls.SkipEvents)
-async def skip(ports: Ports, request: calls.SkipEvents, caller: Author | None = None) -> Skipped:
+async def skip(ports: Ports, request: calls.SkipEvents, caller: Author | None = None) -> SkippedEvents:
     """Raises as `_receiver`, and OutcomeUnknown; S3Error AccessDenied for a visitor other than root.
 
     The answer is the only copy of the messages, and they tell of objects in any bucket.
@@ -161,31 +125,31 @@ async def skip(ports: Ports, request: calls.SkipEvents, caller: Author | None = 
     if caller is not None and not caller.is_root:
         raise S3Error("AccessDenied", "These events tell of objects in any bucket. Use: mys3d target skip")
     skipped = await discard_oldest(ports, queue_of(await _receiver(ports, request.name)), request.count)
-    return {"name": request.name, "messages": [each.body.decode() for each in skipped]}
+    return SkippedEvents(name=request.name, messages=[each.body.decode() for each in skipped])
 
 
 @handles(calls.AcknowledgeDropped)
-async def acknowledge(ports: Ports, request: calls.AcknowledgeDropped) -> Acknowledged:
+async def acknowledge(ports: Ports, request: calls.AcknowledgeDropped) -> AcknowledgedEvents:
     """Raises as `_receiver`, and OutcomeUnknown."""
     queue = queue_of(await _receiver(ports, request.name))
     dropped = dropped_events.dropped(ports.registry.view(), queue)
     if dropped is not None:
         await ports.registry.propose(AcknowledgeDropped(queue, dropped))
-    return {"name": request.name, "dropped": _loss(dropped)}
+    return AcknowledgedEvents(name=request.name, dropped=_loss(dropped))
 
 
-def _loss(dropped: Dropped | None) -> Loss | None:
+def _loss(dropped: Dropped | None) -> DroppedEvents | None:
     if dropped is None:
         return None
     first, last = iso_date(dropped.first_at), iso_date(dropped.last_at)
-    return {"events_count": dropped.count, "refused_count": dropped.refused_count, "first": first, "last": last}
+    return DroppedEvents(events_count=dropped.count, refused_count=dropped.refused_count, first=first, last=last)
 
 
 @handles(calls.TryTarget)
-async def try_out(ports: Ports, vault: Vault, request: calls.TryTarget) -> Tried:
+async def try_out(ports: Ports, vault: Vault, request: calls.TryTarget) -> TriedTarget:
     """Raises as `_receiver`."""
     target = await _receiver(ports, request.name)
-    return {"name": target.name, "trouble": await _trouble_with(ports, vault, target)}
+    return TriedTarget(name=target.name, trouble=await _trouble_with(ports, vault, target))
 
 
 async def _trouble_with(ports: Ports, vault: Vault, target: Target) -> str:
@@ -212,17 +176,17 @@ async def ensure_webhook(ports: Ports, vault: Vault, name: str, address: str, to
     await add(ports, vault, calls.AddTarget(name, Kind.WEBHOOK, address, (), token, authority, buckets, replace=True))
 
 
-def all_waiting(ports: Ports) -> tuple[Waiting, ...]:
+def all_waiting(ports: Ports) -> tuple[EventBacklog, ...]:
     """Of the targets that events wait for, as applied here."""
     return tuple(filter(None, (_waiting(ports, each) for each in targets.targets(ports.registry.view()))))
 
 
-def _waiting(ports: Ports, target: Target) -> Waiting | None:
+def _waiting(ports: Ports, target: Target) -> EventBacklog | None:
     found = outbox.backlog(ports.registry.view(), Stream.EVENTS, queue_of(target))
     if found is None:
         return None
     seconds = max(0, ports.clock.now() - found.oldest_at) // 1000
-    return {"name": target.name, "events_count": found.count, "oldest_seconds": seconds, "trouble": found.trouble}
+    return EventBacklog(name=target.name, events_count=found.count, oldest_seconds=seconds, trouble=found.trouble)
 
 
 def _mistake_in_trust(request: calls.AddTarget) -> str:
@@ -245,14 +209,14 @@ def mistake_in_authority(authority: str) -> str:
     return ""
 
 
-def _shown(ports: Ports, target: Target) -> Shown:
-    return {
-        "name": target.name,
-        "kind": target.kind.value,
-        "address": target.address,
-        "options": dict(target.options),
-        "buckets": list(target.buckets),
-        "arns": [] if target.kind is Kind.S3 else arns_of(target),
-        "waiting": _waiting(ports, target),
-        "dropped": _loss(dropped_events.dropped(ports.registry.view(), queue_of(target))),
-    }
+def _shown(ports: Ports, target: Target) -> TargetInfo:
+    return TargetInfo(
+        name=target.name,
+        kind=target.kind.value,
+        address=target.address,
+        options=dict(target.options),
+        buckets=list(target.buckets),
+        arns=[] if target.kind is Kind.S3 else arns_of(target),
+        waiting=_waiting(ports, target),
+        dropped=_loss(dropped_events.dropped(ports.registry.view(), queue_of(target))),
+    )

@@ -9,13 +9,12 @@ from functools import partial
 from heapq import nlargest
 from itertools import islice
 
-import msgspec
-
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.calls.space import DeletedBucket, Purged, Trashed, TrashPage, Undone, Used
 from mys3d.admin.contents import bucket_of
 from mys3d.admin.handlers import handles
-from mys3d.admin.usage import Used, used_by
+from mys3d.admin.usage import used_by
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
 from mys3d.errors import Reason, Rejected, S3Error
@@ -29,54 +28,6 @@ from mys3d.registry import deleted_buckets, queries, trash, undo
 from mys3d.registry.commands import PurgeBucket, SetTrash, UndoBucket, UndoObject
 from mys3d.registry.transaction import Reader
 from mys3d.registry.trash import Entry, Item, Scope
-
-
-class Trashed(msgspec.Struct, frozen=True):
-    """A version in the trash."""
-
-    key: str
-    id: int
-    size: int
-    modified_at: int
-    cause: str  # deleted, overwritten or expired
-    deleted_at: int
-    expires_at: int
-
-
-class TrashPage(msgspec.Struct, frozen=True):
-    """Some of the trash of a bucket, and the figures of all of it."""
-
-    bucket: str  # NAME@ID of a deleted one
-    is_deleted: bool
-    trash_days: int
-    trash_count: int
-    trash_bytes: int
-    listed_at: int  # by the registry's clock
-    objects: list[Trashed]
-    after: str  # empty: these were the last
-
-
-class Deleted(msgspec.Struct, frozen=True):
-    """A bucket in the trash."""
-
-    bucket: str  # NAME@ID
-    owner: str
-    trash_count: int
-    trash_bytes: int
-    deleted_at: int
-    expires_at: int  # later if its objects are kept longer
-
-
-class Purged(msgspec.Struct, frozen=True):
-    removed_count: int  # by this call
-    after: str  # empty: there is nothing more to do
-    is_bucket_removed: bool = False
-
-
-class Undone(msgspec.Struct, frozen=True):
-    objects: list[Trashed]  # that this call restored
-    refused: list[str]  # a sentence for each that it did not
-    after: str = ""  # empty: there is nothing more to do
 
 
 @handles(calls.SetTrash)
@@ -105,14 +56,14 @@ async def list_trash(ports: Ports, request: calls.ListTrash, caller: Author | No
 
 
 @handles(calls.ListDeletedBuckets)
-async def list_deleted(ports: Ports) -> list[Deleted]:
+async def list_deleted(ports: Ports) -> list[DeletedBucket]:
     """The newest first. Raises Unavailable."""
 
-    def look(reader: Reader) -> list[Deleted]:
+    def look(reader: Reader) -> list[DeletedBucket]:
         found, shown = islice(deleted_buckets.deleted(reader), limits.buckets_counted_max), []
         for each in nlargest(limits.buckets_listed_max, found, key=lambda each: each.deleted_at):
             used, times = used_by(reader, each.bucket), (each.deleted_at, each.expires_at)
-            shown.append(Deleted(_full_name(each.bucket), used.owner, used.trash_count, used.trash_bytes, *times))
+            shown.append(DeletedBucket(_full_name(each.bucket), used.owner, used.trash_count, used.trash_bytes, *times))
         return shown
 
     await ports.registry.barrier()

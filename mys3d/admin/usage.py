@@ -9,6 +9,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.calls.space import Used
 from mys3d.admin.contents import bucket_of
 from mys3d.admin.handlers import handles
 from mys3d.admin.rights import find_user
@@ -19,31 +20,6 @@ from mys3d.ports import Ports
 from mys3d.registry import counters, queries, usage
 from mys3d.registry.commands import LimitBucket, LimitUser, SetCompression
 from mys3d.registry.transaction import Reader
-
-
-class Used(msgspec.Struct, frozen=True):
-    """A bucket, or all buckets of a user. The totals are what its quota counts."""
-
-    name: str
-    objects_count: int
-    versions_count: int  # those of the objects included
-    markers_count: int
-    bytes_count: int  # of all versions
-    uploads_count: int
-    uploads_bytes: int
-    trash_count: int
-    trash_bytes: int
-    total_count: int
-    total_bytes: int
-    objects_max: int | None  # None: no limit
-    bytes_max: int | None
-    is_counted: bool  # False: a bucket of an earlier release is still being counted, and the figures may be too low
-    owner: str = ""  # of a bucket
-    trash_days: int = 0  # of a bucket
-    saved_bytes: int = 0  # by which compression has made the versions in `bytes_count` smaller
-    compression: bool = False  # of a bucket: it is turned on
-    snapshot_count: int = 0  # versions that only snapshots still hold; in the totals
-    snapshot_bytes: int = 0
 
 
 def _used(name: str, held: Held, quota: Quota | None, *, is_counted: bool) -> Used:

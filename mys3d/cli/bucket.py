@@ -3,17 +3,18 @@
 Law: nothing is deleted that was not counted and confirmed before. An interrupted command may be typed again.
 """
 
-import json
 from pathlib import Path
-from typing import Any
 
 import click
+from msgspec.structs import replace
 
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node, confirm, data_option
+from mys3d.cli.calling import confirm, data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, echo_result, json_option, progress_display
+from mys3d.cli.output import echo, echo_result, json_of, json_option, progress_display
+from mys3d.cli.pager import pages
 from mys3d.messages.units import size
 
 
@@ -28,18 +29,18 @@ def bucket() -> None:
 def bucket_list(data: str | None, as_json: bool) -> None:
     """List all buckets, one a line: name, owner, and what it holds."""
     directory = data_directory(data)
-    found = page = call_node(directory, calls.ListBuckets())
+    found = page = call(directory, calls.ListBuckets())
     while page:
-        page = call_node(directory, calls.ListBuckets(found[-1]["name"]))
+        page = call(directory, calls.ListBuckets(found[-1].name))
         found += page
     if as_json:
-        echo(json.dumps(found))
+        echo(json_of(found))
         return
     for each in found:
-        count = each["objects_count"]
-        held = "not counted yet" if count is None else f"{count} objects, {size(each['bytes_count'])}"
-        versions = "  keeps versions" if each["versioning"] == "Enabled" else ""
-        echo(f"{each['name']}  {each['owner']}  {held}{versions}")
+        count, length = each.objects_count, each.bytes_count
+        held = "not counted yet" if count is None or length is None else f"{count} objects, {size(length)}"
+        versions = "  keeps versions" if each.versioning == "Enabled" else ""
+        echo(f"{each.name}  {each.owner}  {held}{versions}")
 
 
 @bucket.command("create")
@@ -49,8 +50,8 @@ def bucket_list(data: str | None, as_json: bool) -> None:
 @click.argument("name")
 def bucket_create(owner: str, data: str | None, as_json: bool, name: str) -> None:
     """Create a bucket."""
-    made = call_node(data_directory(data), calls.CreateBucket(name, owner))
-    echo(json.dumps(made) if as_json else f"created {made['name']} for {made['owner']}")
+    made = call(data_directory(data), calls.CreateBucket(name, owner))
+    echo(json_of(made) if as_json else f"created {made.name} for {made.owner}")
 
 
 @bucket.command("compression")
@@ -65,15 +66,15 @@ def bucket_compression(data: str | None, as_json: bool, name: str, state: str | 
     """
     directory = data_directory(data)
     if state is not None:
-        used = call_node(directory, calls.SetCompression(name, state == "on"))
+        used = call(directory, calls.SetCompression(name, state == "on"))
     elif name:
-        (used,) = call_node(directory, calls.BucketUsage(name))
+        (used,) = call(directory, calls.BucketUsage(name))
     else:
         raise Failure("expected the name of a bucket", "mys3d bucket list", Exit.USAGE)
-    saved = used.get("saved_bytes", 0)  # a node of an earlier release reports neither field
-    savings = f"; {size(saved)} of {size(used['bytes_count'])} saved" if saved > 0 else ""
-    setting = "on" if used.get("compression") else "off"
-    echo(json.dumps(used) if as_json else f"{name}: compression is {setting}{savings}")
+    saved = used.saved_bytes
+    savings = f"; {size(saved)} of {size(used.bytes_count)} saved" if saved > 0 else ""
+    setting = "on" if used.compression else "off"
+    echo(json_of(used) if as_json else f"{name}: compression is {setting}{savings}")
 
 
 @bucket.command("count")
@@ -117,29 +118,38 @@ def place_of(text: str) -> tuple[str, str]:
     return name, key
 
 
-def _counted(directory: Path, name: str, prefix: str) -> dict[str, Any]:
-    found: dict[str, Any] = call_node(directory, calls.CountContents(name, prefix))
+def _counted(directory: Path, name: str, prefix: str) -> calls.Contents:
     with progress_display(0) as show:
-        while found["after"]:
-            show(f"{found['versions_count']} versions so far")
-            found = call_node(directory, calls.CountContents(name, prefix, found["after"]))
-    return found
+        for contents in pages(directory, calls.CountContents(name, prefix)):
+            if contents.after:
+                show(f"{contents.versions_count} versions so far")
+    return contents
 
 
-def _counts(found: dict[str, Any]) -> dict[str, Any]:
-    return {name: value for name, value in found.items() if name not in ("after", "confirm", "trash_days")}
+def _counts(contents: calls.Contents) -> dict[str, object]:
+    """The JSON of a count, which leaves out the cursors."""
+    return {
+        "bucket": contents.bucket,
+        "prefix": contents.prefix,
+        "objects_count": contents.objects_count,
+        "versions_count": contents.versions_count,
+        "markers_count": contents.markers_count,
+        "uploads_count": contents.uploads_count,
+        "bytes_count": contents.bytes_count,
+        "has_snapshots": contents.has_snapshots,
+    }
 
 
-def _sentence(found: dict[str, Any]) -> str:
-    place = f"{found['bucket']}/{found['prefix']}" if found["prefix"] else found["bucket"]
-    counts = [f"{found['objects_count']} objects"]
+def _sentence(found: calls.Contents) -> str:
+    place = f"{found.bucket}/{found.prefix}" if found.prefix else found.bucket
+    counts = [f"{found.objects_count} objects"]
     more = {
-        "older versions": found["versions_count"] - found["objects_count"],
-        "delete markers": found["markers_count"],
-        "unfinished uploads": found["uploads_count"],
+        "older versions": found.versions_count - found.objects_count,
+        "delete markers": found.markers_count,
+        "unfinished uploads": found.uploads_count,
     }
     counts += [f"{count} {what}" for what, count in more.items() if count]
-    return f"{place}: {', '.join(counts)}, {size(found['bytes_count'])}"
+    return f"{place}: {', '.join(counts)}, {size(found.bytes_count)}"
 
 
 def _empty(
@@ -147,7 +157,7 @@ def _empty(
 ) -> None:
     found = _counted(directory, name, prefix)
     lines = [_sentence(found)]
-    if found.get("has_snapshots"):
+    if found.has_snapshots:
         fate = "are deleted with it, for good" if with_bucket else "stay, and keep the space of their objects"
         lines.append(f"{name} has snapshots, which {fate}")
     if dry_run:
@@ -155,22 +165,20 @@ def _empty(
         return
     echo(*lines, err=True)
     what = "the bucket with all this" if with_bucket else "all this"
-    days = found.get("trash_days")
+    days = found.trash_days
     confirm(f"Move {what} to the trash for {days} days?" if days else f"Delete {what} for good?", yes)
-    done: dict[str, Any] = {"confirm": found["confirm"]}
+    done = calls.Emptied(0, 0, found.confirm)
     removed_count = 0
     with progress_display(0) as show:
-        while done["confirm"]:
-            done = call_node(directory, calls.EmptyBucket(name, done["confirm"], prefix, with_bucket=with_bucket))
-            removed_count += done["removed_count"]
-            if done["confirm"]:
-                share = removed_count / max(1, removed_count + done["left_count"])
-                show(f"{removed_count} deleted, {done['left_count']} left", share)
+        while done.confirm:
+            done = call(directory, calls.EmptyBucket(name, done.confirm, prefix, with_bucket=with_bucket))
+            removed_count += done.removed_count
+            if done.confirm:
+                share = removed_count / max(1, removed_count + done.left_count)
+                show(f"{removed_count} deleted, {done.left_count} left", share)
     if as_json:
-        echo(json.dumps(done | {"removed_count": removed_count}))
+        echo(json_of(replace(done, removed_count=removed_count)))
     else:
-        echo(f"{removed_count} deleted{', and the bucket' if done['is_bucket_deleted'] else ''}")
-    if done["kept_because"]:
-        raise Failure(
-            f"not everything was deleted: {done['kept_because']}", "look again, and repeat this", Exit.REFUSED
-        )
+        echo(f"{removed_count} deleted{', and the bucket' if done.is_bucket_deleted else ''}")
+    if done.kept_because:
+        raise Failure(f"not everything was deleted: {done.kept_because}", "look again, and repeat this", Exit.REFUSED)

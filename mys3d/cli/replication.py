@@ -3,21 +3,21 @@
 Law: a secret is typed or read from a file, never given as an argument. A target in trouble shows in the exit code.
 """
 
-import json
 import shlex
 import sys
-from collections import Counter
 from collections.abc import Iterator
 from typing import IO, Any, Final
 
 import click
+import msgspec
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node, call_patiently, confirm, data_option
+from mys3d.cli.calling import confirm, data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import ask, echo, echo_result, json_option, progress_display
+from mys3d.cli.output import ask, echo, echo_result, json_of, json_option, progress_display
 from mys3d.cli.suggestions import with_data
 from mys3d.messages.units import size, span
 from mys3d.model.capabilities import KEY_SHAPES, OPTIONAL, Feature, Support
@@ -32,12 +32,27 @@ _EFFECTS: Final = {
     Feature.TAGS: "objects with tags are copied, and count as failed (--allow-without tags accepts them)",
     Feature.LOCKS: "locked objects are copied, and count as failed (--allow-without locks accepts them)",
 }
-_SUMMED: Final = ("compared_count", "read_bytes", "uncompared_count", "retained_count")
-_FURTHER_TOTALS: Final = {
-    "uncompared_count": "versions that cannot be compared",
-    "retained_count": "objects that only the target retains",
-    "queued_count": "versions queued again",
-}
+
+
+class _Totals(msgspec.Struct):
+    """The sum of the pages of a comparison, which is the last line of its JSON."""
+
+    bucket: str
+    target: str
+    compared_count: int = 0
+    read_bytes: int = 0
+    uncompared_count: int = 0
+    retained_count: int = 0
+    differences_count: int = 0
+    queued_count: int = 0
+
+    def add(self, page: calls.VerifiedPage) -> None:
+        self.compared_count += page.compared_count
+        self.read_bytes += page.read_bytes
+        self.uncompared_count += page.uncompared_count
+        self.retained_count += page.retained_count
+        self.differences_count += len(page.differences)
+        self.queued_count += page.queued_count
 
 
 @click.group()
@@ -79,9 +94,9 @@ def replicate_add(
         raise Failure("there is no terminal to type the secret", "--secret-file FILE", Exit.USAGE)
     secret = secret_file.read().rstrip("\r\n") if secret_file else ask("Secret", is_secret=True)
     request = calls.AddReplication(secret=secret, authority=ca_file.read() if ca_file else "", **given)
-    made = call_patiently(data_directory(data), request, limits.replication_call_seconds)
-    done = f"{made['bucket']} is replicated to the target {made['target']}; to follow it: mys3d replicate status"
-    echo(*[json.dumps(made)] if as_json else [*made["notes"], *_capability_lines(made, ""), with_data(done)])
+    made = call(data_directory(data), request, limits.replication_call_seconds)
+    done = f"{made.bucket} is replicated to the target {made.target}; to follow it: mys3d replicate status"
+    echo(*[json_of(made)] if as_json else [*made.notes, *_capability_lines(made, ""), with_data(done)])
 
 
 @replicate.command("status")
@@ -95,48 +110,48 @@ def replicate_status(context: click.Context, after: int, data: str | None, as_js
 
     Exit code 8: a target cannot be reached, or copies have failed.
     """
-    found = call_node(data_directory(data), calls.ReplicationStatus(bucket, after))
+    found = call(data_directory(data), calls.ReplicationStatus(bucket, after))
     lines = [line for each in found for line in lines_of(each)] or ["nothing is replicated"]
-    echo(*[json.dumps(found)] if as_json else lines)
-    context.exit(Exit.DEGRADED if any(each["trouble"] or each["failed_count"] for each in found) else Exit.OK)
+    echo(*[json_of(found)] if as_json else lines)
+    context.exit(Exit.DEGRADED if any(each.trouble or each.failed_count for each in found) else Exit.OK)
 
 
-def lines_of(link: dict[str, Any]) -> Iterator[str]:
-    waiting = link["pending_count"] + link["failed_count"]
-    behind = f"{waiting} waiting ({size(link['waiting_bytes'])}), {span(link['lag_seconds'])} behind"
-    words = [] if link["is_enabled"] else ["paused"]
-    words += ["listing existing objects"] if link["is_listing"] else []
+def lines_of(link: calls.LinkProgress) -> Iterator[str]:
+    waiting = link.pending_count + link.failed_count
+    behind = f"{waiting} waiting ({size(link.waiting_bytes)}), {span(link.lag_seconds)} behind"
+    words = [] if link.is_enabled else ["paused"]
+    words += ["listing existing objects"] if link.is_listing else []
     words = [*words, behind] if waiting else words or ["up to date"]
-    words += [f"{link['failed_count']} FAILED"] if link["failed_count"] else []
-    words.append(f"{link['copied_count']} copied ({size(link['copied_bytes'])})")
-    words += [f"{link['skipped_count']} skipped for a later version"] if link["skipped_count"] else []
-    yield f"{link['bucket']} -> {link['target']}: {'; '.join(words)}"
+    words += [f"{link.failed_count} FAILED"] if link.failed_count else []
+    words.append(f"{link.copied_count} copied ({size(link.copied_bytes)})")
+    words += [f"{link.skipped_count} skipped for a later version"] if link.skipped_count else []
+    yield f"{link.bucket} -> {link.target}: {'; '.join(words)}"
     yield from _capability_lines(link, "  ")
-    if link["trouble"]:
-        yield f"  cannot send: {link['trouble']}"
-    for each in link["failures"]:
-        yield f"  {each['sequence']}  {each['key']!r}  {each['version']}  {each['reason']}"
-    if count := sum(bool(each.get("is_permanent")) for each in link["failures"]):
+    if link.trouble:
+        yield f"  cannot send: {link.trouble}"
+    for each in link.failures:
+        yield f"  {each.sequence}  {each.key!r}  {each.version}  {each.reason}"
+    if count := sum(each.is_permanent for each in link.failures):
         yield with_data(f"  not retried: {count} of these; after correcting the cause: {_command('retry', link)}")
-    if len(link["failures"]) < link["failed_count"]:
-        rest = "".join(f" --after {each['sequence']}" for each in link["failures"][-1:])
-        yield with_data(f"  more: mys3d replicate status {link['bucket']}{rest}")
+    if len(link.failures) < link.failed_count:
+        rest = "".join(f" --after {each.sequence}" for each in link.failures[-1:])
+        yield with_data(f"  more: mys3d replicate status {link.bucket}{rest}")
 
 
-def _command(verb: str, link: dict[str, Any]) -> str:
-    name = [] if link["target"] == link["bucket"] else ["--name", link["target"]]
-    return shlex.join(["mys3d", "replicate", verb, link["bucket"], *name])
+def _command(verb: str, link: calls.ReplicationLink) -> str:
+    name = [] if link.target == link.bucket else ["--name", link.target]
+    return shlex.join(["mys3d", "replicate", verb, link.bucket, *name])
 
 
-def _capability_lines(link: dict[str, Any], indent: str) -> Iterator[str]:
+def _capability_lines(link: calls.ProbedLink, indent: str) -> Iterator[str]:
     """A node of an earlier release reports none."""
-    capabilities = link.get("capabilities")
-    if not capabilities:
+    capabilities = link.capabilities
+    if capabilities is None:
         return
-    if capabilities["is_mys3d"]:
+    if capabilities.is_mys3d:
         yield f"{indent}the target is a mys3d"
         return
-    features, allowed = capabilities["features"], capabilities["allowed_without"]
+    features, allowed = capabilities.features, capabilities.allowed_without
     for support, title in _TITLES.items():
         if names := [name for name, result in features.items() if result == support]:
             yield f"{indent}{title}: {', '.join(names)}"
@@ -147,8 +162,8 @@ def _capability_lines(link: dict[str, Any], indent: str) -> Iterator[str]:
         yield f"{indent}  objects with user metadata fail, and are not sent (--allow-without metadata sends them)"
     if any(features.get(each, Support.YES) != Support.YES for each in (*KEY_SHAPES, Feature.NESTED_KEYS)):
         yield f"{indent}  keys of a form that is not listed as supported fail, and are not sent"
-    if capabilities["note"]:
-        yield f"{indent}{capabilities['note']}"
+    if capabilities.note:
+        yield f"{indent}{capabilities.note}"
 
 
 @replicate.command("retry")
@@ -159,9 +174,9 @@ def _capability_lines(link: dict[str, Any], indent: str) -> Iterator[str]:
 def replicate_retry(name: str, data: str | None, as_json: bool, bucket: str) -> None:
     """Find out again what a target supports, and retry all failed copies."""
     request = calls.RetryReplication(bucket, name or bucket)
-    probed = call_patiently(data_directory(data), request, limits.replication_call_seconds)
+    probed = call(data_directory(data), request, limits.replication_call_seconds)
     done = with_data(f"failed copies are retried now; to follow them: mys3d replicate status {bucket}")
-    echo(*[json.dumps(probed)] if as_json else [*_capability_lines(probed, ""), done])
+    echo(*[json_of(probed)] if as_json else [*_capability_lines(probed, ""), done])
 
 
 @replicate.command("verify")
@@ -179,36 +194,40 @@ def replicate_verify(
 
     Exit code 8: there are differences. Without --repair, no object is changed on either side.
     """
-    totals: Counter[str] = Counter(dict.fromkeys((*_SUMMED, "differences_count", "queued_count"), 0))
+    totals = _Totals(bucket, name or bucket)
     cursor, can_repair = "", False
     with progress_display(limits.progress_shown_seconds) as show:
         while True:
             request = calls.VerifyReplication(bucket, name or bucket, read_data, repair, cursor)
-            page = call_patiently(data_directory(data), request, limits.replication_call_seconds)
-            differences = page["differences"]
+            page = call(data_directory(data), request, limits.replication_call_seconds)
+            differences = page.differences
             for each in differences:
-                echo(json.dumps(each) if as_json else _difference_line(each))
-            totals.update({field: page[field] for field in _SUMMED}, differences_count=len(differences))
-            totals["queued_count"] += len({(each["key"], each["version"]) for each in differences if each["is_queued"]})
-            can_repair |= any(each["can_repair"] for each in differences)
-            show(f"{totals['compared_count']:,} versions compared")
-            if not (cursor := page["cursor"]):
+                echo(json_of(each) if as_json else _difference_line(each))
+            totals.add(page)
+            can_repair |= any(each.can_repair for each in differences)
+            show(f"{totals.compared_count:,} versions compared")
+            if not (cursor := page.cursor):
                 break
-    link = {"bucket": bucket, "target": name or bucket}
-    echo(*[json.dumps(link | totals)] if as_json else _total_lines(link, totals, can_repair and not repair))
-    context.exit(Exit.DEGRADED if totals["differences_count"] else Exit.OK)
+    echo(*[json_of(totals)] if as_json else _total_lines(totals, can_repair and not repair))
+    context.exit(Exit.DEGRADED if totals.differences_count else Exit.OK)
 
 
-def _difference_line(each: dict[str, Any]) -> str:
-    queued = "; queued again" if each["is_queued"] else ""
-    return f"{each['kind']:10}  {each['key']!r}  {each['version'] or '-'}  {each['detail']}{queued}"
+def _difference_line(each: calls.ReplicaDifference) -> str:
+    queued = "; queued again" if each.is_queued else ""
+    return f"{each.kind:10}  {each.key!r}  {each.version or '-'}  {each.detail}{queued}"
 
 
-def _total_lines(link: dict[str, Any], totals: Counter[str], suggests_repair: bool) -> Iterator[str]:
-    words = [f"differences: {totals['differences_count']}", f"versions compared: {totals['compared_count']}"]
-    words += [f"read: {size(totals['read_bytes'])}"] if totals["read_bytes"] else []
-    words += [f"{title}: {totals[field]}" for field, title in _FURTHER_TOTALS.items() if totals[field]]
-    yield f"{link['bucket']} -> {link['target']}: {'; '.join(words)}"
+def _total_lines(totals: _Totals, suggests_repair: bool) -> Iterator[str]:
+    words = [f"differences: {totals.differences_count}", f"versions compared: {totals.compared_count}"]
+    words += [f"read: {size(totals.read_bytes)}"] if totals.read_bytes else []
+    further = {
+        "versions that cannot be compared": totals.uncompared_count,
+        "objects that only the target retains": totals.retained_count,
+        "versions queued again": totals.queued_count,
+    }
+    words += [f"{title}: {count}" for title, count in further.items() if count]
+    link = calls.ReplicationLink(totals.bucket, totals.target)
+    yield f"{link.bucket} -> {link.target}: {'; '.join(words)}"
     if suggests_repair:
         yield with_data(f"to send the differing versions again: {_command('verify', link)} --repair")
 
@@ -223,7 +242,7 @@ def replicate_resync(name: str, yes: bool, data: str | None, as_json: bool, buck
     """Send everything again, after the target has lost its copies."""
     directory = data_directory(data)
     confirm(f"Send all of {bucket} again? A store that is not a mys3d keeps what it still has twice.", yes)
-    answer = call_node(directory, calls.ResyncReplication(bucket, name or bucket))
+    answer = call(directory, calls.ResyncReplication(bucket, name or bucket))
     echo_result(answer, as_json, f"sending {bucket} to {name or bucket} again")
 
 
@@ -238,6 +257,6 @@ def replicate_remove(name: str, yes: bool, data: str | None, as_json: bool, buck
     name = name or bucket
     directory = data_directory(data)
     confirm(f"Stop copying {bucket} to {name}, and discard the changes that wait?", yes)
-    answer = call_node(directory, calls.RemoveReplication(bucket, name))
+    answer = call(directory, calls.RemoveReplication(bucket, name))
     done = f"{bucket} is no longer replicated to {name}; to forget its secret: mys3d target remove {name}"
     echo_result(answer, as_json, with_data(done))

@@ -4,49 +4,46 @@ Law: nothing begins before its plan was shown, nor while the plan says that it w
 cluster: this command only watches it, and exit code 0 of a command that watched means that every key was restored.
 """
 
-import json
-import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import click
 from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.calls.restores import RestorePlan, RestoreStatus
 from mys3d.cli.calling import (
-    NO_ANSWER,
-    call_node,
-    call_through_restarts,
     confirm_plan,
     data_option,
     plan_options,
-    warning_lines,
 )
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, json_option, progress_display
+from mys3d.cli.following import Job, Running, follow
+from mys3d.cli.output import echo, json_of, json_option
+from mys3d.cli.pager import pages
 from mys3d.cli.suggestions import data_words, named_directory, with_data
 from mys3d.cli.times import local_time
-from mys3d.cli.trash import pages
 from mys3d.messages.units import counted, size
+from mys3d.model.restores import Action, Amount, State
 
-Answer = dict[str, Any]  # of admin.restores.RestorePlan or RestoreStatus
 _PLANNED: Final = {
-    "recreate": "bring back",
-    "replace": "replace",
-    "delete": "delete as newer than the snapshot (--keep-new keeps them)",
-    "keep": "keep though newer than the snapshot",
-    "skip": "skip as blocked",
-    "unchanged": "unchanged",
+    Action.RECREATE: "bring back",
+    Action.REPLACE: "replace",
+    Action.DELETE: "delete as newer than the snapshot (--keep-new keeps them)",
+    Action.KEEP: "keep though newer than the snapshot",
+    Action.SKIP: "skip as blocked",
+    Action.UNCHANGED: "unchanged",
 }
 _DONE: Final = {
-    "recreate": "brought back",
-    "replace": "replaced",
-    "delete": "deleted",
-    "conflict": "left as they were changed meanwhile",
-    "skip": "skipped as blocked",
+    Action.RECREATE: "brought back",
+    Action.REPLACE: "replaced",
+    Action.DELETE: "deleted",
+    Action.CONFLICT: "left as they were changed meanwhile",
+    Action.SKIP: "skipped as blocked",
 }
 _skip_option = click.option("--skip-blocked", is_flag=True, help="Leave out objects that cannot be restored.")
 _no_wait_option = click.option("--no-wait", is_flag=True, help="Do not wait for the restore to end.")
@@ -62,15 +59,15 @@ def _not_empty(_context: click.Context, _parameter: click.Parameter, bucket: str
 bucket_argument = click.argument("bucket", callback=_not_empty)
 
 
-def find_snapshot(directory: Path, bucket: str, name: str) -> Answer:
+def find_snapshot(directory: Path, bucket: str, name: str) -> calls.SnapshotInfo:
     """Return the snapshot as it is listed, or end the command."""
-    (own,) = call_node(directory, calls.ListSnapshots(bucket))["buckets"]
+    (own,) = call(directory, calls.ListSnapshots(bucket)).buckets
     hint = f"mys3d snapshot list {bucket}"
-    for info in own["snapshots"]:
-        if info["name"] == name:
-            return dict(info)
-        if info["read_as"] == name.removeprefix("s3://").rstrip("/"):
-            hint = f"that name is for S3 clients; here the snapshot is called {info['name']}"
+    for info in own.snapshots:
+        if info.name == name:
+            return info
+        if info.read_as == name.removeprefix("s3://").rstrip("/"):
+            hint = f"that name is for S3 clients; here the snapshot is called {info.name}"
     raise Failure(f"{bucket} has no snapshot {name}", hint, Exit.NOT_FOUND)
 
 
@@ -111,9 +108,9 @@ def restore(
     find_snapshot(directory, bucket, name)
     request = calls.RestoreSnapshot(bucket, name, key or prefix or "", bool(key), keep_new, acls, skip_blocked)
     plan = _plan(directory, request)
-    is_needed = plan["planned_count"] > 0
-    if as_json and (dry_run or not is_needed or plan["blocks"]):
-        echo(json.dumps(plan))
+    is_needed = plan.planned_count > 0
+    if as_json and (dry_run or not is_needed or plan.blocks):
+        echo(json_of(plan))
     else:
         echo(*plan_lines(plan), err=as_json)
     if request.prefix and not _total(plan):
@@ -122,12 +119,18 @@ def restore(
         return
     if not is_needed:
         echo("nothing to restore", err=as_json)
-        click.get_current_context().exit(Exit.DEGRADED if plan["actions"]["skip"]["objects_count"] else Exit.OK)
-    if plan["blocks"]:
+        click.get_current_context().exit(Exit.DEGRADED if plan.actions[Action.SKIP].objects_count else Exit.OK)
+    if plan.blocks:
         raise Failure("nothing was begun, because the restore would be blocked", code=Exit.REFUSED)
     confirm_plan(yes)
-    planned = {field: plan[field] for field in ("snapshot_id", "undo_snapshot", "planned_count")}
-    _finish(directory, call_node(directory, replace(request, dry_run=False, **planned)), as_json, waits=not no_wait)
+    confirmed = replace(
+        request,
+        dry_run=False,
+        snapshot_id=plan.snapshot_id,
+        undo_snapshot=plan.undo_snapshot,
+        planned_count=plan.planned_count,
+    )
+    _finish(directory, call(directory, confirmed).status(), as_json, waits=not no_wait)
 
 
 @click.command("restore-status", short_help="Show the progress or the result of a restore.")
@@ -138,7 +141,7 @@ def restore(
 def restore_status(wait: bool, data: str | None, as_json: bool, bucket: str) -> None:
     """Show the progress of a bucket's restore, or the result of its last one."""
     directory = data_directory(data)
-    _finish(directory, call_node(directory, calls.ShowRestore(bucket)), as_json, waits=wait)
+    _finish(directory, call(directory, calls.ShowRestore(bucket)), as_json, waits=wait)
 
 
 @click.command("restore-resume", short_help="Continue a paused or blocked restore.")
@@ -150,7 +153,7 @@ def restore_status(wait: bool, data: str | None, as_json: bool, bucket: str) -> 
 def restore_resume(skip_blocked: bool, no_wait: bool, data: str | None, as_json: bool, bucket: str) -> None:
     """Continue a restore that is paused, or blocked by some objects."""
     directory = data_directory(data)
-    _finish(directory, call_node(directory, calls.ResumeRestore(bucket, skip_blocked)), as_json, waits=not no_wait)
+    _finish(directory, call(directory, calls.ResumeRestore(bucket, skip_blocked)), as_json, waits=not no_wait)
 
 
 @click.command("restore-cancel")
@@ -160,8 +163,8 @@ def restore_resume(skip_blocked: bool, no_wait: bool, data: str | None, as_json:
 def restore_cancel(data: str | None, as_json: bool, bucket: str) -> None:
     """Cancel the restore of a bucket. What it has written stays, and can be undone."""
     directory = data_directory(data)
-    status = call_node(directory, calls.CancelRestore(bucket))
-    if status["state"] == "done":
+    status = call(directory, calls.CancelRestore(bucket))
+    if status.state is State.DONE:
         echo("nothing was cancelled: the last restore has already finished", err=True)
     _finish(directory, status, as_json, waits=False)
 
@@ -178,101 +181,96 @@ def _no_match(request: calls.RestoreSnapshot) -> Failure:
     return Failure(f"neither the snapshot nor the bucket has {scope}", hint, Exit.NOT_FOUND)
 
 
-def _plan(directory: Path, request: calls.RestoreSnapshot) -> Answer:
-    for plan in pages(directory, request):
-        if plan["after"]:
+def _plan(directory: Path, request: calls.RestoreSnapshot) -> RestorePlan:
+    for page in pages(directory, request):
+        plan = page.plan()
+        if plan.after:
             echo(f"compared {counted(_total(plan), 'object')}", err=True)
     return plan
 
 
-def plan_lines(plan: Answer) -> Iterator[str]:
-    yield f"restore {plan['bucket']} from the snapshot {plan['snapshot']}, taken {local_time(plan['taken_at'])}"
+def plan_lines(plan: RestorePlan) -> Iterator[str]:
+    yield f"restore {plan.bucket} from the snapshot {plan.snapshot}, taken {local_time(plan.taken_at)}"
     for action, words in _PLANNED.items():
-        amount = plan["actions"][action]
-        if amount["objects_count"] or action == "unchanged":
+        amount = plan.actions[action]
+        if amount.objects_count or action is Action.UNCHANGED:
             yield _amount_line(words, amount)
-        if action != "unchanged" and amount["examples"]:
-            yield from (f"      {key}" for key in amount["examples"])
-            if more_count := amount["objects_count"] - len(amount["examples"]):
+        if action is not Action.UNCHANGED and amount.examples:
+            yield from (f"      {key}" for key in amount.examples)
+            if more_count := amount.objects_count - len(amount.examples):
                 yield f"      and {more_count:,} more"
-    yield from warning_lines(plan)
-    if plan["planned_count"]:
-        yield f"  the present state will be kept as the snapshot {plan['undo_snapshot']}"
-        for block in plan["blocks"]:
-            yield f"  blocked: {block['text']}"
-            yield f"    -> {with_data(block['remedy'])}"
+    yield from (f"  note: {note}" for note in plan.notes)
+    if plan.planned_count:
+        yield f"  the present state will be kept as the snapshot {plan.undo_snapshot}"
+        for block in plan.blocks:
+            yield f"  blocked: {block.text}"
+            yield f"    -> {with_data(block.remedy)}"
 
 
-def _amount_line(words: str, amount: Answer) -> str:
-    return f"  {words}: {counted(amount['objects_count'], 'object')}, {size(amount['bytes_count'])}"
+def _amount_line(words: str, amount: Amount) -> str:
+    return f"  {words}: {counted(amount.objects_count, 'object')}, {size(amount.bytes_count)}"
 
 
-def _finish(directory: Path, status: Answer, as_json: bool, *, waits: bool) -> None:
+def _finish(directory: Path, status: RestoreStatus, as_json: bool, *, waits: bool) -> None:
     """Print the status, after waiting for its end if that is wanted."""
     if waits:
         status = _follow(directory, status)
-    echo(*([json.dumps(status)] if as_json else status_lines(status)))
-    if waits and (status["state"] != "done" or status["left_out"]):
+    echo(*([json_of(status)] if as_json else status_lines(status)))
+    if waits and (status.state is not State.DONE or status.left_out):
         click.get_current_context().exit(Exit.DEGRADED)
 
 
-def _follow(directory: Path, status: Answer) -> Answer:
+def _follow(directory: Path, status: RestoreStatus) -> RestoreStatus:
     """Return once the restore has ended, or stays blocked. Progress goes to standard error."""
-    request = calls.ShowRestore(status["bucket"], status["id"])
-    hint = f"mys3d snapshot restore-status {status['bucket']} --wait"
-    blocked_count = 0
-    try:
-        with progress_display(limits.restore_shown_seconds) as show:
-            while status["state"] == "running" and blocked_count < limits.restore_blocked_polls:
-                time.sleep(limits.restore_poll_seconds)
-                status = call_through_restarts(
-                    directory, request, limits.restore_silence_seconds, limits.restore_poll_seconds
-                )
-                blocked_count = blocked_count + 1 if status["problem"] else 0
-                show(_progress(status), _total(status) / status["planned_count"] if status["planned_count"] else None)
-    except Failure as failure:
-        if failure.code not in NO_ANSWER:
-            raise
-        raise Failure(
-            f"{failure.message}; the restore continues when the cluster does", hint, failure.code
-        ) from failure
-    except KeyboardInterrupt:
-        cancel = f"`mys3d snapshot restore-cancel {status['bucket']}` cancels it"
-        raise Failure(
-            "the restore continues in the cluster", f"`{hint}` follows it; {cancel}", Exit.INTERRUPTED
-        ) from None
-    return status
+    hint = f"`mys3d snapshot restore-status {status.bucket} --wait` follows it"
+    job = Job(
+        name="the restore",
+        hint=f"{hint}; `mys3d snapshot restore-cancel {status.bucket}` cancels it",
+        poll_seconds=limits.restore_poll_seconds,
+        shown_seconds=limits.restore_shown_seconds,
+        silence_seconds=limits.restore_silence_seconds,
+        blocked_polls=limits.restore_blocked_polls,
+    )
+    request = calls.ShowRestore(status.bucket, status.id)
+    return follow(job, lambda: call(directory, request), _running, status).state
 
 
-def _progress(status: Answer) -> str:
-    done_count, planned_count = _total(status), status["planned_count"]
+def _running(status: RestoreStatus) -> Running | None:
+    if status.state is not State.RUNNING:
+        return None
+    share = _total(status) / status.planned_count if status.planned_count else None
+    return Running(_progress(status), share, is_blocked=status.problem is not None)
+
+
+def _progress(status: RestoreStatus) -> str:
+    done_count, planned_count = _total(status), status.planned_count
     done = counted(done_count, "object")
     if planned_count and done_count <= planned_count:
         done = f"{done_count:,} of {counted(planned_count, 'object')}"
-    return f"{done} done, now at {status['next_key']}" if status["next_key"] else f"{done} done"
+    return f"{done} done, now at {status.next_key}" if status.next_key else f"{done} done"
 
 
-def _total(answer: Answer) -> int:
-    return sum(amount["objects_count"] for amount in answer["actions"].values())
+def _total(result: RestorePlan | RestoreStatus) -> int:
+    return sum(amount.objects_count for amount in result.actions.values())
 
 
-def status_lines(status: Answer) -> Iterator[str]:
-    place, problem = "/".join(filter(None, (status["bucket"], status["prefix"]))), status["problem"]
-    state = "blocked" if problem and status["state"] == "running" else status["state"]
-    began = local_time(status["began_at"])
-    yield f"the restore of {place} from the snapshot {status['snapshot']}, begun {began}: {state}"
-    if status["state"] in ("running", "paused"):
+def status_lines(status: RestoreStatus) -> Iterator[str]:
+    place, problem = "/".join(filter(None, (status.bucket, status.prefix))), status.problem
+    state = "blocked" if problem and status.state is State.RUNNING else status.state
+    began = local_time(status.began_at)
+    yield f"the restore of {place} from the snapshot {status.snapshot}, begun {began}: {state}"
+    if status.state in (State.RUNNING, State.PAUSED):
         yield f"  {_progress(status)}"
     for action, words in _DONE.items():
-        if status["actions"][action]["objects_count"]:
-            yield _amount_line(words, status["actions"][action])
-    yield from (f"      {key}: {reason}" for key, reason in status["left_out"])
+        if status.actions[action].objects_count:
+            yield _amount_line(words, status.actions[action])
+    yield from (f"      {key}: {reason}" for key, reason in status.left_out)
     if problem:
-        yield f"  {problem['text']}"
-        yield f"    -> {with_data(problem['remedy'])}"
-    elif state == "running":
-        yield with_data(f"to follow it: mys3d snapshot restore-status {status['bucket']} --wait")
-    if status["undo_command"]:
+        yield f"  {problem.text}"
+        yield f"    -> {with_data(problem.remedy)}"
+    elif status.state is State.RUNNING:
+        yield with_data(f"to follow it: mys3d snapshot restore-status {status.bucket} --wait")
+    if status.undo_command:
         directory = named_directory()  # `with_data` would take the end of a key for the end of a sentence
-        when = "" if status["state"] in ("done", "cancelled") else " once it has ended"
-        yield f"to undo it{when}: {status['undo_command']}{'' if directory is None else f' {data_words(directory)}'}"
+        when = "" if status.state in (State.DONE, State.CANCELLED) else " once it has ended"
+        yield f"to undo it{when}: {status.undo_command}{'' if directory is None else f' {data_words(directory)}'}"

@@ -20,6 +20,7 @@ from mys3d.cli.suggestions import with_data
 from mys3d.cli.targets import backlog_line
 from mys3d.messages.units import counted, size, span
 from mys3d.messages.wire import from_either
+from mys3d.model.targets import EventBacklog
 
 _MARKS = {"healthy": ("●", "green"), "degraded": ("▲", "yellow"), "unavailable": ("✗", "red")}
 _SEVERITIES = {"critical": ("✗", "red"), "degraded": ("▲", "yellow"), "warning": ("!", "yellow")}
@@ -40,7 +41,10 @@ def status_view(status: dict[str, Any], *, is_verbose: bool = False) -> Renderab
     `is_verbose` adds the state of Raft, of the layout and of garbage collection.
     """
     nodes = sorted(status["nodes"], key=lambda node: (len(node["name"]), node["name"]))
-    events = (rich_text(backlog_line(waiting)) for waiting in status.get("events", ()))
+    events = (
+        rich_text(backlog_line(msgspec.convert(each, EventBacklog, dec_hook=from_either)))
+        for each in status.get("events", ())
+    )
     summary_lines = (_headline(status), *_space(status), *_problems(status), rich_text(""))
     tables = (_table(nodes, is_verbose), *_disks(nodes), rich_text(""))
     work = (*_import(status), *events, _copies(status), *_coding(status), _scrubs(nodes), *_backups(status))

@@ -3,18 +3,18 @@
 Law: a secret is read from a file, because every account of a machine can see the arguments of a process.
 """
 
-import json
 from typing import IO, Any, Final
 
 import click
 
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node, confirm, data_option
+from mys3d.cli.calling import confirm, data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, echo_result, json_option
+from mys3d.cli.output import echo, echo_result, json_of, json_option
 from mys3d.messages.units import span
-from mys3d.model.targets import FORMS, Kind, mistake
+from mys3d.model.targets import FORMS, EventBacklog, Kind, mistake
 
 _TEXT: Final = click.File(errors="replace")
 _KINDS: Final = "\b\nKinds, their addresses and their options:\n" + "\n".join(
@@ -59,8 +59,8 @@ def target_add(
     options = {name: value for name, _, value in (each.partition("=") for each in request.options)}
     if wrong := mistake(request.name, request.kind, request.address, options):  # the audit log would keep a password
         raise Failure(wrong, "mys3d target add --help", Exit.USAGE)
-    made = call_node(data_directory(data), request)
-    echo(*[json.dumps(made)] if as_json else _lines(made))
+    made = call(data_directory(data), request)
+    echo(*[json_of(made)] if as_json else _lines(made))
 
 
 @target.command("list")
@@ -68,8 +68,8 @@ def target_add(
 @json_option
 def target_list(data: str | None, as_json: bool) -> None:
     """List the targets and the events that wait for them."""
-    found = call_node(data_directory(data), calls.ListTargets())
-    echo(*[json.dumps(found)] if as_json else (line for each in found for line in _lines(each)))
+    found = call(data_directory(data), calls.ListTargets())
+    echo(*[json_of(found)] if as_json else (line for each in found for line in _lines(each)))
 
 
 @target.command("test")
@@ -78,8 +78,8 @@ def target_list(data: str | None, as_json: bool) -> None:
 @click.argument("name")
 def target_test(data: str | None, as_json: bool, name: str) -> None:
     """Send an s3:TestEvent to a target."""
-    tried = call_node(data_directory(data), calls.TryTarget(name))
-    if trouble := tried["trouble"]:
+    tried = call(data_directory(data), calls.TryTarget(name))
+    if trouble := tried.trouble:
         raise Failure(f"{name} did not accept the event: {trouble}", "mys3d target list", Exit.UNREACHABLE)
     echo_result(tried, as_json, f"{name} accepted the event")
 
@@ -94,8 +94,8 @@ def target_skip(count: int, yes: bool, data: str | None, as_json: bool, name: st
     """Discard the oldest events that wait for a target, and print them."""
     directory = data_directory(data)
     confirm(f"Discard the oldest {count} of the events that wait for {name}?", yes)
-    skipped = call_node(directory, calls.SkipEvents(name, count))
-    echo_result(skipped, as_json, *skipped["messages"])
+    skipped = call(directory, calls.SkipEvents(name, count))
+    echo_result(skipped, as_json, *skipped.messages)
 
 
 @target.command("acknowledge")
@@ -104,8 +104,8 @@ def target_skip(count: int, yes: bool, data: str | None, as_json: bool, name: st
 @click.argument("name")
 def target_acknowledge(data: str | None, as_json: bool, name: str) -> None:
     """Clear the warning about the events that were dropped for a target."""
-    answer = call_node(data_directory(data), calls.AcknowledgeDropped(name))
-    dropped = answer["dropped"]
+    answer = call(data_directory(data), calls.AcknowledgeDropped(name))
+    dropped = answer.dropped
     line = f"no events were dropped for {name}" if dropped is None else f"acknowledged: {_dropped_line(dropped)}"
     echo_result(answer, as_json, line)
 
@@ -119,25 +119,25 @@ def target_remove(yes: bool, data: str | None, as_json: bool, name: str) -> None
     """Remove a target. Events that wait for it are discarded."""
     directory = data_directory(data)
     confirm(f"Remove target {name}, and discard the events that wait for it?", yes)
-    echo_result(call_node(directory, calls.RemoveTarget(name)), as_json, f"removed {name}")
+    echo_result(call(directory, calls.RemoveTarget(name)), as_json, f"removed {name}")
 
 
-def backlog_line(waiting: dict[str, Any]) -> str:
-    age = span(waiting["oldest_seconds"])
-    line = f"events waiting for {waiting['name']}: {waiting['events_count']}, the oldest for {age}"
-    return f"{line}; {waiting['trouble']}" if waiting["trouble"] else line
+def backlog_line(waiting: EventBacklog) -> str:
+    age = span(waiting.oldest_seconds)
+    line = f"events waiting for {waiting.name}: {waiting.events_count}, the oldest for {age}"
+    return f"{line}; {waiting.trouble}" if waiting.trouble else line
 
 
-def _dropped_line(dropped: dict[str, Any]) -> str:
-    count, refused = dropped["events_count"], dropped["refused_count"]
+def _dropped_line(dropped: calls.DroppedEvents) -> str:
+    count, refused = dropped.events_count, dropped.refused_count
     causes = f"{count - refused} because the backlog was full, {refused} refused"
-    return f"events dropped: {count} ({causes}), of changes from {dropped['first']} to {dropped['last']}"
+    return f"events dropped: {count} ({causes}), of changes from {dropped.first} to {dropped.last}"
 
 
-def _lines(shown: dict[str, Any]) -> list[str]:
-    words = [shown["name"], shown["kind"], shown["address"], *map("=".join, shown["options"].items())]
-    if shown["buckets"]:
-        words.append(f"for {', '.join(shown['buckets'])}")
-    backlog = "" if shown["waiting"] is None else backlog_line(shown["waiting"])
-    dropped = _dropped_line(shown["dropped"]) if shown.get("dropped") else ""  # a node of 0.2 has no such field
-    return ["  ".join(words), *(f"  {line}" for line in (" or ".join(shown["arns"]), backlog, dropped) if line)]
+def _lines(shown: calls.TargetInfo) -> list[str]:
+    words = [shown.name, shown.kind, shown.address, *map("=".join, shown.options.items())]
+    if shown.buckets:
+        words.append(f"for {', '.join(shown.buckets)}")
+    backlog = "" if shown.waiting is None else backlog_line(shown.waiting)
+    dropped = _dropped_line(shown.dropped) if shown.dropped else ""
+    return ["  ".join(words), *(f"  {line}" for line in (" or ".join(shown.arns), backlog, dropped) if line)]

@@ -1,18 +1,17 @@
 """`usage` and `quota`: what buckets and users hold, and how much they may.        Floor: top. Called by: root."""
 
-import json
-from collections.abc import Sequence
-from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import click
 
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node, data_option
+from mys3d.cli.calling import data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, escape, json_option
+from mys3d.cli.output import echo, echo_result, json_of, json_option
 from mys3d.cli.suggestions import with_data
+from mys3d.cli.tables import print_table
 from mys3d.config.values import read_size
 from mys3d.messages.units import size
 
@@ -35,54 +34,48 @@ def usage(users: bool, user: str, data: str | None, as_json: bool, bucket: str) 
     directory, of_users = data_directory(data), users or bool(user)
     if bucket and of_users:
         raise Failure("expected either a bucket or users", "mys3d usage --help", Exit.USAGE)
-    found = page = call_node(directory, calls.UserUsage(user) if of_users else calls.BucketUsage(bucket))
+    found = page = call(directory, calls.UserUsage(user) if of_users else calls.BucketUsage(bucket))
     while page and not (bucket or of_users):
-        page = call_node(directory, calls.BucketUsage(after=found[-1]["name"]))
+        page = call(directory, calls.BucketUsage(after=found[-1].name))
         found += page
     if as_json:
-        echo(json.dumps(found))
+        echo(json_of(found))
         return
     head = ["USER" if of_users else "BUCKET", "OBJECTS", "OLD VERSIONS", "SIZE", "UPLOADS", "TRASH", "QUOTA"]
     rows = [head, *map(_cells, found)]
-    if any(each.get("compression") or each.get("saved_bytes") for each in found):
+    if any(each.compression or each.saved_bytes for each in found):
         for row, saved in zip(rows, ["SAVED", *map(_saved, found)], strict=True):
             row.insert(head.index("SIZE") + 1, saved)
-    if any(each.get("snapshot_count") for each in found):  # a node of an earlier release does not report it
-        for row, held in zip(rows, ["SNAPSHOTS", *(_held(each, "snapshot") for each in found)], strict=True):
+    if any(each.snapshot_count for each in found):
+        snapshots = (_held(each.snapshot_count, each.snapshot_bytes) for each in found)
+        for row, held in zip(rows, ["SNAPSHOTS", *snapshots], strict=True):
             row.insert(-1, held)
     print_table(rows)
-    if not all(each["is_counted"] for each in found):
+    if not all(each.is_counted for each in found):
         echo("buckets of an earlier release are still being counted: some figures are too low", err=True)
-    if not (bucket or of_users) and (deleted := call_node(directory, calls.ListDeletedBuckets())):
-        held = size(sum(each["trash_bytes"] for each in deleted))
+    if not (bucket or of_users) and (deleted := call(directory, calls.ListDeletedBuckets())):
+        held = size(sum(each.trash_bytes for each in deleted))
         echo(with_data(f"deleted buckets hold {held} more: mys3d trash list"))
 
 
-def print_table(rows: Sequence[Sequence[str]]) -> None:
-    cells = [[escape(cell) for cell in row] for row in rows]
-    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    for row in cells:
-        echo("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
+def _cells(used: calls.Used) -> list[str]:
+    others = [_held(used.uploads_count, used.uploads_bytes), _held(used.trash_count, used.trash_bytes)]
+    counts = (used.objects_count, used.versions_count - used.objects_count)
+    return [used.name, *map(str, counts), size(used.bytes_count), *others, _limits(used) or "-"]
 
 
-def _cells(used: dict[str, Any]) -> list[str]:
-    others = [_held(used, kind) for kind in ("uploads", "trash")]
-    counts = (used["objects_count"], used["versions_count"] - used["objects_count"])
-    return [used["name"], *map(str, counts), size(used["bytes_count"]), *others, _limits(used) or "-"]
+def _held(count: int, bytes_count: int) -> str:
+    return f"{count} ({size(bytes_count)})" if count else "-"
 
 
-def _held(used: dict[str, Any], kind: str) -> str:
-    return f"{used[f'{kind}_count']} ({size(used[f'{kind}_bytes'])})" if used.get(f"{kind}_count") else "-"
+def _saved(used: calls.Used) -> str:
+    saved = used.saved_bytes
+    return f"{size(saved)} ({100 * saved // used.bytes_count} %)" if saved > 0 else "-"
 
 
-def _saved(used: dict[str, Any]) -> str:
-    saved = used["saved_bytes"]
-    return f"{size(saved)} ({100 * saved // used['bytes_count']} %)" if saved > 0 else "-"
-
-
-def _limits(used: dict[str, Any]) -> str:
-    words = [f"{size(used['total_bytes'])} of {size(used['bytes_max'])}"] if used["bytes_max"] else []
-    words += [f"{used['total_count']} of {used['objects_max']} objects"] if used["objects_max"] else []
+def _limits(used: calls.Used) -> str:
+    words = [f"{size(used.total_bytes)} of {size(used.bytes_max)}"] if used.bytes_max else []
+    words += [f"{used.total_count} of {used.objects_max} objects"] if used.objects_max else []
     return ", ".join(words)
 
 
@@ -100,21 +93,18 @@ def quota(size_text: str | None, objects: str | None, user: str, data: str | Non
     """
     if bool(bucket) == bool(user):
         raise Failure("expected either a bucket or --user", "mys3d quota --help", Exit.USAGE)
-    wanted = {} if size_text is None else {"bytes_max": _limit(size_text, is_size=True)}
-    wanted |= {} if objects is None else {"objects_max": _limit(objects, is_size=False)}
-    used = _changed(data_directory(data), bucket, user, wanted)
-    echo(json.dumps(used) if as_json else f"{used['name']}: {_limits(used) or 'no quota'}")
-    if any(
-        most and used[total] > most
-        for total, most in (("total_bytes", used["bytes_max"]), ("total_count", used["objects_max"]))
-    ):
+    bytes_max = None if size_text is None else _limit(size_text, is_size=True)
+    objects_max = None if objects is None else _limit(objects, is_size=False)
+    directory = data_directory(data)
+    (used,) = call(directory, calls.UserUsage(user) if user else calls.BucketUsage(bucket))
+    if size_text is not None or objects is not None:
+        bytes_max = used.bytes_max if size_text is None else bytes_max
+        objects_max = used.objects_max if objects is None else objects_max
+        used = call(directory, calls.SetQuota(bucket, user, bytes_max, objects_max))
+    echo_result(used, as_json, f"{used.name}: {_limits(used) or 'no quota'}")
+    pairs = ((used.total_bytes, used.bytes_max), (used.total_count, used.objects_max))
+    if any(limit and total > limit for total, limit in pairs):
         echo("it holds more than its quota: writes that add to it are refused", err=True)
-
-
-def _changed(directory: Path, bucket: str, user: str, wanted: dict[str, int | None]) -> Any:
-    (used,) = call_node(directory, calls.UserUsage(user) if user else calls.BucketUsage(bucket))
-    new = used | wanted
-    return call_node(directory, calls.SetQuota(bucket, user, new["bytes_max"], new["objects_max"])) if wanted else used
 
 
 def _limit(text: str, *, is_size: bool) -> int | None:

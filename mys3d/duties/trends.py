@@ -13,22 +13,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.model.names import BucketName, Instant
-
-
-class Point(msgspec.Struct, frozen=True):
-    """What a bucket held at one moment."""
-
-    at: Instant
-    bytes_count: int  # of all versions
-
-
-class Trend(msgspec.Struct, frozen=True):
-    """How the size of a bucket went. `grown_bytes` and `since` are None while there are fewer than two points."""
-
-    bucket: str
-    points: tuple[Point, ...] = ()  # the oldest first
-    grown_bytes: int | None = None  # in the last days; below 0: it shrank
-    since: Instant | None = None  # when the first count of these days was made
+from mys3d.model.usage import Point, Trend
 
 
 class SavedTrends(msgspec.Struct, frozen=True):

@@ -7,6 +7,7 @@ import enum
 
 import msgspec
 
+from mys3d import limits
 from mys3d.model.authors import Author
 from mys3d.model.changes import Requester
 from mys3d.model.names import BucketId, Instant
@@ -36,6 +37,20 @@ class Action(enum.StrEnum):
     @property
     def is_write(self) -> bool:
         return self in (Action.RECREATE, Action.REPLACE, Action.DELETE)
+
+
+class Amount(msgspec.Struct):
+    """Some objects."""
+
+    objects_count: int = 0
+    bytes_count: int = 0
+    examples: list[str] = []  # keys
+
+    def add(self, key: str, length: int) -> None:
+        self.objects_count += 1
+        self.bytes_count += length
+        if len(self.examples) < limits.restore_examples_max:
+            self.examples.append(key)
 
 
 class Blocker(enum.StrEnum):

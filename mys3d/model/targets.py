@@ -97,6 +97,15 @@ class Target(msgspec.Struct, frozen=True, array_like=True):
         return not self.buckets or any(fnmatchcase(bucket, pattern) for pattern in self.buckets)
 
 
+class EventBacklog(msgspec.Struct, frozen=True):
+    """The events that a target has not accepted yet."""
+
+    name: str
+    events_count: int
+    oldest_seconds: int
+    trouble: str  # empty: the last delivery did not fail
+
+
 def mistake(name: str, kind: Kind, address: str, options: Mapping[str, str]) -> str:
     """What is wrong with the definition of a target. Empty: nothing."""
     form = FORMS[kind]

@@ -9,6 +9,7 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
+from mys3d.model.names import Instant
 
 SIZES: Final = tuple(
     size * limits.KIB for size in (1, 64, 256, 512, 1024, 10 * 1024, 64 * 1024, 128 * 1024, 512 * 1024)
@@ -66,3 +67,19 @@ class Quota(msgspec.Struct, frozen=True, array_like=True):
         """How much of the nearer limit is used; above 1 when a limit was set below what was there."""
         pairs = ((held.total_bytes, self.bytes_max), (held.total_count, self.objects_max))
         return max((used / most for used, most in pairs if most is not None), default=0.0)
+
+
+class Point(msgspec.Struct, frozen=True):
+    """What a bucket held at one moment."""
+
+    at: Instant
+    bytes_count: int  # of all versions
+
+
+class Trend(msgspec.Struct, frozen=True):
+    """How the size of a bucket went. `grown_bytes` and `since` are None while there are fewer than two points."""
+
+    bucket: str
+    points: tuple[Point, ...] = ()  # the oldest first
+    grown_bytes: int | None = None  # in the last days; below 0: it shrank
+    since: Instant | None = None  # when the first count of these days was made

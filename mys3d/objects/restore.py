@@ -19,7 +19,7 @@ from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketId
-from mys3d.model.restores import Action, Blocker, Obstacle, Restore
+from mys3d.model.restores import Action, Amount, Blocker, Obstacle, Restore
 from mys3d.objects.encrypted import KeyCheck
 from mys3d.objects.proposals import propose_all
 from mys3d.policy.decide import RESTORE_SNAPSHOT, admin_resource
@@ -28,20 +28,6 @@ from mys3d.registry import queries, quotas, restore_plans, restores, snapshots
 from mys3d.registry.commands import AdvanceRestore, RestoreKey
 from mys3d.registry.restore_plans import Comparison, Difference
 from mys3d.registry.transaction import Reader
-
-
-class Amount(msgspec.Struct):
-    """Some objects."""
-
-    objects_count: int = 0
-    bytes_count: int = 0
-    examples: list[str] = []  # keys
-
-    def add(self, difference: Difference) -> None:
-        self.objects_count += 1
-        self.bytes_count += difference.length
-        if len(self.examples) < limits.restore_examples_max:
-            self.examples.append(difference.key)
 
 
 class Tally(msgspec.Struct):
@@ -123,7 +109,7 @@ async def plan_page(
             action = Action.SKIP if skips_blocked else action
         if action not in tally.actions:
             tally.actions[action] = Amount()
-        tally.actions[action].add(difference)
+        tally.actions[action].add(difference.key, difference.length)
         if action.is_write:
             tally.locked_count += live is not None and live.lock is not None and live.lock.forbids(now)
             tally.losing_grants_count += difference.loses_grants

@@ -78,7 +78,7 @@ async def test_a_restored_cluster_opens_the_secret_or_says_what_to_do(ports: Por
 
 async def test_a_trial_says_why_it_failed(ports: Ports) -> None:
     await ensure_webhook(ports, VAULT, "hook", "http://127.0.0.1:1", "")
-    assert "can be reached" in (await try_out(ports, VAULT, calls.TryTarget("hook")))["trouble"]
+    assert "can be reached" in str((await try_out(ports, VAULT, calls.TryTarget("hook"))).trouble)
     await add(ports, VAULT, SITE)
     for name, words in (("site", "no events"), ("none", Reason.NO_SUCH_TARGET)):
         with pytest.raises(Rejected, match=words):

@@ -7,8 +7,10 @@ from typing import Any
 
 import pytest
 
+from mys3d.admin import calls
 from mys3d.cli import admin_client
 from mys3d.cli.bucket import place_of
+from mys3d.messages.wire import to_plain
 
 COUNTED = {
     "bucket": "photos",
@@ -43,7 +45,7 @@ def answering(monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[Any]]:
 
 
 def test_a_bucket_is_created_and_listed(mys3d: Any, answering: Callable[..., list[Any]]) -> None:
-    made = {"name": "photos", "owner": "ann", "versioning": "Enabled", "objects_count": None}
+    made = to_plain(calls.BucketInfo("photos", "ann", 0, "Enabled"))
     asked = answering(made, [made], [{**made, "name": "texts", "objects_count": 2, "bytes_count": 5000}], [])
     assert mys3d("bucket", "create", "photos", "--owner", "ann").stdout == "created photos for ann\n"
     assert mys3d("bucket", "list").stdout == (

@@ -1,19 +1,17 @@
 """Replication on the command line."""
 
-from mys3d.admin import replication as admin
+from mys3d.admin import calls
+from mys3d.messages import verbatim
+from mys3d.messages.wire import to_plain
 from tests.cli import test_bucket
 
 answering = test_bucket.answering
-WELL = dict.fromkeys(admin.Progress.__annotations__, 0) | {
-    "bucket": "a",
-    "target": "b",
-    "is_enabled": True,
-    "failures": [],
-}
+LINK = to_plain(calls.ReplicationLink("a", "a"))
+WELL = to_plain(calls.LinkProgress("a", "b", True, False, 0, 0, 0, 0, 0, 0, 0, verbatim(""), []))
 
 
 def test_the_secret_comes_from_a_file_and_an_end_needs_confirmation(mys3d, answering):
-    sent = answering({"bucket": "a", "target": "a", "notes": []}, {}, {})
+    sent = answering(LINK | {"notes": []}, LINK, LINK)
     add = ("replicate", "add", "a", "http://b/c", "--access-key", "K")
     assert [mys3d(*add, *more, given="hush\n").exit_code for more in ((), ("--secret-file", "-"))] == [2, 0]
     for word in ("resync", "remove"):

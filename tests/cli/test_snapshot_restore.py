@@ -8,14 +8,22 @@ import trio
 
 import tests.restoring
 from mys3d import limits
-from mys3d.cli import calling, snapshot_restore
+from mys3d.admin import calls
+from mys3d.cli import admin_client
 from mys3d.cli.failure import Exit, Failure
 from mys3d.duties.duty import run_duties
 from mys3d.duties.restores import restoring
+from mys3d.messages import verbatim
+from mys3d.messages.wire import to_plain
+from mys3d.model.restores import Action, Amount, State
 from mys3d.registry import restores
 from tests.restoring import ENCRYPT, Photos
 
 photos = tests.restoring.photos
+AMOUNTS = dict.fromkeys(Action, Amount())
+RUNNING = calls.RestoreStatus(
+    "photos", 7, "monday", "", False, State.RUNNING, 0, 0, 0, "", AMOUNTS, [], None, "undo", verbatim("")
+)
 RESTORE = "mys3d snapshot restore photos monday"
 
 
@@ -93,17 +101,15 @@ async def test_waiting_ends_with_the_remedy_when_the_restore_stays_blocked(
 def test_following_outlasts_an_election_and_ctrl_c_leaves_it_running(
     mys3d: Any, monkeypatch: Any, last: BaseException, code: Exit
 ) -> None:
-    running = {"bucket": "photos", "id": 7, "state": "running", "problem": None}
-    running |= {"actions": {}, "planned_count": 0, "next_key": ""}
+    running = to_plain(RUNNING)
     answers = [running, Failure("no leader", code=Exit.UNREACHABLE), running, last]
 
-    def call_node(*_: Any) -> Any:
+    def ask_any(*_: Any) -> Any:
         if isinstance(answer := answers.pop(0), BaseException):
             raise answer
         return answer
 
-    for module in (snapshot_restore, calling):
-        monkeypatch.setattr(module, "call_node", call_node)
+    monkeypatch.setattr(admin_client, "ask_any", ask_any)
     monkeypatch.setattr(limits, "restore_poll_seconds", 0)
     result = mys3d("snapshot", "restore-status", "photos", "--wait")
     assert (result.exit_code, answers) == (code, [])

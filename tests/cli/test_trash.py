@@ -2,15 +2,16 @@
 
 from typing import Any
 
-import msgspec
 import pytest
 
-from mys3d.admin.trash import Trashed, TrashPage
+from mys3d.admin.calls.space import Trashed, TrashPage
+from mys3d.messages.wire import to_plain
 from tests.cli.test_bucket import answering
+from tests.cli.test_usage import USED
 
 __all__ = ["answering"]
 
-PAGE = msgspec.to_builtins(TrashPage("photos", False, 7, 1, 3, 99, [Trashed("a\x1b", 5, 3, 0, "deleted", 0, 0)], ""))
+PAGE = to_plain(TrashPage("photos", False, 7, 1, 3, 99, [Trashed("a\x1b", 5, 3, 0, "deleted", 0, 0)], ""))
 DONE = {"objects": PAGE["objects"], "refused": [], "after": ""}
 
 
@@ -32,7 +33,7 @@ def test_the_place_says_what_is_restored(mys3d: Any, answering: Any, words: str,
 
 def test_a_deleted_bucket_comes_back_first_and_refusals_are_reported(mys3d: Any, answering: Any) -> None:
     deleted = PAGE | {"bucket": "photos@4", "is_deleted": True}
-    sent = answering(deleted, {"name": "old"}, DONE | {"after": "ff"}, DONE | {"refused": ["b was changed"]})
+    sent = answering(deleted, USED | {"name": "old"}, DONE | {"after": "ff"}, DONE | {"refused": ["b was changed"]})
     done = mys3d("undo", "photos", "--as", "old")
     assert "restored 2 objects" in done.stdout
     assert "1 object could not be restored" in done.stderr

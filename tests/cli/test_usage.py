@@ -2,18 +2,17 @@
 
 from typing import Any
 
-import msgspec
-
-from mys3d.admin.usage import Used
+from mys3d.admin.calls.space import DeletedBucket, Used
+from mys3d.messages.wire import to_plain
 from tests.cli.test_bucket import answering
 
 __all__ = ["answering"]
 
-USED = msgspec.to_builtins(Used("photos", 2, 3, 0, 3000, 0, 0, 1, 2000, 4, 5000, 3, None, is_counted=True))
+USED = to_plain(Used("photos", 2, 3, 0, 3000, 0, 0, 1, 2000, 4, 5000, 3, None, is_counted=True))
 
 
 def test_usage_shows_the_trash_and_the_quota(mys3d: Any, answering: Any) -> None:
-    answering([USED], [], [{"trash_bytes": 7}])
+    answering([USED], [], [to_plain(DeletedBucket("old@4", "ann", 1, 7, 0, 0))])
     assert mys3d("usage").stdout.splitlines() == [
         "BUCKET  OBJECTS  OLD VERSIONS  SIZE    UPLOADS  TRASH       QUOTA",
         "photos  2        1             3.0 KB  -        1 (2.0 KB)  4 of 3 objects",

@@ -108,8 +108,8 @@ async def test_a_dead_target_misses_nothing_and_holds_up_no_other(
     nursery.start_soon(world.lead, 100)
     await trio.sleep(60)
     (waiting,) = targets.all_waiting(world.ports)
-    assert (waiting["name"], waiting["events_count"], WAITING.series[dead,]) == (dead, 3, 3)
-    assert why in waiting["trouble"]
+    assert (waiting.name, waiting.events_count, WAITING.series[dead,]) == (dead, 3, 3)
+    assert why in str(waiting.trouble)
     assert world.got == {well: sent}
     assert world.attempts_count < 25
     world.refuses = lambda host, key: False
@@ -160,10 +160,10 @@ async def test_an_operator_skips_an_event_that_holds_up_the_others(world: World,
     sent = await world.put(["bad", "good"])
     await world.lead(3)
     assert world.got["broker"] == []
-    (skipped,) = (await targets.skip(world.ports, calls.SkipEvents("broker")))["messages"]
+    (skipped,) = (await targets.skip(world.ports, calls.SkipEvents("broker"))).messages
     await world.lead(3)
     assert (json.loads(skipped)["Records"][0]["s3"]["object"]["key"], world.got["broker"]) == ("bad", sent[1:])
-    assert (await targets.skip(world.ports, calls.SkipEvents("broker")))["messages"] == []
+    assert (await targets.skip(world.ports, calls.SkipEvents("broker"))).messages == []
 
 
 async def test_a_bucket_that_came_back_announces_its_restored_objects(world: World, autojump_clock: Any) -> None:
@@ -261,4 +261,4 @@ async def test_a_webhook_that_breaks_during_other_requests_loses_no_event_soon(
     monkeypatch.setattr(world, "send", send)
     await world.put("abc")
     await world.lead()
-    assert [(each["name"], each["events_count"]) for each in targets.all_waiting(world.ports)] == [("hook", 2)]
+    assert [(each.name, each.events_count) for each in targets.all_waiting(world.ports)] == [("hook", 2)]

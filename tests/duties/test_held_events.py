@@ -39,7 +39,7 @@ async def test_held_events_wait_and_hold_up_no_other_bucket(
     nursery.start_soon(world.lead, 100)
     await trio.sleep(RECOVERY_SECONDS)
     assert world.got == {target: [("free", 0)]}
-    assert "s3:ListBucket for photos" in targets.all_waiting(world.ports)[0]["trouble"]
+    assert "s3:ListBucket for photos" in str(targets.all_waiting(world.ports)[0].trouble)
     await (only(eve, "s3:*") if is_restored else eve("PUT", "/photos?notification", document()))
     await trio.sleep(RECOVERY_SECONDS)
     assert world.got[target][1:] == (held if is_restored else [])

@@ -3,8 +3,9 @@
 import pytest
 
 from mys3d import limits
-from mys3d.duties.trends import Point, Trend, Trends
+from mys3d.duties.trends import Trends
 from mys3d.model.names import BucketName, Instant
+from mys3d.model.usage import Point, Trend
 
 PHOTOS, TEXTS = BucketName("photos"), BucketName("texts")
 MINUTE, HOUR, DAY = 60_000, 3_600_000, 86_400_000

@@ -2,9 +2,49 @@
 
 from typing import Annotated, Any
 
+import msgspec
 from msgspec import Meta
 
 from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
+from mys3d.model.usage import Trend
+
+
+class BucketInfo(msgspec.Struct, frozen=True):
+    """One bucket. The figures are None while a bucket of an earlier release is still being counted."""
+
+    name: str
+    owner: str  # the name of a user; `root`
+    created_at: int
+    versioning: str  # as S3 has it: "Enabled", "Suspended", or empty
+    objects_count: int | None = None
+    versions_count: int | None = None  # those of the objects included
+    bytes_count: int | None = None  # of all versions
+
+
+class Contents(msgspec.Struct, frozen=True):
+    """What was counted so far. `after` is empty once that is all, and then `confirm` is what bucket-empty takes."""
+
+    bucket: str
+    prefix: str
+    objects_count: int
+    versions_count: int  # those of the objects included
+    markers_count: int  # delete markers
+    uploads_count: int  # begun, and neither completed nor aborted
+    bytes_count: int  # of all versions
+    after: str = ""
+    confirm: str = ""
+    trash_days: int = 0  # for which the bucket keeps what is deleted
+    has_snapshots: bool = False  # they stay when the bucket is emptied, and are deleted with the bucket
+
+
+class Emptied(msgspec.Struct, frozen=True):
+    """What became of what was counted: versions, delete markers and uploads."""
+
+    removed_count: int  # by this call
+    left_count: int
+    confirm: str  # for the next call; empty: there is nothing more to do
+    kept_because: str = ""  # why something stays, or the bucket; empty: nothing does
+    is_bucket_deleted: bool = False
 
 
 @call("xray", Right.READ)
@@ -18,21 +58,21 @@ class Xray(Request[Any], frozen=True):
 
 
 @call("bucket-list", Right.READ)
-class ListBuckets(Request[Any], frozen=True):
+class ListBuckets(Request[list[BucketInfo]], frozen=True):
     """List buckets with their owners, and what they hold, sorted by name, 1,000 per call."""
 
     after: Annotated[str, Meta(description="Only those whose names sort after this one.")] = ""
 
 
 @call("bucket-trend", Right.READ)
-class BucketTrend(Request[Any], frozen=True):
+class BucketTrend(Request[Trend], frozen=True):
     """Show the size of a bucket over time, since the start of the node that is called."""
 
     bucket: Bucket
 
 
 @call("bucket-create", Right.CHANGE)
-class CreateBucket(Request[Any], frozen=True):
+class CreateBucket(Request[BucketInfo], frozen=True):
     """Create a bucket."""
 
     bucket: Bucket
@@ -40,7 +80,7 @@ class CreateBucket(Request[Any], frozen=True):
 
 
 @call("bucket-count", Right.READ)
-class CountContents(Request[Any], frozen=True):
+class CountContents(Request[Contents], frozen=True):
     """Count what a bucket holds, all of it or a part with each call."""
 
     bucket: Bucket
@@ -49,7 +89,7 @@ class CountContents(Request[Any], frozen=True):
 
 
 @call("bucket-empty", Right.CHANGE)
-class EmptyBucket(Request[Any], frozen=True):
+class EmptyBucket(Request[Emptied], frozen=True):
     """Delete what was counted in a bucket, a part of it with each call. What came later stays."""
 
     bucket: Bucket

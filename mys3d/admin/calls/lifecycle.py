@@ -1,12 +1,22 @@
 """Calls about lifecycle rules.        Floor: admin (pure)."""
 
-from typing import Any
+import msgspec
 
 from mys3d.admin.calls.table import Bucket, Request, Right, call
 
 
+class LifecycleProgress(msgspec.Struct, frozen=True):
+    """Times are milliseconds since 1970."""
+
+    enabled_rules_count: int
+    running_since: int | None  # None: no round is running
+    finished_at: int | None  # None: no round has finished yet
+    counts: dict[str, int]  # since the bucket was created
+    paused_by_import: bool = False  # until an import ends without differences, or is finished
+
+
 @call("lifecycle-status", Right.READ)
-class LifecycleStatus(Request[Any], frozen=True):
+class LifecycleStatus(Request[LifecycleProgress], frozen=True):
     """Show what the lifecycle rules of a bucket have done, and when they last ran."""
 
     bucket: Bucket

@@ -1,7 +1,8 @@
 """Calls about the replication of buckets.        Floor: admin (pure). Called by: web, cli."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
+import msgspec
 from msgspec import Meta
 
 from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
@@ -9,8 +10,77 @@ from mys3d.admin.calls.targets import TargetName
 from mys3d.model.declarations import Secrecy, hidden
 
 
+class ReplicationLink(msgspec.Struct, frozen=True):
+    bucket: str
+    target: str
+
+
+class TargetCapabilities(msgspec.Struct, frozen=True):
+    """What the last probe of a target found."""
+
+    is_mys3d: bool
+    features: dict[str, str]  # yes, no or unproven
+    allowed_without: list[str]
+    note: str
+
+
+class ProbedLink(ReplicationLink, frozen=True, kw_only=True):
+    capabilities: TargetCapabilities | None = None  # None: the target was not probed yet, or a node of 0.2 responds
+
+
+class AddedLink(ProbedLink, frozen=True):
+    notes: list[str]  # what else was done, or should be known
+
+
+class FailedCopy(msgspec.Struct, frozen=True):
+    sequence: int
+    key: str
+    version: str
+    reason: str
+    is_permanent: bool = False  # it is not retried until something changes
+
+
+class LinkProgress(ProbedLink, frozen=True):
+    is_enabled: bool
+    is_listing: bool  # existing versions are still being queued, so more wait than are counted
+    pending_count: int
+    failed_count: int
+    waiting_bytes: int
+    lag_seconds: float
+    copied_count: int
+    copied_bytes: int
+    skipped_count: int
+    trouble: str
+    failures: list[FailedCopy]
+
+
+class ReplicaDifference(msgspec.Struct, frozen=True):
+    key: str
+    version: str  # empty: only the target has the key
+    kind: str
+    detail: str
+    can_repair: bool  # by sending the version again
+    is_queued: bool  # that was asked for, and is under way
+
+
+class VerifiedPage(msgspec.Struct):
+    """One page of a comparison. The handler adds to it while it compares."""
+
+    compared_count: int
+    read_bytes: int
+    uncompared_count: int  # versions that the target does not keep, or that cannot be read there
+    retained_count: int  # objects that only the target has, where deletions are not replicated
+    differences: list[ReplicaDifference]
+    cursor: str  # for the next call; empty: this was the last page
+
+    @property
+    def queued_count(self) -> int:
+        """The versions that are sent again. One version can have several differences."""
+        return len({(each.key, each.version) for each in self.differences if each.is_queued})
+
+
 @call("replication-add", Right.ACCESS, secrets=hidden("secret") | {"url": Secrecy.URL})
-class AddReplication(Request[Any], frozen=True):
+class AddReplication(Request[AddedLink], frozen=True):
     """Replicate a bucket to another store: define the target, enable versioning, and add a rule."""
 
     bucket: Bucket
@@ -34,7 +104,7 @@ class AddReplication(Request[Any], frozen=True):
 
 
 @call("replication-status", Right.READ)
-class ReplicationStatus(Request[Any], frozen=True):
+class ReplicationStatus(Request[list[LinkProgress]], frozen=True):
     """Show how far each target is behind, and why copies have failed."""
 
     bucket: Annotated[str, Meta(description="The name of a bucket. Default: all, without their failures.")] = ""
@@ -42,7 +112,7 @@ class ReplicationStatus(Request[Any], frozen=True):
 
 
 @call("replication-retry", Right.CHANGE)
-class RetryReplication(Request[Any], frozen=True):
+class RetryReplication(Request[ProbedLink], frozen=True):
     """Probe a target again, and retry all failed copies."""
 
     bucket: Bucket
@@ -50,7 +120,7 @@ class RetryReplication(Request[Any], frozen=True):
 
 
 @call("replication-verify", Right.CHANGE)
-class VerifyReplication(Request[Any], frozen=True):
+class VerifyReplication(Request[VerifiedPage], frozen=True):
     """Compare one page of a bucket with a target."""
 
     bucket: Bucket
@@ -61,7 +131,7 @@ class VerifyReplication(Request[Any], frozen=True):
 
 
 @call("replication-resync", Right.CHANGE)
-class ResyncReplication(Request[Any], frozen=True):
+class ResyncReplication(Request[ReplicationLink], frozen=True):
     """Send all versions of a bucket to a target again."""
 
     bucket: Bucket
@@ -69,7 +139,7 @@ class ResyncReplication(Request[Any], frozen=True):
 
 
 @call("replication-remove", Right.CHANGE)
-class RemoveReplication(Request[Any], frozen=True):
+class RemoveReplication(Request[ReplicationLink], frozen=True):
     """Remove the rules of a bucket for one target. Its copies stay."""
 
     bucket: Bucket

@@ -1,18 +1,107 @@
 """Calls that restore the snapshot of a bucket.        Floor: admin (pure)."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
-from msgspec import Meta
+import msgspec
+from msgspec import UNSET, Meta, UnsetType
+from msgspec.structs import asdict
 
 from mys3d.admin.calls.snapshots import SnapshotName
 from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
+from mys3d.model.problems import Problem
+from mys3d.model.restores import Action, Amount, State
 
 _Id = Annotated[int, Meta(ge=0, le=2**62, description="The id of the restore. 0: the newest.")]
 _Skip = Annotated[bool, Meta(description="Leave out objects that are blocked by anything but a quota.")]
 
 
+class RestoreBlock(msgspec.Struct, frozen=True):
+    """Something that would stop a restore."""
+
+    kind: str  # a `Blocker`, or "cannot-begin"
+    text: str
+    remedy: str  # commands stand in backticks; empty: the text has it
+    needed_bytes: int = 0  # the least quota that is enough; 0: it is not a quota of this unit
+    needed_objects: int = 0
+
+
+class RestorePlan(msgspec.Struct, frozen=True):
+    """Of all keys that were compared so far."""
+
+    bucket: str
+    snapshot: str
+    snapshot_id: int
+    taken_at: int
+    undo_snapshot: str  # the name that it would get
+    actions: dict[Action, Amount]
+    planned_count: int  # keys that would be written or deleted
+    blocks: list[RestoreBlock]
+    notes: list[str]
+    after: str  # empty: all keys were compared
+
+
+class RestoreStatus(msgspec.Struct, frozen=True):
+    """A restore, running or ended."""
+
+    bucket: str
+    id: int
+    snapshot: str
+    prefix: str
+    is_key: bool
+    state: State
+    began_at: int
+    changed_at: int
+    planned_count: int  # 0: not known
+    next_key: str  # all keys below it are done
+    actions: dict[Action, Amount]  # without examples
+    left_out: list[tuple[str, str]]  # the first keys that were skipped or in conflict, each with the reason
+    problem: Problem | None  # why it waits
+    undo_snapshot: str
+    undo_command: str  # empty: the undo snapshot was deleted
+
+
+class PlanOrRestore(msgspec.Struct, frozen=True, kw_only=True):
+    """The fields of a `RestorePlan` after a dry run, and otherwise those of a `RestoreStatus`.
+
+    It is not a union, because older nodes send no tag by which a decoder could choose.
+    """
+
+    bucket: str
+    id: int | UnsetType = UNSET
+    snapshot: str
+    snapshot_id: int | UnsetType = UNSET
+    taken_at: int | UnsetType = UNSET
+    prefix: str | UnsetType = UNSET
+    is_key: bool | UnsetType = UNSET
+    state: State | UnsetType = UNSET
+    began_at: int | UnsetType = UNSET
+    changed_at: int | UnsetType = UNSET
+    undo_snapshot: str
+    actions: dict[Action, Amount]
+    planned_count: int
+    blocks: list[RestoreBlock] | UnsetType = UNSET
+    notes: list[str] | UnsetType = UNSET
+    next_key: str | UnsetType = UNSET
+    left_out: list[tuple[str, str]] | UnsetType = UNSET
+    problem: Problem | UnsetType | None = UNSET
+    undo_command: str | UnsetType = UNSET
+    after: str = ""
+
+    @classmethod
+    def of(cls, result: RestorePlan | RestoreStatus) -> "PlanOrRestore":
+        return cls(**asdict(result))
+
+    def plan(self) -> RestorePlan:
+        """Raises ValidationError unless the request was a dry run."""
+        return msgspec.convert(self, RestorePlan, from_attributes=True)
+
+    def status(self) -> RestoreStatus:
+        """Raises ValidationError if the request was a dry run."""
+        return msgspec.convert(self, RestoreStatus, from_attributes=True)
+
+
 @call("snapshot-restore", Right.CHANGE, reads=lambda request: request.dry_run)
-class RestoreSnapshot(Request[Any], frozen=True):
+class RestoreSnapshot(Request[PlanOrRestore], frozen=True):
     """Plan the restore of a snapshot, a part with each call, or begin it."""
 
     bucket: Bucket
@@ -36,7 +125,7 @@ class RestoreSnapshot(Request[Any], frozen=True):
 
 
 @call("snapshot-restore-status", Right.READ)
-class ShowRestore(Request[Any], frozen=True):
+class ShowRestore(Request[RestoreStatus], frozen=True):
     """Show the progress of a bucket's restore, or the result of its last one."""
 
     bucket: Bucket
@@ -44,7 +133,7 @@ class ShowRestore(Request[Any], frozen=True):
 
 
 @call("snapshot-restore-resume", Right.CHANGE)
-class ResumeRestore(Request[Any], frozen=True):
+class ResumeRestore(Request[RestoreStatus], frozen=True):
     """Continue a restore that is paused or blocked."""
 
     bucket: Bucket
@@ -52,7 +141,7 @@ class ResumeRestore(Request[Any], frozen=True):
 
 
 @call("snapshot-restore-cancel", Right.CHANGE)
-class CancelRestore(Request[Any], frozen=True):
+class CancelRestore(Request[RestoreStatus], frozen=True):
     """Cancel the restore of a bucket. What it has written stays."""
 
     bucket: Bucket

@@ -2,6 +2,7 @@
 
 from typing import Annotated, Any
 
+import msgspec
 from msgspec import Meta
 
 from mys3d import limits
@@ -11,8 +12,81 @@ _Trashed = Annotated[str, Meta(min_length=1, description="The name of a bucket, 
 _After = Annotated[str, Meta(description="Continue: `after` of the previous response.")]
 
 
+class Used(msgspec.Struct, frozen=True):
+    """A bucket, or all buckets of a user. The totals are what its quota counts."""
+
+    name: str
+    objects_count: int
+    versions_count: int  # those of the objects included
+    markers_count: int
+    bytes_count: int  # of all versions
+    uploads_count: int
+    uploads_bytes: int
+    trash_count: int
+    trash_bytes: int
+    total_count: int
+    total_bytes: int
+    objects_max: int | None  # None: no limit
+    bytes_max: int | None
+    is_counted: bool  # False: a bucket of an earlier release is still being counted, and the figures may be too low
+    owner: str = ""  # of a bucket
+    trash_days: int = 0  # of a bucket
+    saved_bytes: int = 0  # by which compression has made the versions in `bytes_count` smaller
+    compression: bool = False  # of a bucket: it is turned on
+    snapshot_count: int = 0  # versions that only snapshots still hold; in the totals
+    snapshot_bytes: int = 0
+
+
+class Trashed(msgspec.Struct, frozen=True):
+    """A version in the trash."""
+
+    key: str
+    id: int
+    size: int
+    modified_at: int
+    cause: str  # deleted, overwritten or expired
+    deleted_at: int
+    expires_at: int
+
+
+class TrashPage(msgspec.Struct, frozen=True):
+    """Some of the trash of a bucket, and the figures of all of it."""
+
+    bucket: str  # NAME@ID of a deleted one
+    is_deleted: bool
+    trash_days: int
+    trash_count: int
+    trash_bytes: int
+    listed_at: int  # by the registry's clock
+    objects: list[Trashed]
+    after: str  # empty: these were the last
+
+
+class DeletedBucket(msgspec.Struct, frozen=True):
+    """A bucket in the trash."""
+
+    bucket: str  # NAME@ID
+    owner: str
+    trash_count: int
+    trash_bytes: int
+    deleted_at: int
+    expires_at: int  # later if its objects are kept longer
+
+
+class Purged(msgspec.Struct, frozen=True):
+    removed_count: int  # by this call
+    after: str  # empty: there is nothing more to do
+    is_bucket_removed: bool = False
+
+
+class Undone(msgspec.Struct, frozen=True):
+    objects: list[Trashed]  # that this call restored
+    refused: list[str]  # a sentence for each that it did not
+    after: str = ""  # empty: there is nothing more to do
+
+
 @call("usage-buckets", Right.READ)
-class BucketUsage(Request[Any], frozen=True):
+class BucketUsage(Request[list[Used]], frozen=True):
     """Show exactly what buckets hold, and their quotas, sorted by name, 1,000 per call."""
 
     bucket: Annotated[str, Meta(description="Only this bucket.")] = ""
@@ -20,14 +94,14 @@ class BucketUsage(Request[Any], frozen=True):
 
 
 @call("usage-users", Right.READ)
-class UserUsage(Request[Any], frozen=True):
+class UserUsage(Request[list[Used]], frozen=True):
     """Show exactly what the buckets of each user hold together, and the user's quota."""
 
     user: Annotated[str, Meta(description="Only this user. Default: root, and all with a bucket or a quota.")] = ""
 
 
 @call("quota-set", Right.CHANGE)
-class SetQuota(Request[Any], frozen=True):
+class SetQuota(Request[Used], frozen=True):
     """Replace both limits of a bucket or of a user."""
 
     bucket: Annotated[str, Meta(description="The bucket to limit.")] = ""
@@ -37,7 +111,7 @@ class SetQuota(Request[Any], frozen=True):
 
 
 @call("compression-set", Right.CHANGE)
-class SetCompression(Request[Any], frozen=True):
+class SetCompression(Request[Used], frozen=True):
     """Turn the compression of new objects in a bucket on or off."""
 
     bucket: Bucket
@@ -53,7 +127,7 @@ class Reclaim(Request[Any], frozen=True):
 
 
 @call("trash-set", Right.CHANGE)
-class SetTrash(Request[Any], frozen=True):
+class SetTrash(Request[Used], frozen=True):
     """Set how long a bucket keeps what is deleted or overwritten from now on."""
 
     bucket: Bucket
@@ -61,7 +135,7 @@ class SetTrash(Request[Any], frozen=True):
 
 
 @call("trash-list", Right.READ)
-class ListTrash(Request[Any], frozen=True):
+class ListTrash(Request[TrashPage], frozen=True):
     """List the trash of a bucket by key, the newest version of each first."""
 
     bucket: _Trashed
@@ -71,12 +145,12 @@ class ListTrash(Request[Any], frozen=True):
 
 
 @call("trash-buckets", Right.READ)
-class ListDeletedBuckets(Request[Any], frozen=True):
+class ListDeletedBuckets(Request[list[DeletedBucket]], frozen=True):
     """List the deleted buckets that can be restored: the 1,000 that were deleted last."""
 
 
 @call("trash-empty", Right.CHANGE)
-class EmptyTrash(Request[Any], frozen=True):
+class EmptyTrash(Request[Purged], frozen=True):
     """Permanently delete the trash of a bucket, a part with each call. A deleted bucket goes with it."""
 
     bucket: _Trashed
@@ -86,7 +160,7 @@ class EmptyTrash(Request[Any], frozen=True):
 
 
 @call("undo-object", Right.CHANGE, reads=lambda request: request.only_list)
-class UndoObject(Request[Any], frozen=True):
+class UndoObject(Request[Undone], frozen=True):
     """Restore one object from the trash. What its key holds now goes into the trash."""
 
     bucket: Bucket
@@ -96,7 +170,7 @@ class UndoObject(Request[Any], frozen=True):
 
 
 @call("undo-objects", Right.CHANGE, reads=lambda request: request.only_list)
-class UndoObjects(Request[Any], frozen=True):
+class UndoObjects(Request[Undone], frozen=True):
     """Restore the deleted objects of a bucket, a part with each call."""
 
     bucket: _Trashed
@@ -110,7 +184,7 @@ class UndoObjects(Request[Any], frozen=True):
 
 
 @call("undo-bucket", Right.CHANGE)
-class UndoBucket(Request[Any], frozen=True):
+class UndoBucket(Request[Used], frozen=True):
     """Restore a deleted bucket with its settings. Its objects stay in its trash until undo-objects."""
 
     bucket: _Trashed

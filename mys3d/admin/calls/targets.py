@@ -1,15 +1,53 @@
 """Calls about the targets of events and replication.        Floor: admin (pure). Called by: web, cli."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
+import msgspec
 from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.calls.table import Request, Right, call
 from mys3d.model.declarations import Secrecy, hidden
-from mys3d.model.targets import Kind
+from mys3d.model.targets import EventBacklog, Kind
 
 TargetName = Annotated[str, Meta(min_length=1, max_length=64, description="The name of the target.")]
+
+
+class NamedTarget(msgspec.Struct, frozen=True):
+    name: str
+
+
+class TriedTarget(NamedTarget, frozen=True):
+    trouble: str  # empty: none
+
+
+class SkippedEvents(NamedTarget, frozen=True):
+    messages: list[str]  # JSON, oldest first
+
+
+class DroppedEvents(msgspec.Struct, frozen=True):
+    """The events that were dropped for a target. The times are those of their changes."""
+
+    events_count: int
+    refused_count: int  # of these, the target refused so many; the others did not fit into its backlog
+    first: str
+    last: str
+
+
+class AcknowledgedEvents(NamedTarget, frozen=True):
+    dropped: DroppedEvents | None  # None: none were
+
+
+class TargetInfo(NamedTarget, frozen=True):
+    """One target, as callers see it."""
+
+    kind: str
+    address: str
+    options: dict[str, str]
+    buckets: list[str]
+    arns: list[str]  # for notification configurations
+    waiting: EventBacklog | None  # None: no events wait
+    dropped: DroppedEvents | None = None  # None: none since the last acknowledgement, or a node of 0.2 responds
 
 
 @call(
@@ -17,7 +55,7 @@ TargetName = Annotated[str, Meta(min_length=1, max_length=64, description="The n
     Right.ACCESS,
     secrets=hidden("secret") | {"address": Secrecy.URL, "options": Secrecy.OPTIONS},
 )
-class AddTarget(Request[Any], frozen=True):
+class AddTarget(Request[TargetInfo], frozen=True):
     """Define a server that receives events or replicas."""
 
     name: TargetName
@@ -36,19 +74,19 @@ class AddTarget(Request[Any], frozen=True):
 
 
 @call("target-list", Right.READ)
-class ListTargets(Request[Any], frozen=True):
+class ListTargets(Request[list[TargetInfo]], frozen=True):
     """List the targets and the events that wait for them."""
 
 
 @call("target-test", Right.CHANGE)
-class TryTarget(Request[Any], frozen=True):
+class TryTarget(Request[TriedTarget], frozen=True):
     """Send an s3:TestEvent to a target, from the node that is called."""
 
     name: TargetName
 
 
 @call("target-skip", Right.CHANGE)
-class SkipEvents(Request[Any], frozen=True):
+class SkipEvents(Request[SkippedEvents], frozen=True):
     """Discard the oldest events that wait for a target, and return their messages."""
 
     name: TargetName
@@ -56,14 +94,14 @@ class SkipEvents(Request[Any], frozen=True):
 
 
 @call("target-acknowledge", Right.CHANGE)
-class AcknowledgeDropped(Request[Any], frozen=True):
+class AcknowledgeDropped(Request[AcknowledgedEvents], frozen=True):
     """Clear the report of the events that were dropped for a target, and return it."""
 
     name: TargetName
 
 
 @call("target-remove", Right.CHANGE)
-class RemoveTarget(Request[Any], frozen=True):
+class RemoveTarget(Request[NamedTarget], frozen=True):
     """Remove a target. Events that wait for it are discarded."""
 
     name: TargetName

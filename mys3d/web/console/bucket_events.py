@@ -10,7 +10,7 @@ from typing import Final
 from quart import Response
 
 from mys3d.admin.calls import ListTargets
-from mys3d.admin.targets import Shown
+from mys3d.admin.calls.targets import TargetInfo
 from mys3d.errors import S3Error
 from mys3d.model.events import Rule, Selection
 from mys3d.model.targets import Target
@@ -112,7 +112,7 @@ def _receiver(visit: Visit, stored: Stored, name: str) -> Target | None:
     return receiver(visit.visitor.ports.registry.view(), name, stored.bucket)
 
 
-async def _usable(visit: Visit, stored: Stored) -> dict[str, Shown] | None:
+async def _usable(visit: Visit, stored: Stored) -> dict[str, TargetInfo] | None:
     """The targets that the bucket may use. None: the visitor may not list them."""
     if visit.visitor.lacks(ListTargets):
         return None

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from mys3d import limits
 from mys3d.admin.calls import CountContents
-from mys3d.admin.contents import Contents
+from mys3d.admin.calls.buckets import Contents
 from mys3d.model.buckets import Bucket
 from mys3d.policy.language import Policy
 from mys3d.policy.work import Budget

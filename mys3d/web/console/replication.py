@@ -6,8 +6,8 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.replication import Progress
-from mys3d.admin.targets import Shown
+from mys3d.admin.calls.replication import LinkProgress
+from mys3d.admin.calls.targets import TargetInfo
 from mys3d.admin.usage import used_by
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.targets import Kind
@@ -23,14 +23,14 @@ from mys3d.web.console.targets import stored_target
 async def show(visit: Visit) -> Response:
     """`part`: of the names of the buckets to show. Those with a problem come first."""
     visitor, part = visit.visitor, visit.given.get("part", "").strip()
-    links: list[Progress] = await visitor.ask(calls.ReplicationStatus())
-    listed: list[Shown] = [] if visitor.lacks(calls.ListTargets) else await visitor.ask(calls.ListTargets())
-    stores = {each["name"]: each for each in listed if each["kind"] == Kind.S3}
+    links = await visitor.ask(calls.ReplicationStatus())
+    listed: list[TargetInfo] = [] if visitor.lacks(calls.ListTargets) else await visitor.ask(calls.ListTargets())
+    stores = {each.name: each for each in listed if each.kind == Kind.S3}
     matching = sorted(
-        (each for each in links if part in each["bucket"]),
-        key=lambda each: not (each["trouble"] or each["failed_count"]),
+        (each for each in links if part in each.bucket),
+        key=lambda each: not (each.trouble or each.failed_count),
     )
-    used = {each["target"] for each in links}
+    used = {each.target for each in links}
     return await visit.show_list(
         "replication.html",
         links=links,
@@ -43,15 +43,15 @@ async def show(visit: Visit) -> Response:
     )
 
 
-async def _with_reasons(visit: Visit, rows: list[Progress]) -> list[Progress]:
+async def _with_reasons(visit: Visit, rows: list[LinkProgress]) -> list[LinkProgress]:
     """The status of all buckets has no failures, so the first buckets that have some are asked for them."""
-    failing = list(dict.fromkeys(each["bucket"] for each in rows if each["failed_count"]))
-    detailed: dict[tuple[str, str], Progress] = {}
+    failing = list(dict.fromkeys(each.bucket for each in rows if each.failed_count))
+    detailed: dict[tuple[str, str], LinkProgress] = {}
     for bucket in failing[: limits.console_replication_reasons_max]:
         if not visit.visitor.lacks(calls.ReplicationStatus, bucket):
-            links: list[Progress] = await visit.visitor.ask(calls.ReplicationStatus(bucket))
-            detailed |= {(bucket, each["target"]): each for each in links}
-    return [detailed.get((each["bucket"], each["target"]), each) for each in rows]
+            links = await visit.visitor.ask(calls.ReplicationStatus(bucket))
+            detailed |= {(bucket, each.target): each for each in links}
+    return [detailed.get((each.bucket, each.target), each) for each in rows]
 
 
 @page("/replication-failures")
@@ -94,7 +94,7 @@ async def remove(visit: Visit) -> Response:
     forgets = row is not None and row.buckets == (name,) and not visitor.lacks(calls.RemoveTarget)
     if not visit.is_confirmed():
         link = await _progress(visit)
-        count = link["pending_count"] + link["failed_count"]
+        count = link.pending_count + link.failed_count
         lost = visit.tn(
             count,
             "{count} change has not been copied, and will not be.",
@@ -117,8 +117,8 @@ async def remove(visit: Visit) -> Response:
 async def remove_unused(visit: Visit) -> Response:
     """`name`: the bucket whose tab to return to."""
     target = await stored_target(visit, visit.given["target"], is_s3=True)
-    links: list[Progress] = await visit.visitor.ask(calls.ReplicationStatus())
-    if bucket := next((each["bucket"] for each in links if each["target"] == target.name), ""):
+    links = await visit.visitor.ask(calls.ReplicationStatus())
+    if bucket := next((each.bucket for each in links if each.target == target.name), ""):
         raise FieldError("", visit.t("{bucket} is still replicated to this target.", bucket=bucket), status=409)
     visit.confirm(
         visit.t("Remove the target {name}?", name=target.name),
@@ -131,11 +131,11 @@ async def remove_unused(visit: Visit) -> Response:
     return visit.go("bucket-replication", said, name=name) if name else visit.go("replication", said)
 
 
-async def _progress(visit: Visit, after: int = 0) -> Progress:
+async def _progress(visit: Visit, after: int = 0) -> LinkProgress:
     """That of the bucket `name` and its `target`. Raises Rejected NO_SUCH_TARGET."""
-    links: list[Progress] = await visit.visitor.ask(calls.ReplicationStatus(visit.given["name"], after))
+    links = await visit.visitor.ask(calls.ReplicationStatus(visit.given["name"], after))
     for link in links:
-        if (link["bucket"], link["target"]) == (visit.given["name"], visit.given["target"]):
+        if (link.bucket, link.target) == (visit.given["name"], visit.given["target"]):
             return link
     raise Rejected(Reason.NO_SUCH_TARGET, visit.given["target"])
 

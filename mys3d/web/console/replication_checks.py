@@ -10,7 +10,6 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import VerifyReplication
-from mys3d.admin.replica_verification import Verified
 from mys3d.errors import Rejected, Unavailable
 from mys3d.web.console.connections import in_plain_words
 from mys3d.web.console.frame import Visit, page
@@ -39,18 +38,18 @@ async def step(visit: Visit) -> Response:
         fields["name"], fields["target"], bool(fields["data"]), bool(fields["repair"]), fields["cursor"]
     )
     try:
-        found: Verified = await visit.visitor.ask(wanted)
+        found = await visit.visitor.ask(wanted)
     except (Rejected, Unavailable) as error:
         trouble = in_plain_words(visit, str(error)) if isinstance(error, Unavailable) else visit.explain(error)[1]
         return visit.show("replication_verified.html", fields=fields, totals=totals, differences=[], trouble=trouble)
-    shown = found["differences"][: max(0, limits.console_rows - totals["differences"])]
-    totals["compared"] += found["compared_count"]
-    totals["read"] += found["read_bytes"]
-    totals["uncompared"] += found["uncompared_count"]
-    totals["retained"] += found["retained_count"]
-    totals["differences"] += len(found["differences"])
-    totals["queued"] += len({(each["key"], each["version"]) for each in found["differences"] if each["is_queued"]})
-    fields["cursor"] = found["cursor"]
+    shown = found.differences[: max(0, limits.console_rows - totals["differences"])]
+    totals["compared"] += found.compared_count
+    totals["read"] += found.read_bytes
+    totals["uncompared"] += found.uncompared_count
+    totals["retained"] += found.retained_count
+    totals["differences"] += len(found.differences)
+    totals["queued"] += found.queued_count
+    fields["cursor"] = found.cursor
     return await visit.show_list(
         "replication_verified.html",
         fields=fields,

@@ -12,7 +12,8 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import AddReplication, AddTarget
-from mys3d.admin.replication import WOULD_CREATE, Added
+from mys3d.admin.calls.replication import AddedLink
+from mys3d.admin.replication import WOULD_CREATE
 from mys3d.admin.usage import used_by
 from mys3d.errors import Reason, Rejected
 from mys3d.model.buckets import Bucket, Versioning
@@ -49,7 +50,7 @@ async def show_new(visit: Visit) -> Response:
 @page("/try-replication", "POST")
 async def try_new(visit: Visit) -> Response:
     added = await _add(visit, replace(_new(visit, _source(visit)), dry_run=True))
-    if WOULD_CREATE in added["notes"]:
+    if WOULD_CREATE in added.notes:
         return connections.show_result(visit, visit.t("The connection works. Saving will create the remote bucket."))
     return connections.show_result(visit, visit.t("The connection works, and the remote bucket exists."))
 
@@ -64,7 +65,7 @@ async def save_new(visit: Visit) -> Response:
         effects = _effects(visit, bucket, wanted, tried)
         visit.confirm(title, *effects, button=visit.t("Start replication"), is_dangerous=False)
     said = visit.t("Replication has started.")
-    if any(note.startswith("could not") for note in (await _add(visit, wanted))["notes"]):
+    if any(note.startswith("could not") for note in (await _add(visit, wanted)).notes):
         said = visit.t("Replication has started, but versioning could not be turned on for the remote bucket.")
     return visit.go("bucket-replication", said, name=bucket.name)
 
@@ -163,10 +164,10 @@ def _target_name(visit: Visit, bucket: Bucket, address: str, remote: str) -> str
     return next(name for number in count(1) if (name := stem if number == 1 else f"{stem}-{number}") not in taken)
 
 
-async def _add(visit: Visit, wanted: AddReplication) -> Added:
+async def _add(visit: Visit, wanted: AddReplication) -> AddedLink:
     try:
         with connections.connecting(visit):
-            added: Added = await visit.visitor.ask(wanted)
+            added = await visit.visitor.ask(wanted)
     except Rejected as error:
         if error.reason is Reason.NAME_TAKEN:
             raise FieldError("target", visit.t("There is already a target with this name.")) from error
@@ -174,7 +175,7 @@ async def _add(visit: Visit, wanted: AddReplication) -> Added:
     return added
 
 
-def _effects(visit: Visit, bucket: Bucket, wanted: AddReplication, tried: Added) -> list[str]:
+def _effects(visit: Visit, bucket: Bucket, wanted: AddReplication, tried: AddedLink) -> list[str]:
     effects = [visit.t("New objects and changes will be copied to {url}.", url=wanted.url)]
     used = used_by(visit.visitor.ports.registry.view(), bucket)
     if used.versions_count and not wanted.skip_existing and not visit.visitor.lacks("s3:ListBucket", bucket.name):
@@ -186,7 +187,7 @@ def _effects(visit: Visit, bucket: Bucket, wanted: AddReplication, tried: Added)
                 size=drawing.size(used.bytes_count, visit.language),
             )
         )
-    if WOULD_CREATE in tried["notes"]:
+    if WOULD_CREATE in tried.notes:
         effects.append(visit.t("The remote bucket does not exist, and will be created."))
     else:
         effects.append(visit.t("The remote bucket exists. Copies can replace its objects that have the same keys."))

@@ -10,8 +10,8 @@ from functools import partial
 from quart import Response
 
 from mys3d.admin import calls
-from mys3d.admin.replication import Progress
-from mys3d.admin.targets import Shown
+from mys3d.admin.calls.replication import LinkProgress
+from mys3d.admin.calls.targets import TargetInfo
 from mys3d.errors import S3Error
 from mys3d.model.buckets import Versioning
 from mys3d.model.replication import ReplicationRule
@@ -48,16 +48,16 @@ class Rules:
 async def show(visit: Visit) -> Response:
     found, visitor = await _rules(visit, await rule_lists.read(visit, documents.REPLICATION)), visit.visitor
     name = found.stored.bucket.name
-    progress: list[Progress] = []
+    progress: list[LinkProgress] = []
     if found.rules and not visitor.lacks(calls.ReplicationStatus, name):
         progress = await visitor.ask(calls.ReplicationStatus(name))
-    listed: list[Shown] = [] if visitor.lacks(calls.ListTargets) else await visitor.ask(calls.ListTargets())
+    listed: list[TargetInfo] = [] if visitor.lacks(calls.ListTargets) else await visitor.ask(calls.ListTargets())
     return await visit.show_list(
         "bucket_replication.html",
         found=found,
         names=list(dict.fromkeys([*(each.meant.target for each in found.rules), *found.usable])),
-        progress={each["target"]: each for each in progress},
-        targets={each["name"]: each for each in listed},
+        progress={each.target: each for each in progress},
+        targets={each.name: each for each in listed},
         needs_versioning=found.stored.bucket.versioning is not Versioning.ENABLED
         and not visitor.lacks("s3:GetBucketVersioning", name),
         plain=partial(in_plain_words, visit),

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from quart import Response
 
 from mys3d.admin import calls
-from mys3d.admin.restores import RestorePlan, RestoreStatus
+from mys3d.admin.calls.restores import RestoreStatus
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.model.restores import State
 from mys3d.web.console.flags import with_labels
@@ -41,7 +41,7 @@ async def plan(visit: Visit) -> Response:
         raise FieldError(scope, visit.t("Enter what to restore, or choose the whole bucket."))
     if not request.name:
         raise FieldError("snapshot", visit.t("Choose a snapshot"))
-    planned: RestorePlan = await visit.visitor.ask(replace(request, after=visit.given.get("after", "")))
+    planned = (await visit.visitor.ask(replace(request, after=visit.given.get("after", "")))).plan()
     compared_count = sum(amount.objects_count for amount in planned.actions.values())
     if request.prefix and not compared_count and not planned.after:
         unknown = visit.t(
@@ -87,7 +87,7 @@ async def begin(visit: Visit) -> Response:
 
 @page("/restore-status")
 async def show_status(visit: Visit) -> Response:
-    status: RestoreStatus = await visit.visitor.ask(calls.ShowRestore(visit.given["name"]))
+    status = await visit.visitor.ask(calls.ShowRestore(visit.given["name"]))
     return visit.show("restore_status.html", status=status, done_count=_done_count(status))
 
 
@@ -118,7 +118,7 @@ async def last_restore(visit: Visit, bucket: str) -> RestoreStatus | None:
     if visit.visitor.lacks(calls.ShowRestore, bucket):
         return None
     try:
-        status: RestoreStatus = await visit.visitor.ask(calls.ShowRestore(bucket))
+        status = await visit.visitor.ask(calls.ShowRestore(bucket))
     except Rejected as refusal:
         if refusal.reason is not Reason.NO_SUCH_RESTORE:
             raise

@@ -10,7 +10,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.snapshots import BucketSnapshots, SnapshotInfo
+from mys3d.admin.calls.snapshots import BucketSnapshots, SnapshotInfo
 from mys3d.errors import Reason, Rejected
 from mys3d.model.snapshot_schedules import Period, Retention, fault_of_manual_name
 from mys3d.model.snapshots import fault_of_name
@@ -119,5 +119,4 @@ def _loss(visit: Visit, listed: BucketSnapshots, deleted_count: int) -> str:
 
 async def _listed(visit: Visit) -> BucketSnapshots:
     bucket = visit.given["name"] or "-"  # an empty name would list all buckets
-    listed: BucketSnapshots = (await visit.visitor.ask(calls.ListSnapshots(bucket))).buckets[0]
-    return listed
+    return (await visit.visitor.ask(calls.ListSnapshots(bucket))).buckets[0]

@@ -7,7 +7,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.targets import Shown
+from mys3d.admin.calls.targets import TargetInfo
 from mys3d.errors import Reason, Rejected
 from mys3d.model.targets import Kind, Target
 from mys3d.registry import targets
@@ -16,17 +16,17 @@ from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 
 
-async def event_targets(visit: Visit) -> dict[str, Shown]:
+async def event_targets(visit: Visit) -> dict[str, TargetInfo]:
     """By name. Raises as `Visitor.ask`."""
-    listed: list[Shown] = await visit.visitor.ask(calls.ListTargets())
-    return {each["name"]: each for each in listed if each["kind"] != Kind.S3}
+    listed = await visit.visitor.ask(calls.ListTargets())
+    return {each.name: each for each in listed if each.kind != Kind.S3}
 
 
 async def stored_target(visit: Visit, name: str, *, is_s3: bool) -> Target:
     """The row of a target, for a visitor who may list them. Raises Rejected NO_SUCH_TARGET, and as `Visitor.ask`."""
-    listed: list[Shown] = await visit.visitor.ask(calls.ListTargets())
+    listed = await visit.visitor.ask(calls.ListTargets())
     target = targets.target(visit.visitor.ports.registry.view(), name)
-    if target is None or all(each["name"] != name for each in listed) or (target.kind is Kind.S3) != is_s3:
+    if target is None or all(each.name != name for each in listed) or (target.kind is Kind.S3) != is_s3:
         raise Rejected(Reason.NO_SUCH_TARGET, name)
     return target
 
@@ -40,7 +40,7 @@ async def show(visit: Visit) -> Response:
 @page("/test-target", "POST")
 async def send_test_event(visit: Visit) -> Response:
     name = visit.given["target"]
-    if trouble := (await visit.visitor.ask(calls.TryTarget(name)))["trouble"]:
+    if trouble := (await visit.visitor.ask(calls.TryTarget(name))).trouble:
         sentence = visit.t("The test of {name} failed. {why}", name=name, why=in_plain_words(visit, trouble))
         return show_result(visit, sentence, is_good=False)
     return show_result(visit, visit.t("{name} accepted the test event.", name=name))
@@ -67,7 +67,7 @@ async def skip(visit: Visit) -> Response:
         once = visit.t("The messages are shown once, so that you can copy them.")
         visit.confirm(visit.t("Skip events?"), effect, once, button=visit.t("Skip events"))
     skipped = await visit.visitor.ask(calls.SkipEvents(name, count))
-    return visit.show("targets_skipped.html", messages=skipped["messages"])
+    return visit.show("targets_skipped.html", messages=skipped.messages)
 
 
 @page("/acknowledge-dropped-events", "POST")
@@ -96,4 +96,4 @@ async def _waiting_count(visit: Visit, name: str) -> int:
     target = (await event_targets(visit)).get(name)
     if target is None:
         raise Rejected(Reason.NO_SUCH_TARGET, name)
-    return 0 if target["waiting"] is None else target["waiting"]["events_count"]
+    return 0 if target.waiting is None else target.waiting.events_count

@@ -12,7 +12,6 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.trash import TrashPage
 from mys3d.model.names import ObjectKey, parse_bucket_name
 from mys3d.registry import queries
 from mys3d.web.console.forms import CONFIRMED, FieldError
@@ -161,7 +160,7 @@ async def _confirm_emptying(visit: Visit, name: str, prefix: str, until: int) ->
     typed = name.partition("@")[0] if "@" in name and not prefix else ""
     if visit.is_confirmed(typed):
         return
-    trash: TrashPage = await visit.visitor.ask(calls.ListTrash(name, prefix, limit=limits.trash_listed_max))
+    trash = await visit.visitor.ask(calls.ListTrash(name, prefix, limit=limits.trash_listed_max))
     due = [each.size for each in trash.objects if each.deleted_at <= until]
     amount = _amount(visit, len(due), sum(due), not trash.after)
     if trash.after and not prefix:

@@ -10,7 +10,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.trash import Trashed
+from mys3d.admin.calls.space import Trashed
 from mys3d.errors import Rejected, S3Error
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.registry import entries
@@ -118,4 +118,4 @@ async def _take_from_trash(batch: Batch, prefix: str, marks: range, *, is_folder
             batch.fail(trashed.key, visit.explain(refusal)[1])
 
     await for_each(list(newest.values()), restore)
-    return str(listed.after)
+    return listed.after
