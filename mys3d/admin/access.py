@@ -11,7 +11,9 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from functools import partial
 from itertools import islice
-from typing import Any, Final, TypedDict
+from typing import Any, Final
+
+from msgspec.structs import asdict
 
 from mys3d import limits
 from mys3d.admin import calls
@@ -23,6 +25,7 @@ from mys3d.auth.identities import acting_as
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.rotation import check_software
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message, verbatim
 from mys3d.model.access import ROOT_ACCOUNT, Credential, ReadyMade, User, account_number, is_scoped
 from mys3d.model.names import AccessKey, BucketName, Instant, UserId
 from mys3d.policy.decide import Resource
@@ -55,62 +58,8 @@ _SECRET_CHARS_MAX: Final = 128
 _EMAIL: Final = re.compile(r"[!-?A-~]+@[!-?A-~]+")  # ASCII with one "@", without spaces: nothing is sent there
 
 
-class KeyName(TypedDict):
-    access_key: str
-
-
-class KeyAnswer(KeyName):
-    created_at: int
-    expires_at: int | None  # None: never
-    used_at: int  # to the hour; 0: not yet
-    limits: str  # what it is limited to; empty: nothing but what its user may
-    is_disabled: bool
-    title: str  # what its user calls it
-
-
-class ChangedKey(KeyAnswer):
-    user: str
-    allows: str  # a sentence
-
-
-class UserAnswer(TypedDict):
-    id: str
-    name: str
-    email: str
-    created_at: int
-    account: str  # the user or root whose account it is a member of; empty: its own
-    access_keys: list[AccessKey]
-    keys: list[KeyAnswer]
-    has_password: bool  # for the console
-    policies: list[str]  # those of its own alone as well
-    groups: list[str]
-
-
-class NewKey(KeyName):
-    secret_key: str
-    user: str
-    user_id: str
-    expires_at: int | None
-    allows: str  # a sentence
-
-
-class RootKey(KeyName):
-    secret_key: str
-    region: str
-
-
-class NewSecret(KeyName):
-    secret_key: str
-    user: str
-
-
-class NewSecrets(TypedDict):
-    keys: list[NewSecret]
-    after: str  # where the next call continues; empty: these were the last
-
-
 @handles(calls.CreateUser)
-async def create_user(ports: Ports, request: calls.CreateUser) -> UserAnswer:
+async def create_user(ports: Ports, request: calls.CreateUser) -> calls.UserInfo:
     """Raises Rejected (USER_EXISTS, TOO_LARGE, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     check_user(request)
     made = await add_user(ports, request.name, request.email)
@@ -139,7 +88,7 @@ def _check_room(users: Sequence[User], account: UserId) -> None:
 
 
 @handles(calls.ListUsers)
-async def list_users(ports: Ports, request: calls.ListUsers) -> list[UserAnswer]:
+async def list_users(ports: Ports, request: calls.ListUsers) -> list[calls.UserInfo]:
     """Raises Rejected NO_SUCH_USER, Unavailable."""
     await ports.registry.barrier()
     if request.user:
@@ -156,7 +105,7 @@ def _fitting(reader: Reader, request: calls.ListUsers) -> Iterator[User]:
 
 
 @handles(calls.DeleteUser)
-async def delete_user(ports: Ports, request: calls.DeleteUser) -> UserAnswer:
+async def delete_user(ports: Ports, request: calls.DeleteUser) -> calls.UserInfo:
     """Remove a user and its keys. Raises Rejected (NO_SUCH_USER, USER_OWNS_BUCKETS), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     found = find_user(ports.registry.view(), request.user)
@@ -166,7 +115,7 @@ async def delete_user(ports: Ports, request: calls.DeleteUser) -> UserAnswer:
 
 
 @handles(calls.CreateKey)
-async def create_key(ports: ObjectPorts, vault: Vault, request: calls.CreateKey) -> NewKey:
+async def create_key(ports: ObjectPorts, vault: Vault, request: calls.CreateKey) -> calls.NewKey:
     """Raises Rejected (NO_SUCH_USER, ACCESS_KEY_EXISTS, TOO_LARGE, KEYS_ROTATED, INVALID_COMMAND), Unavailable,
     OutcomeUnknown."""
     check_key(request)
@@ -183,14 +132,14 @@ async def create_key(ports: ObjectPorts, vault: Vault, request: calls.CreateKey)
     _check_software(ports.registry.view(), made, "it would accept the key without its limits")
     await ports.registry.propose(made)
     found = Credential(FORMAT, access_key, sealed, user.id, False, ports.clock.now(), expires_at, policy)
-    return {
-        "access_key": access_key,
-        "secret_key": secret,
-        "user": user.name,
-        "user_id": user.id,
-        "expires_at": expires_at,
-        "allows": _allowed(ports, user, found),
-    }
+    return calls.NewKey(
+        access_key=access_key,
+        secret_key=secret,
+        user=user.name,
+        user_id=user.id,
+        expires_at=expires_at,
+        allows=_allowed(ports, user, found),
+    )
 
 
 def check_key(request: calls.CreateKey) -> None:
@@ -221,31 +170,32 @@ def _policy_of(request: calls.CreateKey | calls.ChangeKey, before: str = "") -> 
     return text_of(request.only or origin[0], checked_buckets(request.buckets) or origin[1])
 
 
-_VERBS: Final = {
-    ReadyMade.READ_ONLY: "read",
-    ReadyMade.READ_WRITE: "read, write and delete",
-    ReadyMade.WRITE_ONLY: "write",
+_LEVELS: Final = {
+    ReadyMade.READ_ONLY: Message("keys.read-only"),
+    ReadyMade.READ_WRITE: Message("keys.read-write"),
+    ReadyMade.WRITE_ONLY: Message("keys.write-only"),
+    ReadyMade.ADMINISTRATOR: Message("keys.administrator"),
 }
 
 
-def _allowed(ports: ObjectPorts, user: User, found: Credential) -> str:
-    """What a key allows, in a sentence."""
-    if found.expires_at is not None and found.expires_at <= ports.clock.now():
-        return f"this key is refused: it expired at {_shown_time(found.expires_at)}"
-    key = "this key is disabled; once it is enabled, it" if found.is_disabled else "this key"
-    until = "" if found.expires_at is None else f" until {_shown_time(found.expires_at)}"
-    if not found.policy:
-        return f"{key} may do whatever {user.name} may{until}"
-    origin = origin_of(found.policy)
+def _allowed(ports: ObjectPorts, user: User, credential: Credential) -> Message:
+    """Describe what a key allows."""
+    expires_at = credential.expires_at
+    if expires_at is not None and expires_at <= ports.clock.now():
+        return Message("keys.expired", time=_shown_time(expires_at))
+    key = Message("keys.disabled-key" if credential.is_disabled else "keys.enabled-key")
+    until = verbatim("") if expires_at is None else Message("keys.until", time=_shown_time(expires_at))
+    if not credential.policy:
+        return Message("keys.allows-all", key=key, user=user.name, until=until)
+    origin = origin_of(credential.policy)
     if origin is None:
-        return f"{key} may do what its policy allows{until}, as far as {user.name} may"
+        return Message("keys.allows-policy", key=key, user=user.name, until=until)
     only, buckets = origin
-    verb = f"{_VERBS[only]} objects" if only in _VERBS else "do anything"
-    place = f" in {' and '.join(buckets)}" if buckets else ""
+    level = Message("keys.in-buckets", level=_LEVELS[only], buckets=buckets) if buckets else _LEVELS[only]
+    allows = Message("keys.allows-level", key=key, level=level, user=user.name, until=until)
     budget = Budget(limits.decisions_at_once_work_max)
-    missing = [name for name in buckets if not _has_rights(ports, user, BucketName(name), only, budget)]
-    but = f"; but {user.name} has no such right in {' and '.join(missing)} yet" if missing else ""
-    return f"{key} may {verb}{place}{until}, as far as {user.name} may{but}"
+    missing = tuple(name for name in buckets if not _has_rights(ports, user, BucketName(name), only, budget))
+    return Message("keys.user-lacks-access", allows=allows, user=user.name, buckets=missing) if missing else allows
 
 
 def _has_rights(ports: ObjectPorts, user: User, name: BucketName, only: ReadyMade, budget: Budget) -> bool:
@@ -272,7 +222,7 @@ def _shown_time(time: Instant) -> str:
 
 
 @handles(calls.ChangeKey)
-async def change_key(ports: Ports, request: calls.ChangeKey) -> ChangedKey:
+async def change_key(ports: Ports, request: calls.ChangeKey) -> calls.ChangedKey:
     """Raises Rejected (NO_SUCH_ACCESS_KEY, RIGHTS_CHANGED, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     before = _key_of_user(ports.registry.view(), request.access_key)
@@ -293,7 +243,7 @@ async def change_key(ports: Ports, request: calls.ChangeKey) -> ChangedKey:
     user = queries.user(ports.registry.view(), UserId(before.user))
     if found is None or user is None:  # it was deleted a moment later
         raise Rejected(Reason.NO_SUCH_ACCESS_KEY, request.access_key)
-    return {**_shown_key(found), "user": user.name, "allows": _allowed(ports, user, found)}
+    return calls.ChangedKey(**asdict(_shown_key(found)), user=user.name, allows=_allowed(ports, user, found))
 
 
 def _check_software(reader: Reader, command: Command, danger: str) -> None:
@@ -312,11 +262,11 @@ def _key_of_user(reader: Reader, access_key: str) -> Credential | None:
 
 
 @handles(calls.DeleteKey)
-async def delete_key(ports: Ports, request: calls.DeleteKey) -> KeyName:
+async def delete_key(ports: Ports, request: calls.DeleteKey) -> calls.KeyName:
     """Raises Rejected NO_SUCH_ACCESS_KEY, Unavailable, OutcomeUnknown."""
     _key_of_user(ports.registry.view(), request.access_key)
     await ports.registry.propose(DeleteKey(AccessKey(request.access_key)))
-    return {"access_key": request.access_key}
+    return calls.KeyName(access_key=request.access_key)
 
 
 def check_user(request: calls.CreateUser) -> None:
@@ -329,20 +279,21 @@ def check_user(request: calls.CreateUser) -> None:
         raise Rejected(Reason.INVALID_COMMAND, f"not an e-mail address: {request.email}")
 
 
-def _shown(reader: Reader, user: User) -> UserAnswer:
+def _shown(reader: Reader, user: User) -> calls.UserInfo:
     rights = queries.rights(reader, of_user(user.id)) or NONE
-    return {
-        "id": user.id,
-        "name": user.name,
-        "email": user.email,
-        "created_at": user.created_at,
-        "account": _head_of(reader, user),
-        "access_keys": (names := queries.access_keys(reader, user.id)),
-        "keys": [_shown_key(found) for name in names if (found := queries.credential(reader, name)) is not None],
-        "has_password": queries.password(reader, user.id) is not None,
-        "policies": names_of(rights),
-        "groups": list(rights.groups),
-    }
+    names = queries.access_keys(reader, user.id)
+    return calls.UserInfo(
+        id=user.id,
+        name=user.name,
+        email=user.email,
+        created_at=user.created_at,
+        account=_head_of(reader, user),
+        access_keys=list(names),
+        keys=[_shown_key(found) for name in names if (found := queries.credential(reader, name)) is not None],
+        has_password=queries.password(reader, user.id) is not None,
+        policies=names_of(rights),
+        groups=list(rights.groups),
+    )
 
 
 def _head_of(reader: Reader, user: User) -> str:
@@ -351,16 +302,16 @@ def _head_of(reader: Reader, user: User) -> str:
     return "" if not user.account else "root" if head is None else head.name
 
 
-def _shown_key(found: Credential) -> KeyAnswer:
-    return {
-        "access_key": found.access_key,
-        "created_at": found.created_at,
-        "expires_at": found.expires_at,
-        "used_at": found.used_at,
-        "limits": title_of(found.policy) if found.policy else "",
-        "is_disabled": found.is_disabled,
-        "title": found.title,
-    }
+def _shown_key(found: Credential) -> calls.KeyInfo:
+    return calls.KeyInfo(
+        access_key=found.access_key,
+        created_at=found.created_at,
+        expires_at=found.expires_at,
+        used_at=found.used_at,
+        limits=title_of(found.policy) if found.policy else "",
+        is_disabled=found.is_disabled,
+        title=found.title,
+    )
 
 
 def _text(data: bytes) -> str:
@@ -379,7 +330,7 @@ def new_secret(entropy: Entropy) -> str:
 
 
 @handles(calls.ShowRootKey)
-async def root_key(ports: Ports, vault: Vault, region: str, request: calls.ShowRootKey) -> RootKey:
+async def root_key(ports: Ports, vault: Vault, region: str, request: calls.ShowRootKey) -> calls.RootKey:
     """Return a key that S3 accepts here now. Raises Rejected NO_SUCH_ACCESS_KEY, Unavailable."""
     await ports.registry.barrier()
     found = queries.credential(ports.registry.view(), AccessKey(request.access_key))
@@ -388,7 +339,7 @@ async def root_key(ports: Ports, vault: Vault, region: str, request: calls.ShowR
     if found is None:
         raise Rejected(Reason.NO_SUCH_ACCESS_KEY, "this cluster has no root key")
     secret = vault.open(found.access_key, found.sealed_secret)
-    return {"access_key": found.access_key, "secret_key": secret, "region": region}
+    return calls.RootKey(access_key=found.access_key, secret_key=secret, region=region)
 
 
 async def change_secret(ports: Ports, vault: Vault, access_key: AccessKey, secret: str) -> None:
@@ -414,7 +365,7 @@ async def _check_keyring(ports: Ports) -> None:
 
 
 @handles(calls.RotateSecrets)
-async def rotate_secrets(ports: Ports, vault: Vault, request: calls.RotateSecrets) -> NewSecrets:
+async def rotate_secrets(ports: Ports, vault: Vault, request: calls.RotateSecrets) -> calls.RotatedSecrets:
     """Raises Rejected (NO_SUCH_ACCESS_KEY, TOO_LARGE, KEYS_ROTATED), Unavailable, OutcomeUnknown."""
     if request.keep_seconds > limits.former_secret_seconds_max:
         days = limits.former_secret_seconds_max // 86400
@@ -430,18 +381,18 @@ async def rotate_secrets(ports: Ports, vault: Vault, request: calls.RotateSecret
     if replacements:
         await ports.registry.propose(ReplaceSecrets(vault.generation, replacements))
     view = ports.registry.view()
-    return {
-        "keys": [
-            {
-                "access_key": each.access_key,
-                "secret_key": secrets[each.access_key],
-                "user": "root" if each.is_root else name_of(view, UserId(each.user)),
-            }
+    return calls.RotatedSecrets(
+        keys=[
+            calls.RotatedSecret(
+                access_key=each.access_key,
+                secret_key=secrets[each.access_key],
+                user="root" if each.is_root else name_of(view, UserId(each.user)),
+            )
             for each in found
             if queries.credential(view, each.access_key) is not None
         ],
-        "after": found[-1].access_key if len(found) >= limits.secrets_replaced_max and not request.access_keys else "",
-    }
+        after=found[-1].access_key if len(found) >= limits.secrets_replaced_max and not request.access_keys else "",
+    )
 
 
 def _sealed(ports: Ports, vault: Vault, before: Credential, secret: str, until: Instant) -> bytes:

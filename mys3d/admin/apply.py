@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 from functools import partial
-from typing import Any, Final, TypedDict
+from typing import Any, Final
 
 import msgspec
 from blake3 import blake3
@@ -18,9 +18,10 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.access import KeyName, add_user, create_key
-from mys3d.admin.declared import Bucket, Fault, Group, Key, Policy, State, Thing, User, read_state
-from mys3d.admin.differences import Difference, access_text, differences, found
+from mys3d.admin.access import add_user, create_key
+from mys3d.admin.calls import DeclaredFault
+from mys3d.admin.declared import Bucket, Group, Key, Policy, State, Thing, User, read_state
+from mys3d.admin.differences import access_text, differences, found
 from mys3d.admin.handlers import handles
 from mys3d.admin.rights import change_rights, create_group, put_policy
 from mys3d.auth.principals import EXPECTED, named_in, unknown_among
@@ -56,36 +57,19 @@ MEMORY: Final = AccountDocument("declared", Memory)
 _NAME: Final = "things"
 
 
-class NewSecret(KeyName):
-    secret_key: str
-
-
-class FaultAnswer(TypedDict):
-    path: tuple[str, ...]
-    message: str
-
-
-class Applied(TypedDict):
-    added: list[str]  # such as "bucket photos"; what would be added, if it was only asked
-    deleted: list[str]  # were there once, and stay away
-    differences: list[Difference]
-    secrets: list[NewSecret]
-    faults: list[FaultAnswer]  # nothing was added
-
-
 @dataclass(slots=True)
 class _Plan:
     missing: list[Thing] = field(default_factory=list)
     deleted: list[Thing] = field(default_factory=list)
-    differences: list[Difference] = field(default_factory=list)
-    faults: list[Fault] = field(default_factory=list)
+    differences: list[calls.DeclaredDifference] = field(default_factory=list)
+    faults: list[DeclaredFault] = field(default_factory=list)
 
 
 Save = Callable[[Key, str], Awaitable[None]]  # keeps the secret of a key that got a random one
 
 
 @handles(calls.Apply)
-async def apply_document(ports: Ports, vault: Vault, request: calls.Apply) -> Applied:
+async def apply_document(ports: Ports, vault: Vault, request: calls.Apply) -> calls.ApplyResult:
     """Add what is missing, also what was deleted before. Raises Rejected, Unavailable, OutcomeUnknown."""
     try:
         document = json.loads(request.secret_document)
@@ -93,18 +77,18 @@ async def apply_document(ports: Ports, vault: Vault, request: calls.Apply) -> Ap
         raise Rejected(Reason.INVALID_COMMAND, f"expected a JSON object: {error}") from error
     if not isinstance(document, dict):
         raise Rejected(Reason.INVALID_COMMAND, "expected a JSON object")
-    secrets: list[NewSecret] = []
+    secrets: list[calls.KeyPair] = []
 
     async def keep(key: Key, secret: str) -> None:
-        secrets.append({"access_key": key.name, "secret_key": secret})
+        secrets.append(calls.KeyPair(access_key=key.name, secret_key=secret))
 
     done = await add_missing(ports, vault, read_state(document), keep, again=True, dry_run=request.dry_run)
-    return {**done, "secrets": secrets}
+    return replace(done, secrets=secrets)
 
 
 async def add_missing(
     ports: Ports, vault: Vault, state: State, save: Save, *, again: bool = False, dry_run: bool = False
-) -> Applied:
+) -> calls.ApplyResult:
     """Add what is missing; `again`: also what was deleted after it had been there.
 
     With any fault nothing is changed. Raises Rejected, Unavailable, OutcomeUnknown: the next call goes on.
@@ -123,13 +107,13 @@ async def add_missing(
                 await _add(ports, vault, owner, thing, state)
                 await _save_secret(ports, vault, thing, save)
         await _note(ports, owner, finished=missing)
-    return {
-        "added": [] if plan.faults else [_title(each) for each in plan.missing],
-        "deleted": [_title(each) for each in plan.deleted],
-        "differences": plan.differences,
-        "secrets": [],
-        "faults": [{"path": each.path, "message": each.message} for each in plan.faults],
-    }
+    return calls.ApplyResult(
+        added=[] if plan.faults else [_title(each) for each in plan.missing],
+        deleted=[_title(each) for each in plan.deleted],
+        differences=plan.differences,
+        secrets=[],
+        faults=plan.faults,
+    )
 
 
 def _title(thing: Thing) -> str:
@@ -205,32 +189,34 @@ def _is_of(thing: Thing, users: set[str]) -> bool:
     return isinstance(thing, Key) and thing.user in users
 
 
-def _faults_of(reader: Reader, thing: Thing, state: State, *, is_there: bool) -> list[Fault]:
+def _faults_of(reader: Reader, thing: Thing, state: State, *, is_there: bool) -> list[DeclaredFault]:
     """What a thing needs and does not find, neither in the document nor in the cluster."""
     if isinstance(thing, Key):
-        return [Fault(thing.path, f"{thing.name}: {thing.lack}")] if thing.lack and not is_there else []
+        return [DeclaredFault(thing.path, f"{thing.name}: {thing.lack}")] if thing.lack and not is_there else []
     if isinstance(thing, Bucket) and thing.policy:
         return _unknown_principals(reader, thing.name, thing.policy, state)
     if not isinstance(thing, Group | User):
         return []
     path = ("groups" if isinstance(thing, Group) else "users", thing.name)
     policies = [name for name in thing.policies if _attachment(reader, name, state) is None]
-    faults = [Fault((*path, "policies"), f"there is no policy {name}{_guess(name, state)}") for name in policies]
+    faults = [
+        DeclaredFault((*path, "policies"), f"there is no policy {name}{_guess(name, state)}") for name in policies
+    ]
     new = {of_group(each.name) for each in state.things if isinstance(each, Group)}
     groups = thing.groups if isinstance(thing, User) else ()
     missing = [name for name in groups if of_group(name) not in new and queries.rights(reader, of_group(name)) is None]
-    faults += [Fault((*path, "groups"), f"there is no group {name}") for name in missing]
+    faults += [DeclaredFault((*path, "groups"), f"there is no group {name}") for name in missing]
     if isinstance(thing, User) and thing.email and not is_there and _is_taken(reader, thing, state):
-        faults.append(Fault((*path, "email"), f"another user has the address {thing.email}"))
+        faults.append(DeclaredFault((*path, "email"), f"another user has the address {thing.email}"))
     return faults
 
 
-def _unknown_principals(reader: Reader, bucket: str, text: str, state: State) -> list[Fault]:
+def _unknown_principals(reader: Reader, bucket: str, text: str, state: State) -> list[DeclaredFault]:
     users = [name_in_arn(each.name) for each in state.things if isinstance(each, User)]
     declared = {f"arn:aws:iam::{account}:user/{name}" for name in users for account in ("", ROOT_ACCOUNT)}
     named = named_in(parse_policy(text, has_principals=True)) - declared
     unknown = unknown_among(reader, named) if named else []
-    return [Fault(("buckets", bucket, "policy"), f"Principal: {EXPECTED}, found '{name}'") for name in unknown]
+    return [DeclaredFault(("buckets", bucket, "policy"), f"Principal: {EXPECTED}, found '{name}'") for name in unknown]
 
 
 def _is_taken(reader: Reader, user: User, state: State) -> bool:

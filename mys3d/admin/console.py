@@ -6,7 +6,7 @@ see. The node remembers only its digest, and forgets it when it restarts.
 
 from base64 import urlsafe_b64encode
 from collections import OrderedDict
-from typing import Final, TypedDict
+from typing import Final
 
 from blake3 import blake3
 
@@ -44,13 +44,9 @@ def _digest(secret: str, generation: int) -> bytes:
     return blake3(f"{generation} {secret}".encode()).digest()
 
 
-class NewLink(TypedDict):
-    link: str
-
-
 @handles(calls.NewConsoleLink)
-async def new_link(ports: Ports, links: Links) -> NewLink:
+async def new_link(ports: Ports, links: Links) -> calls.ConsoleLink:
     """A link for someone who can already administer the cluster."""
     secret = urlsafe_b64encode(ports.entropy.token(_SECRET_BYTES)).decode()
     links.add(secret, ports.clock.now(), queries.key_generation(ports.registry.view()))
-    return {"link": f"{links.address}/sign-in#{secret}"}
+    return calls.ConsoleLink(f"{links.address}/sign-in#{secret}")

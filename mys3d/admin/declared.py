@@ -8,11 +8,12 @@ import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from difflib import get_close_matches
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.access import check_key, check_user
+from mys3d.admin.calls import DeclaredFault
 from mys3d.admin.rights import checked_policy
 from mys3d.errors import Rejected, S3Error
 from mys3d.model.access import ReadyMade
@@ -25,13 +26,6 @@ from mys3d.registry.rights import NAME_RULE, is_name
 from mys3d.s3.tags import checked
 
 Document = Mapping[str, Any]
-
-
-class Fault(NamedTuple):
-    """Where in a document something is wrong, from the outermost table on, and what was expected."""
-
-    path: tuple[str, ...]
-    message: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +84,7 @@ class State:
     """All that a document declares, in the order in which it is added, and what is wrong with it."""
 
     things: list[Thing] = field(default_factory=list)
-    faults: list[Fault] = field(default_factory=list)
+    faults: list[DeclaredFault] = field(default_factory=list)
 
 
 # The words for who may use a bucket without signing, and those of `mc anonymous set` for the same.
@@ -115,7 +109,7 @@ def read_state(document: Document) -> State:
         try:
             state.things.append(Policy(name, checked_policy(_document_text(table))))
         except (Rejected, TypeError) as error:
-            state.faults.append(Fault(("policies", name), getattr(error, "detail", str(error))))
+            state.faults.append(DeclaredFault(("policies", name), getattr(error, "detail", str(error))))
     for name, table in _named(tables, "groups", _name, state):
         state.things.append(Group(name, **_fields(table, ("groups", name), _OF_GROUPS, state)))
     for name, table in _named(tables, "users", _name, state):
@@ -126,13 +120,13 @@ def read_state(document: Document) -> State:
 def _policy_of_bucket(name: str, found: Mapping[str, Any], state: State) -> str:
     path = ("buckets", name, "policy")
     if "public" in found:
-        state.faults.append(Fault(path, "expected public or policy, found both"))
+        state.faults.append(DeclaredFault(path, "expected public or policy, found both"))
     try:
         text = _document_text(found["policy"])
         check_for_bucket(parse_policy(text, has_principals=True), name)
         return text
     except (PolicyFault, TypeError) as fault:
-        state.faults.append(Fault(path, str(fault)))
+        state.faults.append(DeclaredFault(path, str(fault)))
         return ""
 
 
@@ -150,7 +144,7 @@ def _read_user(name: str, table: Document, state: State) -> None:
     try:
         check_user(calls.CreateUser(name, found.get("email", "")))
     except Rejected as refusal:
-        state.faults.append(Fault((*path, "email"), refusal.detail))
+        state.faults.append(DeclaredFault((*path, "email"), refusal.detail))
     state.things.append(User(name, **found))
     if own:
         _add_key(name, name, path, own, state)
@@ -159,21 +153,21 @@ def _read_user(name: str, table: Document, state: State) -> None:
         if isinstance(value, dict):
             _add_key(access_key, name, place, _fields(value, place, _OF_KEYS | _OF_SECRETS, state), state)
         else:
-            state.faults.append(Fault(place, "expected a table"))
+            state.faults.append(DeclaredFault(place, "expected a table"))
 
 
 def _add_key(name: str, user: str, path: tuple[str, ...], found: dict[str, Any], state: State) -> None:
     sources = [key for key in found if key in _OF_SECRETS]
     if len(sources) > 1:
-        state.faults.append(Fault((*path, sources[1]), f"expected one secret, found {' and '.join(sources)}"))
+        state.faults.append(DeclaredFault((*path, sources[1]), f"expected one secret, found {' and '.join(sources)}"))
     file, variable = found.pop("secret_file", ""), found.pop("secret_env", "")
     lack = f"{file} cannot be read" if file else f"{variable} is not set" if variable else ""
     try:
         check_key(calls.CreateKey(user, access_key=name, secret_key=found.get("secret", "")))
     except Rejected as refusal:
-        state.faults.append(Fault(path, refusal.detail))
+        state.faults.append(DeclaredFault(path, refusal.detail))
     if any(isinstance(each, Key) and each.name == name for each in state.things):
-        state.faults.append(Fault(path, f"the access key {name} is declared twice"))
+        state.faults.append(DeclaredFault(path, f"the access key {name} is declared twice"))
     state.things.append(Key(name, user, path, lack=lack, **found))
 
 
@@ -185,7 +179,7 @@ def _named(tables: dict[str, Any], kind: str, check: Read, state: State) -> list
             check(name)
             found.append((name, _table(table)))
         except ValueError as error:
-            state.faults.append(Fault((kind, name), str(error)))
+            state.faults.append(DeclaredFault((kind, name), str(error)))
     return found
 
 
@@ -196,12 +190,12 @@ def _fields(table: Document, path: tuple[str, ...], known: Mapping[str, Read], s
         if name not in known:
             near = get_close_matches(name, known, n=1, cutoff=0.6)
             hint = f' - did you mean "{near[0]}"?' if near else f", expected {', '.join(known)}"
-            state.faults.append(Fault((*path, name), f'unknown name "{name}"{hint}'))
+            state.faults.append(DeclaredFault((*path, name), f'unknown name "{name}"{hint}'))
             continue
         try:
             found[name] = known[name](value)
         except ValueError as error:
-            state.faults.append(Fault((*path, name), str(error)))
+            state.faults.append(DeclaredFault((*path, name), str(error)))
     return found
 
 

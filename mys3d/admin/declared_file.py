@@ -12,7 +12,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from mys3d import limits
-from mys3d.admin.declared import Document, Fault, State, read_state
+from mys3d.admin.calls import DeclaredFault
+from mys3d.admin.declared import Document, State, read_state
 from mys3d.config import Problem
 from mys3d.config.saved_text import decode
 from mys3d.config.toml_text import place_of, problem_in, syntax_problem
@@ -28,7 +29,7 @@ class DeclaredFile:
     state: State
     problems: tuple[Problem, ...]
 
-    def problem_of(self, fault: Fault) -> Problem:
+    def problem_of(self, fault: DeclaredFault) -> Problem:
         return _problem(self.name, self.lines, fault)
 
 
@@ -63,7 +64,7 @@ def _broken(name: str, problem: Problem) -> DeclaredFile:
     return DeclaredFile(name, (), {}, State(), (problem,))
 
 
-def _problem(name: str, lines: tuple[str, ...], fault: Fault) -> Problem:
+def _problem(name: str, lines: tuple[str, ...], fault: DeclaredFault) -> Problem:
     if not lines:
         return Problem(f"{name}: {'.'.join(fault.path)}", fault.message)
     return problem_in(name, lines, *place_of(lines, fault.path), fault.message)
@@ -78,7 +79,7 @@ def _content(path: Path) -> bytes:
     return data
 
 
-def _gather(document: dict[str, Any], folder: Path, environ: Mapping[str, str]) -> list[Fault]:
+def _gather(document: dict[str, Any], folder: Path, environ: Mapping[str, str]) -> list[DeclaredFault]:
     """Put the content of files and variables where they are named. Values of a wrong type are left to `read_state`."""
     faults = []
     policies, buckets = _table(document, "policies"), _table(document, "buckets")
@@ -93,7 +94,7 @@ def _gather(document: dict[str, Any], folder: Path, environ: Mapping[str, str]) 
                 table[name] = json.loads(decode(_content(folder / value)))
             except (OSError, ValueError) as error:
                 why = error.strerror or error if isinstance(error, OSError) else f"it is not JSON: {error}"
-                faults.append(Fault(path, f"{value} cannot be read: {why}"))
+                faults.append(DeclaredFault(path, f"{value} cannot be read: {why}"))
     for user in _table(document, "users").values():
         for table in (user, *_table(user, "keys").values()):
             _put_secret(table, folder, environ)

@@ -5,8 +5,9 @@ Law: only what the document says is compared, in its own words. No secret is eve
 
 import json
 from collections.abc import Iterator, Sequence
-from typing import Final, TypedDict
+from typing import Final
 
+from mys3d.admin import calls
 from mys3d.admin.declared import PUBLIC, Bucket, Group, Key, Policy, Thing, User
 from mys3d.admin.rights import name_of
 from mys3d.auth.vault import Vault
@@ -28,15 +29,6 @@ _ON_OBJECTS: Final = {
     "read": ("s3:GetObject",),
     "write": ("s3:AbortMultipartUpload", "s3:DeleteObject", "s3:ListMultipartUploadParts", "s3:PutObject"),
 }
-
-
-class Difference(TypedDict):
-    """One field of one thing."""
-
-    thing: str  # its name
-    field: str  # as the document calls it
-    here: str
-    declared: str
 
 
 def access_text(bucket: str, public: str) -> str:
@@ -73,11 +65,11 @@ def found(reader: Reader, thing: Thing) -> object | None:
             return queries.credential(reader, AccessKey(thing.name))
 
 
-def differences(reader: Reader, vault: Vault, thing: Thing) -> Iterator[Difference]:
+def differences(reader: Reader, vault: Vault, thing: Thing) -> Iterator[calls.DeclaredDifference]:
     """Each field of an existing thing in which the cluster differs."""
     for name, here, declared in _compared(reader, vault, thing):
         if here != declared:
-            yield {"thing": thing.name, "field": name, "here": here, "declared": declared}
+            yield calls.DeclaredDifference(thing=thing.name, field=name, here=here, declared=declared)
 
 
 def _compared(reader: Reader, vault: Vault, thing: Thing) -> Iterator[tuple[str, str, str]]:

@@ -3,8 +3,6 @@
 Law: a key is made here and is never shown, to no one.
 """
 
-from typing import TypedDict
-
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
 from mys3d.auth import data_keys
@@ -16,16 +14,8 @@ from mys3d.ports import Ports
 from mys3d.registry import queries
 
 
-class Shown(TypedDict):
-    """One key, as callers see it."""
-
-    name: str
-    versions: int
-    changed_at: int  # milliseconds since 1970
-
-
 @handles(calls.AddEncryptionKey)
-async def add(ports: Ports, vault: Vault, request: calls.AddEncryptionKey) -> Shown:
+async def add(ports: Ports, vault: Vault, request: calls.AddEncryptionKey) -> calls.EncryptionKeyInfo:
     """Raises Rejected (NAME_TAKEN, TOO_LARGE), Unavailable, OutcomeUnknown."""
     await _check(ports)
     if queries.newest_key(ports.registry.view(), request.name) is not None:
@@ -34,7 +24,7 @@ async def add(ports: Ports, vault: Vault, request: calls.AddEncryptionKey) -> Sh
 
 
 @handles(calls.RotateEncryptionKey)
-async def rotate(ports: Ports, vault: Vault, request: calls.RotateEncryptionKey) -> Shown:
+async def rotate(ports: Ports, vault: Vault, request: calls.RotateEncryptionKey) -> calls.EncryptionKeyInfo:
     """Raises Rejected (INVALID_COMMAND: there is no such key; TOO_LARGE), Unavailable, OutcomeUnknown."""
     await _check(ports)
     found = queries.newest_key(ports.registry.view(), request.name)
@@ -44,7 +34,7 @@ async def rotate(ports: Ports, vault: Vault, request: calls.RotateEncryptionKey)
 
 
 @handles(calls.ListEncryptionKeys)
-async def list_all(ports: Ports, request: calls.ListEncryptionKeys) -> list[Shown]:
+async def list_all(ports: Ports, request: calls.ListEncryptionKeys) -> list[calls.EncryptionKeyInfo]:
     """Raises Unavailable."""
     await ports.registry.barrier()
     found = await ports.registry.scan(queries.encryption_keys)
@@ -61,5 +51,5 @@ async def _check(ports: Ports) -> None:
     check_software(ports.registry.view())
 
 
-def _shown(key: EncryptionKey) -> Shown:
-    return {"name": key.name, "versions": key.number, "changed_at": key.created_at}
+def _shown(key: EncryptionKey) -> calls.EncryptionKeyInfo:
+    return calls.EncryptionKeyInfo(name=key.name, versions=key.number, changed_at=key.created_at)

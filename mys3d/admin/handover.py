@@ -7,13 +7,13 @@ answer and nowhere else.
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-import msgspec
 import structlog
 import trio
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.access import NewKey, add_user, check_user, create_key, new_access_key
+from mys3d.admin.access import add_user, check_user, create_key, new_access_key
+from mys3d.admin.calls import HandedOver
 from mys3d.admin.contents import add_bucket, bucket_of
 from mys3d.admin.handlers import handles
 from mys3d.admin.rights import change_rights, find_user
@@ -27,19 +27,6 @@ from mys3d.registry.commands import DeleteBucket, DeleteKey, DeleteUser
 
 T = TypeVar("T")
 log = structlog.get_logger("mys3d.admin")
-
-
-class HandedOver(msgspec.Struct, frozen=True):
-    """What the other side needs, besides the address."""
-
-    bucket: str
-    region: str
-    access_key: str
-    secret_key: str
-    expires_at: int | None  # None: never
-    user: str
-    is_new_user: bool
-    allows: str  # a sentence
 
 
 Step = Callable[[], Awaitable[object]]
@@ -78,12 +65,12 @@ async def hand_over(ports: Ports, vault: Vault, region: str, request: calls.Hand
     return HandedOver(
         request.bucket,
         region,
-        key["access_key"],
-        key["secret_key"],
-        key["expires_at"],
+        key.access_key,
+        key.secret_key,
+        key.expires_at,
         user.name,
         known is None,
-        key["allows"],
+        key.allows,
     )
 
 
@@ -94,7 +81,7 @@ async def _change_right(ports: Ports, user: User, request: calls.HandOver, *, is
     await change_rights(ports, calls.ChangeRights(user.id, attach=given, detach=taken, buckets=(request.bucket,)))
 
 
-async def _add_key(ports: Ports, vault: Vault, user: User, request: calls.HandOver, undo: list[Step]) -> NewKey:
+async def _add_key(ports: Ports, vault: Vault, user: User, request: calls.HandOver, undo: list[Step]) -> calls.NewKey:
     access_key = new_access_key(ports.entropy)
     wanted = calls.CreateKey(
         user.id, (request.bucket,), request.only, expires_seconds=request.expires_seconds, access_key=access_key

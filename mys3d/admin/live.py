@@ -5,7 +5,6 @@ Each node keeps its own chart history and recent requests; only the history surv
 others and puts their parts together; an answer names the nodes that it is about, and those that did not tell theirs.
 """
 
-import enum
 import re
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
@@ -15,15 +14,17 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.calls import Filling, Fullness, ServedRequests
 from mys3d.admin.handlers import handles
 from mys3d.auth.admission import member_called
 from mys3d.duties.filling import room_bytes
 from mys3d.duties.history import History, step_seconds
-from mys3d.duties.recent import Recent, Served
+from mys3d.duties.recent import Recent
 from mys3d.errors import Unavailable
 from mys3d.health.charts import chart_of, together
 from mys3d.health.space import usable_for_shards
 from mys3d.health.states import Chart
+from mys3d.model.audit import Served
 from mys3d.model.members import Member
 from mys3d.model.names import UserId
 from mys3d.ports import Ports
@@ -32,38 +33,6 @@ from mys3d.registry import queries
 from mys3d.registry.members import LIVE
 
 Part = TypeVar("Part")
-
-
-class Requests(msgspec.Struct, frozen=True):
-    """Requests that have ended, the oldest first."""
-
-    nodes: tuple[str, ...]  # names of those that answered
-    away: tuple[str, ...]  # names of those that did not answer
-    requests: list[Served]
-    missed: int  # came since the last answer as well, and are not shown: there were too many
-    next: str  # for the field `after` of the next call, which then gets only newer ones
-
-
-class Filling(enum.StrEnum):
-    """How disks fill."""
-
-    UNKNOWN = "unknown"  # the disks of some node are not known for long enough
-    STEADY = "steady"  # no growth can be seen
-    GROWING = "growing"
-
-
-class Fullness(msgspec.Struct, frozen=True):
-    """When disks with objects will be full."""
-
-    nodes: tuple[str, ...]  # names of those that it is about
-    away: tuple[str, ...]  # names of those that did not answer
-    state: Filling
-    used_bytes: int  # by anything
-    free_bytes: int  # for objects: some space is kept for deleting
-    known_seconds: int  # the time that the growth is taken from
-    bytes_per_day: int | None  # None: unknown
-    full_at: int | None  # seconds since 1970, when the first of the nodes is full; None: unknown, or it does not grow
-    first_full: str  # its name; empty: as above
 
 
 @handles(calls.History)
@@ -80,16 +49,16 @@ async def _chart(steps: History, request: calls.History) -> Chart:
 
 
 @handles(calls.RecentRequests)
-async def requests(ports: Ports, recent: Recent, request: calls.RecentRequests) -> Requests:
+async def requests(ports: Ports, recent: Recent, request: calls.RecentRequests) -> ServedRequests:
     """Raises Rejected NO_SUCH_MEMBER, Unavailable."""
-    parts, away = await _parts(ports, request, request.node, partial(_requests, ports, recent, request), Requests)
+    parts, away = await _parts(ports, request, request.node, partial(_requests, ports, recent, request), ServedRequests)
     found = [msgspec.structs.replace(each, node=name) for name, part in parts.items() for each in part.requests]
     found.sort(key=lambda each: each.at)
     left_out = max(0, len(found) - limits.recent_answer_max)
     places = _places(request.after)  # those of nodes that are away stay as they were
     for part in parts.values():
         places |= _places(part.next)
-    return Requests(
+    return ServedRequests(
         tuple(parts),
         away,
         found[left_out:],
@@ -98,7 +67,7 @@ async def requests(ports: Ports, recent: Recent, request: calls.RecentRequests) 
     )
 
 
-async def _requests(ports: Ports, recent: Recent, request: calls.RecentRequests) -> Requests:
+async def _requests(ports: Ports, recent: Recent, request: calls.RecentRequests) -> ServedRequests:
     """Those of this node."""
     after = _places(request.after).get(ports.node, 0)
     found, missed = (recent.slow(after), 0) if request.show is calls.Shown.SLOW else recent.watch(after)
@@ -111,7 +80,7 @@ async def _requests(ports: Ports, recent: Recent, request: calls.RecentRequests)
         if room < 0 or len(shown) > limits.recent_answer_max:
             shown.pop()
             break
-    return Requests((), (), shown[::-1], missed + len(found) - len(shown), f"{ports.node}={recent.number}")
+    return ServedRequests((), (), shown[::-1], missed + len(found) - len(shown), f"{ports.node}={recent.number}")
 
 
 def _places(text: str) -> dict[str, int]:

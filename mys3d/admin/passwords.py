@@ -3,8 +3,6 @@
 Law: another password ends the sessions that the one before began, on every node once the call has returned.
 """
 
-from typing import TypedDict
-
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
 from mys3d.auth.passwords import SALT_BYTES, digest_of
@@ -15,14 +13,8 @@ from mys3d.registry import queries
 from mys3d.registry.commands import SetPassword
 
 
-class PasswordAnswer(TypedDict):
-    user: str
-    had_password: bool
-    has_password: bool
-
-
 @handles(calls.ChangePassword)
-async def change_password(ports: Ports, request: calls.ChangePassword) -> PasswordAnswer:
+async def change_password(ports: Ports, request: calls.ChangePassword) -> calls.ChangedPassword:
     """Raises Rejected (NO_SUCH_USER, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     if bool(request.secret_password) == request.remove:
         raise Rejected(Reason.INVALID_COMMAND, "expected either a password, or that it is removed")
@@ -34,7 +26,7 @@ async def change_password(ports: Ports, request: calls.ChangePassword) -> Passwo
         raise Rejected(Reason.NO_SUCH_USER, why)
     before = queries.password(ports.registry.view(), user.id)
     await put_password(ports, user.id, request.secret_password, must_change=request.must_change)
-    return {"user": user.name, "had_password": before is not None, "has_password": not request.remove}
+    return calls.ChangedPassword(user=user.name, had_password=before is not None, has_password=not request.remove)
 
 
 async def put_password(

@@ -5,7 +5,7 @@ decides as before: whoever is not root waits for a barrier with each request.
 """
 
 from collections.abc import Sequence
-from typing import Final, TypedDict
+from typing import Final
 
 from mys3d import limits
 from mys3d.admin import calls
@@ -27,23 +27,8 @@ from mys3d.registry.transaction import Reader
 NONE: Final = Rights(0, 0)
 
 
-class RightsAnswer(TypedDict):
-    name: str
-    arn: str  # of a user: what policies call it; empty: a group
-    policies: list[str]  # those of its own alone as well
-    boundary: str
-    groups: list[str]
-    members: list[str]
-
-
-class PolicyAnswer(TypedDict):
-    name: str
-    text: str
-    is_ready_made: bool
-
-
 @handles(calls.ChangeRights)
-async def change_rights(ports: Ports, request: calls.ChangeRights) -> RightsAnswer:
+async def change_rights(ports: Ports, request: calls.ChangeRights) -> calls.RightsInfo:
     """Raises Rejected (NO_SUCH_USER, NO_SUCH_GROUP, NO_SUCH_POLICY, RIGHTS_CHANGED, INVALID_COMMAND), Unavailable,
     OutcomeUnknown."""
     if bool(request.user) == bool(request.group):
@@ -117,7 +102,7 @@ def names_of(rights: Rights) -> list[str]:
     return [*(name.removeprefix(READY_MADE) for name in rights.policies), *(name for name, _ in rights.inline)]
 
 
-def _shown(reader: Reader, holder: str) -> RightsAnswer:
+def _shown(reader: Reader, holder: str) -> calls.RightsInfo:
     """Raises Rejected NO_SUCH_GROUP."""
     found, is_group = queries.rights(reader, holder), holder == of_group(holder[1:])
     if found is None and is_group:
@@ -125,14 +110,14 @@ def _shown(reader: Reader, holder: str) -> RightsAnswer:
     rights = found or NONE
     members = queries.members_of(reader, holder[1:]) if is_group else []
     name = rights.name if is_group else name_of(reader, UserId(holder[1:]))
-    return {
-        "name": name,
-        "arn": "" if is_group else _arn_of(reader, UserId(holder[1:]), name),
-        "policies": names_of(rights),
-        "boundary": rights.boundary.removeprefix(READY_MADE),
-        "groups": list(rights.groups),
-        "members": [name_of(reader, member) for member in members],
-    }
+    return calls.RightsInfo(
+        name=name,
+        arn="" if is_group else _arn_of(reader, UserId(holder[1:]), name),
+        policies=names_of(rights),
+        boundary=rights.boundary.removeprefix(READY_MADE),
+        groups=list(rights.groups),
+        members=[name_of(reader, member) for member in members],
+    )
 
 
 def name_of(reader: Reader, user: UserId) -> str:
@@ -146,7 +131,7 @@ def _arn_of(reader: Reader, user: UserId, name: str) -> str:
 
 
 @handles(calls.CreateGroup)
-async def create_group(ports: Ports, request: calls.CreateGroup) -> RightsAnswer:
+async def create_group(ports: Ports, request: calls.CreateGroup) -> calls.RightsInfo:
     """Raises Rejected (NAME_TAKEN, TOO_LARGE, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     _check_name(request.group)
     holder = of_group(request.group)
@@ -162,14 +147,14 @@ async def create_group(ports: Ports, request: calls.CreateGroup) -> RightsAnswer
 
 
 @handles(calls.ListGroups)
-async def list_groups(ports: Ports) -> list[RightsAnswer]:
+async def list_groups(ports: Ports) -> list[calls.RightsInfo]:
     """Raises Unavailable."""
     await ports.registry.barrier()
     return await ports.registry.scan(lambda reader: [_shown(reader, of_group(name)) for name in queries.groups(reader)])
 
 
 @handles(calls.DeleteGroup)
-async def delete_group(ports: Ports, request: calls.DeleteGroup) -> RightsAnswer:
+async def delete_group(ports: Ports, request: calls.DeleteGroup) -> calls.RightsInfo:
     """Raises Rejected (NO_SUCH_GROUP, STILL_NEEDED, RIGHTS_CHANGED), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     holder = of_group(request.group)
@@ -179,12 +164,12 @@ async def delete_group(ports: Ports, request: calls.DeleteGroup) -> RightsAnswer
 
 
 @handles(calls.PutPolicy)
-async def put_policy(ports: Ports, request: calls.PutPolicy) -> PolicyAnswer:
+async def put_policy(ports: Ports, request: calls.PutPolicy) -> calls.PolicyInfo:
     """Raises Rejected (NAME_TAKEN, TOO_LARGE, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     if request.policy in ACTIONS and queries.policy(ports.registry.view(), request.policy) is None:
         raise Rejected(Reason.NAME_TAKEN, f"{request.policy} is a ready-made policy: take another name")
     await store_policy(ports, PutPolicy(request.policy, checked_policy(request.text)))
-    return {"name": request.policy, "text": request.text, "is_ready_made": False}
+    return calls.PolicyInfo(name=request.policy, text=request.text, is_ready_made=False)
 
 
 async def store_policy(ports: Ports, command: PutPolicy) -> None:
@@ -197,26 +182,22 @@ async def store_policy(ports: Ports, command: PutPolicy) -> None:
 
 
 @handles(calls.ListPolicies)
-async def list_policies(ports: Ports) -> list[PolicyAnswer]:
+async def list_policies(ports: Ports) -> list[calls.PolicyInfo]:
     """Raises Unavailable."""
     await ports.registry.barrier()
     found = await ports.registry.scan(queries.policies)
     replaced = {each.name for each in found}
     names = [name for name in ACTIONS if name not in replaced]
-    ready: list[PolicyAnswer] = [{"name": name, "text": text_of(name), "is_ready_made": True} for name in names]
-    return ready + [{"name": each.name, "text": each.text, "is_ready_made": False} for each in found]
-
-
-class DeletedPolicy(TypedDict):
-    name: str
+    ready = [calls.PolicyInfo(name=name, text=text_of(name), is_ready_made=True) for name in names]
+    return ready + [calls.PolicyInfo(name=each.name, text=each.text, is_ready_made=False) for each in found]
 
 
 @handles(calls.DeletePolicy)
-async def delete_policy(ports: Ports, request: calls.DeletePolicy) -> DeletedPolicy:
+async def delete_policy(ports: Ports, request: calls.DeletePolicy) -> calls.DeletedPolicy:
     """Raises Rejected (NO_SUCH_POLICY, STILL_NEEDED), Unavailable, OutcomeUnknown."""
     _check_name(bare(request.policy))
     await ports.registry.propose(PutPolicy(request.policy, ""))
-    return {"name": request.policy}
+    return calls.DeletedPolicy(name=request.policy)
 
 
 def find_user(reader: Reader, words: str) -> User:

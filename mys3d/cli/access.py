@@ -4,7 +4,6 @@ Law: a printed key was accepted by S3 at that moment. The file of a generated ke
 earlier release, which cannot return the key.
 """
 
-import json
 import sys
 import time
 from dataclasses import asdict, replace
@@ -13,14 +12,17 @@ from pathlib import Path
 from typing import IO, Any, Final
 
 import click
+from msgspec import UNSET
+from msgspec.structs import astuple
 
 from mys3d.admin import calls
 from mys3d.cli import admin_client
-from mys3d.cli.calling import call_node, data_option, policy_text
+from mys3d.cli.calling import data_option, policy_text
+from mys3d.cli.client import call
 from mys3d.cli.configuration import Command, config_of, data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
-from mys3d.cli.output import ask, echo, echo_export, echo_result, json_option
+from mys3d.cli.output import ask, echo, echo_export, echo_result, json_of, json_option
 from mys3d.cli.rights import add_rights, limit
 from mys3d.config import Credentials, read_credentials, write_credentials
 from mys3d.config.credentials import CREDENTIALS_NAME
@@ -44,8 +46,8 @@ def user() -> None:
 @click.argument("name")
 def user_create(data: str | None, as_json: bool, email: str, name: str) -> None:
     """Create a user. Give it a key with: mys3d key create NAME"""
-    made = call_node(data_directory(data), calls.CreateUser(name, email))
-    echo(json.dumps(made) if as_json else _line(made))
+    made = call(data_directory(data), calls.CreateUser(name, email))
+    echo(json_of(made) if as_json else _line(made))
 
 
 @user.command("list")
@@ -53,8 +55,8 @@ def user_create(data: str | None, as_json: bool, email: str, name: str) -> None:
 @json_option
 def user_list(data: str | None, as_json: bool) -> None:
     """List all users, one a line: id, name, e-mail, and whose account it is a member of, if not its own."""
-    found = call_node(data_directory(data), calls.ListUsers())
-    echo(*[json.dumps(found)] if as_json else map(_line, found))
+    found = call(data_directory(data), calls.ListUsers())
+    echo(*[json_of(found)] if as_json else map(_line, found))
 
 
 @user.command("delete")
@@ -63,7 +65,7 @@ def user_list(data: str | None, as_json: bool) -> None:
 @click.argument("name", metavar="USER")
 def user_delete(data: str | None, as_json: bool, name: str) -> None:
     """Delete a user and all its keys. Refused while it owns buckets."""
-    deleted = call_node(data_directory(data), calls.DeleteUser(name))
+    deleted = call(data_directory(data), calls.DeleteUser(name))
     echo_result(deleted, as_json, f"deleted {_line(deleted)}")
 
 
@@ -79,11 +81,11 @@ def user_password(data: str | None, as_json: bool, remove: bool, must_change: bo
     Sessions that the previous password began end at once. Access keys stay as they are.
     """
     password = "" if remove else _new_password(name)
-    found = call_node(data_directory(data), calls.ChangePassword(name, password, remove, must_change))
+    found = call(data_directory(data), calls.ChangePassword(name, password, remove, must_change))
     if remove:
-        echo_result(found, as_json, f"{found['user']} has no password" + (" any more" if found["had_password"] else ""))
+        echo_result(found, as_json, f"{found.user} has no password" + (" any more" if found.had_password else ""))
     else:
-        echo_result(found, as_json, f"{found['user']} can sign in to the console with this password")
+        echo_result(found, as_json, f"{found.user} can sign in to the console with this password")
 
 
 def _new_password(name: str) -> str:
@@ -138,10 +140,10 @@ def _limits(command: Command) -> Command:
 def key_create(data: str | None, as_json: bool, name: str, **given: Any) -> None:
     """Create an access key for a user, and print it with its secret, which is not shown again."""
     wanted = _key_wanted(name, **given)
-    made = call_node(data_directory(data), wanted)
-    echo(*[json.dumps(made)] if as_json else _pair(made))
+    made = call(data_directory(data), wanted)
+    echo(*[json_of(made)] if as_json else _pair(made))
     if wanted != calls.CreateKey(name):
-        echo(made["allows"], err=True)
+        echo(str(made.allows), err=True)
 
 
 def _key_wanted(
@@ -187,7 +189,7 @@ def key_change(
     wanted = calls.ChangeKey(access_key, drop_limits=drop_limits, expires_seconds=_seconds(expires), **limits)
     if wanted == calls.ChangeKey(access_key):
         raise Failure("say what to change", "mys3d help key change", Exit.USAGE)
-    _print_changed(call_node(data_directory(data), wanted), as_json)
+    _print_changed(call(data_directory(data), wanted), as_json)
 
 
 @key.command("disable")
@@ -210,11 +212,11 @@ def key_enable(data: str | None, as_json: bool, access_keys: tuple[str, ...]) ->
 
 def _switch(data: str | None, as_json: bool, access_keys: tuple[str, ...], state: calls.KeyState) -> None:
     for access_key in access_keys:
-        _print_changed(call_node(data_directory(data), calls.ChangeKey(access_key, state)), as_json)
+        _print_changed(call(data_directory(data), calls.ChangeKey(access_key, state)), as_json)
 
 
-def _print_changed(found: dict[str, Any], as_json: bool) -> None:
-    echo(json.dumps(found) if as_json else f"{found['access_key']}  {found['user']}  {found['allows']}")
+def _print_changed(found: calls.ChangedKey, as_json: bool) -> None:
+    echo(json_of(found) if as_json else f"{found.access_key}  {found.user}  {found.allows}")
 
 
 @key.command("list")
@@ -223,25 +225,36 @@ def _print_changed(found: dict[str, Any], as_json: bool) -> None:
 @click.argument("name", metavar="[USER]", default="")
 def key_list(data: str | None, as_json: bool, name: str) -> None:
     """List access keys, one a line: their user, whether they are disabled, limits, expiry and last use."""
-    users = call_node(data_directory(data), calls.ListUsers(name))
-    found = [each | {"user": user["name"]} for user in users for each in _keys_of(user)]
-    lines = ["  ".join([each["access_key"], each["user"], *_notes(each)]) for each in found]
-    echo(*[json.dumps(found)] if as_json else lines)
+    users = call(data_directory(data), calls.ListUsers(name))
+    keys = [key for user in users for key in _keys_of(user)]
+    echo_result(keys, as_json, *("  ".join([key.access_key, key.user, *_notes(key)]) for key in keys))
 
 
-def _keys_of(user: dict[str, Any]) -> list[dict[str, Any]]:
-    """A node of an earlier release names the keys alone."""
-    return user.get("keys") or [{"access_key": each} for each in user["access_keys"]]
+class _ListedKey(calls.KeyInfo, frozen=True, kw_only=True):
+    user: str
 
 
-def _notes(found: dict[str, Any]) -> list[str]:
-    """What is to be said of a key, if anything is."""
-    expires_at, used_at = found.get("expires_at"), found.get("used_at")
-    notes = ["disabled"] if found.get("is_disabled") else []
-    notes += [found["limits"]] if found.get("limits") else []
-    if expires_at is not None:
-        notes.append(f"{'expired' if expires_at <= 1000 * time.time() else 'expires'} {_day(expires_at)}")
-    return [*notes, f"last used {_day(used_at)}"] if used_at else notes
+class _ListedName(calls.KeyName, frozen=True):
+    """A key at a node of release 0.1, which sends only its name."""
+
+    user: str
+
+
+def _keys_of(user: calls.UserInfo) -> list[_ListedKey | _ListedName]:
+    if user.keys is UNSET:
+        return [_ListedName(name, user.name) for name in user.access_keys]
+    return [_ListedKey(*astuple(key), user=user.name) for key in user.keys]
+
+
+def _notes(key: _ListedKey | _ListedName) -> list[str]:
+    """The state, limits, expiry and last use of a key, as far as it has any."""
+    if isinstance(key, _ListedName):
+        return []
+    notes = ["disabled"] if key.is_disabled else []
+    notes += [key.limits] if key.limits else []
+    if key.expires_at is not None:
+        notes.append(f"{'expired' if key.expires_at <= 1000 * time.time() else 'expires'} {_day(key.expires_at)}")
+    return [*notes, f"last used {_day(key.used_at)}"] if key.used_at else notes
 
 
 def _day(milliseconds: int) -> str:
@@ -257,15 +270,15 @@ def key_rotate(data: str | None, as_json: bool, every: bool, access_keys: tuple[
     """Give access keys other secrets, and print them: they are not shown again. The old ones are refused at once."""
     if every == bool(access_keys):
         raise Failure("name some access keys, or give --all", "mys3d help key rotate", Exit.USAGE)
-    directory, answer = data_directory(data), {"after": ""}
+    directory, after = data_directory(data), ""
     while True:
-        answer = call_node(directory, calls.RotateSecrets(access_keys, answer["after"]))
-        for each in answer["keys"]:
-            echo(json.dumps(each) if as_json else f"{each['access_key']}  {each['secret_key']}  {each['user']}")
-            is_kept = keep_secret(directory, each["access_key"], each["secret_key"])
-            if each["user"] == "root" and not is_kept:
-                say_where_it_is_configured(each["access_key"])
-        if not answer["after"]:
+        rotated = call(directory, calls.RotateSecrets(access_keys, after))
+        for each in rotated.keys:
+            echo(json_of(each) if as_json else f"{each.access_key}  {each.secret_key}  {each.user}")
+            is_kept = keep_secret(directory, each.access_key, each.secret_key)
+            if each.user == "root" and not is_kept:
+                say_where_it_is_configured(each.access_key)
+        if not (after := rotated.after):
             return
 
 
@@ -295,13 +308,13 @@ def key_root(data: str | None, as_json: bool, reset: bool, rotate: bool, keep: s
     directory = data_directory(data)
     found = root_key(directory)
     if reset or rotate:
-        (made,) = call_node(directory, calls.RotateSecrets((found.access_key,), keep_seconds=seconds))["keys"]
-        found = replace(found, secret_key=made["secret_key"])
+        (made,) = call(directory, calls.RotateSecrets((found.access_key,), keep_seconds=seconds)).keys
+        found = replace(found, secret_key=made.secret_key)
         if not keep_secret(directory, found.access_key, found.secret_key):
             say_where_it_is_configured(found.access_key)
         until = f"is accepted for another {keep}" if rotate else "is refused from now on"
         echo(f"the previous secret {until}", err=True)
-    echo(*[json.dumps(asdict(found))] if as_json else _pair(asdict(found)))
+    echo(*[json_of(asdict(found))] if as_json else _pair(found))
 
 
 @key.command("delete")
@@ -310,17 +323,17 @@ def key_root(data: str | None, as_json: bool, reset: bool, rotate: bool, keep: s
 @click.argument("access_key", metavar="ACCESS_KEY")
 def key_delete(data: str | None, as_json: bool, access_key: str) -> None:
     """Delete an access key. Every node refuses it at once."""
-    deleted = call_node(data_directory(data), calls.DeleteKey(access_key))
-    echo_result(deleted, as_json, f"deleted {deleted['access_key']}")
+    deleted = call(data_directory(data), calls.DeleteKey(access_key))
+    echo_result(deleted, as_json, f"deleted {deleted.access_key}")
 
 
-def _line(user: dict[str, Any]) -> str:
-    account = f"  member of {user['account']}" if user.get("account") else ""
-    return f"{user['id']}  {user['name']}  {user['email']}".rstrip() + account
+def _line(user: calls.UserInfo) -> str:
+    account = f"  member of {user.account}" if user.account else ""
+    return f"{user.id}  {user.name}  {user.email}".rstrip() + account
 
 
-def _pair(made: dict[str, str]) -> list[str]:
-    return [f"access key  {made['access_key']}", f"secret key  {made['secret_key']}"]
+def _pair(made: calls.KeyPair | Credentials) -> list[str]:
+    return [f"access key  {made.access_key}", f"secret key  {made.secret_key}"]
 
 
 class Evaluated(click.Command):
@@ -363,7 +376,7 @@ def env(data: str | None, as_json: bool) -> None:
         "AWS_DEFAULT_REGION": credentials.region,
     }
     if as_json:
-        echo(json.dumps(values))
+        echo(json_of(values))
         return
     for name, value in values.items():
         echo_export(name, value)
@@ -386,11 +399,12 @@ def root_key(data: Path) -> Credentials:
     except ValueError as error:
         kept, wrong = None, Failure(str(error))
     try:
-        return Credentials(**call_node(data, calls.ShowRootKey("" if kept is None else kept.access_key)))
+        root = call(data, calls.ShowRootKey("" if kept is None else kept.access_key))
     except admin_client.NotKnown:
         if wrong is not None:
             raise wrong from None
         return kept or _configured(data)
+    return Credentials(root.access_key, root.secret_key, root.region)
 
 
 def keep_secret(data: Path, access_key: str, secret: str) -> bool:

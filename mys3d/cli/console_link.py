@@ -11,7 +11,7 @@ from pathlib import Path
 import trio
 
 from mys3d.admin.calls import NewConsoleLink
-from mys3d.cli.calling import call_node
+from mys3d.cli.client import call
 from mys3d.cli.failure import Failure
 from mys3d.cli.output import echo
 from mys3d.cli.suggestions import data_words
@@ -44,7 +44,7 @@ async def offering_link(config: NodeConfig) -> AsyncIterator[Callable[[], None]]
 def sign_in_link(data: Path) -> str:
     """A link that signs in to the console of a running node. Empty: it gave none."""
     try:
-        return str(call_node(data, NewConsoleLink())["link"])
+        return call(data, NewConsoleLink()).link
     except Failure:  # the node serves without it, and `mys3d console` says why
         return ""
 

@@ -3,20 +3,21 @@
 Law: nodes note fast requests only while this command asks.
 """
 
-import json
 import time
-from typing import Any, Final
+from typing import Final
 
 import click
 
 from mys3d.admin import calls
 from mys3d.admin.calls import Shown
-from mys3d.cli.calling import call_node, data_option
+from mys3d.cli.calling import data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo
+from mys3d.cli.output import echo, json_of
 from mys3d.cli.times import local_time
 from mys3d.messages.units import parse_span, size
+from mys3d.model.audit import Served
 
 _PAUSE_SECONDS: Final = 1.0
 
@@ -35,34 +36,31 @@ def trace(data: str | None, as_json: bool, slow: bool, errors: bool, node: str |
     except ValueError as error:
         raise Failure(f"--for: {error}", "", Exit.USAGE) from error
     directory, place = data_directory(data), ""
-    away: list[str] = []  # names of nodes that did not answer last
+    away: tuple[str, ...] = ()  # names of nodes that did not answer last
     while True:
         request = calls.RecentRequests(Shown.SLOW if slow else Shown.ALL, place, node)
-        found = call_node(directory, request)
-        for each in found["requests"]:
-            if not errors or not 100 <= each.get("status", 0) < 400:
-                echo(json.dumps(each) if as_json else _line(each))
-        if found["away"] != away:
-            away = found["away"]
+        found = call(directory, request)
+        for each in found.requests:
+            if not errors or not 100 <= each.status < 400:
+                echo(json_of(each) if as_json else _line(each))
+        if found.away != away:
+            away = found.away
             echo(f"requests of these nodes are missing: {', '.join(away)}" if away else "all nodes answer", err=True)
-        if found["missed"] and place:
-            echo(f"{found['missed']} more are not shown: they came too fast", err=True)
-        place = found["next"]
+        if found.missed and place:
+            echo(f"{found.missed} more are not shown: they came too fast", err=True)
+        place = found.next
         if time.monotonic() >= until:
             return
         time.sleep(min(_PAUSE_SECONDS, max(0.0, until - time.monotonic())))
 
 
-def _line(served: dict[str, Any]) -> str:
+def _line(served: Served) -> str:
     """When, where, who, what, and what came of it."""
-    at = local_time(served["at"], "milliseconds").partition("T")[2]
-    who = served.get("user") or served.get("access_key") or "unsigned"
-    what = f"{served['operation']} {served.get('bucket', '')}" + (f"/{served['key']}" if served.get("key") else "")
-    result = str(served.get("status") or "client left") + (f" {served['code']}" if served.get("code") else "")
-    moved = [f"{word} {size(served[name])}" for name, word in _MOVED.items() if served.get(name)]
-    parts = " ".join(f"{name.removesuffix('_ms')} {ms:g}" for name, ms in served.get("parts", {}).items())
-    facts = "  ".join([result, f"{served['ms']:g} ms" + (f" ({parts})" if parts else ""), *moved, served["request"]])
-    return f"{at}  {served['node']}  {who} {served['address']}  {what.rstrip()}  {facts}"
-
-
-_MOVED: Final = {"received": "in", "sent": "out"}
+    at = local_time(served.at, "milliseconds").partition("T")[2]
+    who = served.user or served.access_key or "unsigned"
+    what = f"{served.operation} {served.bucket}" + (f"/{served.key}" if served.key else "")
+    result = str(served.status or "client left") + (f" {served.code}" if served.code else "")
+    moved = [f"{word} {size(count)}" for word, count in (("in", served.received), ("out", served.sent)) if count]
+    parts = " ".join(f"{name.removesuffix('_ms')} {ms:g}" for name, ms in served.parts.items())
+    facts = "  ".join([result, f"{served.ms:g} ms" + (f" ({parts})" if parts else ""), *moved, served.request])
+    return f"{at}  {served.node}  {who} {served.address}  {what.rstrip()}  {facts}"

@@ -13,34 +13,11 @@ import msgspec
 import structlog
 
 from mys3d import limits
-from mys3d.model.names import Instant
+from mys3d.model.audit import Served
 from mys3d.model.redaction import claimed_key, hide_secrets
 from mys3d.ports import Clock, Spent
 
 log = structlog.get_logger("mys3d.s3")
-
-
-class Served(msgspec.Struct, omit_defaults=True):
-    """One request that has ended. Texts are as the client sent them, but bounded and without credentials."""
-
-    number: int  # later ones have higher numbers, also after a restart of the node
-    at: Instant  # milliseconds since 1970, when it had ended
-    request: str  # its id
-    method: str
-    operation: str
-    bucket: str = ""
-    key: str = ""
-    user: str = ""  # its id, or the ARN of a role; empty: it was not signed, or refused before that was known
-    access_key: str = ""
-    address: str = ""  # of the client
-    agent: str = ""  # what the client calls itself
-    status: int = 0  # 0: the client left before it was answered
-    code: str = ""  # of the error
-    ms: float = 0.0  # from its head to the end of its response
-    received: int = 0  # bytes of its body
-    sent: int = 0
-    parts: dict[str, float] = {}  # where the time went, in milliseconds: `Spent`, and the rest
-    node: str = ""  # the name of the node that served it
 
 
 class Recent:

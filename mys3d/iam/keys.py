@@ -65,10 +65,10 @@ async def create_access_key(call: Call, request: CreateAccessKey) -> Tree:
     if queries.user(call.services.ports.registry.view(), owner) is None:
         raise S3Error("LimitExceeded", "Root has one access key. To change it use: mys3d key root")
     made = await access.create_key(call.services.ports, call.services.vault, calls.CreateKey(owner))
-    found = queries.credential(call.services.ports.registry.view(), AccessKey(made["access_key"]))
+    found = queries.credential(call.services.ports.registry.view(), AccessKey(made.access_key))
     if found is None:
-        raise S3Error("NoSuchEntity", f"The access key {made['access_key']} was deleted at the same time.")
-    return {"AccessKey": {**_shown(found, name), "SecretAccessKey": made["secret_key"]}}
+        raise S3Error("NoSuchEntity", f"The access key {made.access_key} was deleted at the same time.")
+    return {"AccessKey": {**_shown(found, name), "SecretAccessKey": made.secret_key}}
 
 
 async def _enabled(call: Call, request: UpdateAccessKey) -> Granted:

@@ -56,7 +56,7 @@ async def update_group_members(desk: Desk, request: ChangeMembers) -> None:
         if not users:
             await rights.delete_group(desk.ports, calls.DeleteGroup(name))
     elif _look_up(desk, request.group) is None:
-        name = (await rights.create_group(desk.ports, calls.CreateGroup(request.group)))["name"]
+        name = (await rights.create_group(desk.ports, calls.CreateGroup(request.group))).name
     else:
         name = group_of(desk, request.group).name
     for user in users:

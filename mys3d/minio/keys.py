@@ -111,10 +111,10 @@ async def add_key(desk: Desk, request: AddKey) -> object:
     )
     made = await access.create_key(desk.ports, desk.parts.vault, wanted)
     if request.status in ("off", "disabled"):
-        await access.change_key(desk.ports, calls.ChangeKey(made["access_key"], calls.KeyState.DISABLED))
-    until = made["expires_at"]
+        await access.change_key(desk.ports, calls.ChangeKey(made.access_key, calls.KeyState.DISABLED))
+    until = made.expires_at
     expiration = _NEVER if until is None else dates.iso_date(Instant(until))
-    shown = {"accessKey": made["access_key"], "secretKey": made["secret_key"], "expiration": expiration}
+    shown = {"accessKey": made.access_key, "secretKey": made.secret_key, "expiration": expiration}
     return {"credentials": shown}
 
 

@@ -44,3 +44,26 @@ class Answer(msgspec.Struct, frozen=True, omit_defaults=True):
     complete_since: str = ""  # no line after this time was removed
     removed: tuple[Removed, ...] = ()  # the latest first
     left_out_count: int = 0  # of events that never got a line
+
+
+class Served(msgspec.Struct, omit_defaults=True):
+    """One request that has ended. Texts are as the client sent them, but bounded and without credentials."""
+
+    number: int  # later ones have higher numbers, also after a restart of the node
+    at: Instant  # milliseconds since 1970, when it had ended
+    request: str  # its id
+    method: str
+    operation: str
+    bucket: str = ""
+    key: str = ""
+    user: str = ""  # its id, or the ARN of a role; empty: it was not signed, or refused before that was known
+    access_key: str = ""
+    address: str = ""  # of the client
+    agent: str = ""  # what the client calls itself
+    status: int = 0  # 0: the client left before it was answered
+    code: str = ""  # of the error
+    ms: float = 0.0  # from its head to the end of its response
+    received: int = 0  # bytes of its body
+    sent: int = 0
+    parts: dict[str, float] = {}  # where the time went, in milliseconds: `Spent`, and the rest
+    node: str = ""  # the name of the node that served it

@@ -16,7 +16,7 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.apply import add_missing
-from mys3d.admin.declared import Bucket, Fault, Key, State, read_state
+from mys3d.admin.declared import Bucket, Key, State, read_state
 from mys3d.admin.declared_file import DeclaredFile, read_declared
 from mys3d.admin.targets import ensure_webhook
 from mys3d.auth.vault import Vault
@@ -134,18 +134,18 @@ async def _add(declared: DeclaredFile, ports: Ports, vault: Vault) -> None:
     state = declared.state
     secretless = [each for each in state.things if isinstance(each, Key) and each.has_no_secret]
     done = await add_missing(ports, vault, State([each for each in state.things if each not in secretless]), save)
-    for fault in done["faults"][: limits.declared_faults_max]:
-        problem = declared.problem_of(Fault(fault["path"], fault["message"]))
+    for fault in done.faults[: limits.declared_faults_max]:
+        problem = declared.problem_of(fault)
         log.error("nothing of the file was added", where=problem.where, why=problem.message)
-    for thing in done["added"]:
+    for thing in done.added:
         log.info("added", declared=thing)
     is_file = declared.name != _CONFIGURATION
     remedy = str(Message("start.apply-file", file=declared.name)) if is_file else "create it with an S3 client"
     view = ports.registry.view()
     if new := [each.name for each in secretless if queries.credential(view, AccessKey(each.name)) is None]:
         log.warning("these keys have no secret yet, and no file for one", keys=new, remedy=remedy)
-    if done["deleted"]:
-        log.info("was deleted here, and stays away", declared=done["deleted"], remedy=remedy)
-    if done["differences"] and is_file:
+    if done.deleted:
+        log.info("was deleted here, and stays away", declared=done.deleted, remedy=remedy)
+    if done.differences and is_file:
         show = Message("start.compare-file", file=declared.name)
         log.info("some things differ from the file, and stay as they are", show=str(show))

@@ -16,6 +16,7 @@ from mys3d.admin.declared import Key, read_state
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.rotation import write_down
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages.wire import to_plain
 from mys3d.model.buckets import Versioning
 from mys3d.model.names import AccessKey, BucketId, BucketName
 from mys3d.ports import Ports
@@ -91,10 +92,10 @@ def check_all(node: Node) -> None:
 
 
 async def test_a_first_start_adds_everything_and_the_second_nothing(node: Node) -> None:
-    assert (await start(node))["added"] == ALL
+    assert (await start(node)).added == ALL
     check_all(node)
     before = queries.applied(node[0].registry.view())
-    assert await start(node) == {"added": [], "deleted": [], "differences": [], "secrets": [], "faults": []}
+    assert to_plain(await start(node)) == {"added": [], "deleted": [], "differences": [], "secrets": [], "faults": []}
     assert queries.applied(node[0].registry.view()) == before
 
 
@@ -127,7 +128,7 @@ async def test_a_crash_after_any_command_is_completed_by_the_next_start(
         except Unavailable:
             await start((ports, vault))
         check_all((ports, vault))
-        assert (await start((ports, vault)))["added"] == []
+        assert (await start((ports, vault))).added == []
         count += 1
     assert count > len(ALL)
 
@@ -157,13 +158,13 @@ async def test_what_was_deleted_comes_back_only_when_someone_says_so(node: Node)
     assert plain is not None
     await ports.registry.propose(DeleteBucket(BucketId(plain.id), plain.name))
     done = await start(node)
-    assert (done["added"], done["deleted"]) == ([], ["bucket plain", "user ann", "key ANNS"])
+    assert (done.added, done.deleted) == ([], ["bucket plain", "user ann", "key ANNS"])
     more = {"users": {"ann": {"keys": {"OTHER": {"secret": "a-secret"}}}}}
-    assert (await start(node, more))["deleted"] == ["user ann", "key OTHER"]
-    assert (await apply(node, dry_run=True))["added"] == ["bucket plain", "user ann", "key ANNS"]
+    assert (await start(node, more)).deleted == ["user ann", "key OTHER"]
+    assert (await apply(node, dry_run=True)).added == ["bucket plain", "user ann", "key ANNS"]
     done = await apply(node)
-    assert done["added"] == ["bucket plain", "user ann", "key ANNS"]
-    assert [each["access_key"] for each in done["secrets"]] == ["ANNS"]
+    assert done.added == ["bucket plain", "user ann", "key ANNS"]
+    assert [each.access_key for each in done.secrets] == ["ANNS"]
     check_all(node)
 
 
@@ -176,8 +177,8 @@ async def test_what_exists_is_left_as_it_is_and_the_difference_is_named(node: No
         "users": {"ann": {"policies": ["read-only"]}, "app": {"secret": "a-secret"}},
     }
     done = await start(node, document)
-    assert done["added"] == ["user app"]
-    found = [(each["thing"], each["field"], each["here"], each["declared"]) for each in done["differences"]]
+    assert done.added == ["user app"]
+    found = [(each.thing, each.field, each.here, each.declared) for each in done.differences]
     assert found == [
         ("photos", "public", "none", "read"),
         ("photos", "versioning", "false", "true"),
@@ -197,15 +198,15 @@ async def test_a_bucket_may_have_a_policy_of_its_own(node: Node) -> None:
     assert bucket is not None
     policy = POLICY.of(view, bucket.id)
     assert policy is not None and json.loads(policy.text)["Statement"] == statement
-    assert (await start(node, document))["differences"] == []
-    (found,) = (await start(node, {"buckets": {"new": {"public": "read"}}}))["differences"]
-    assert found["here"] == "what its policy says"
+    assert (await start(node, document)).differences == []
+    (found,) = (await start(node, {"buckets": {"new": {"public": "read"}}})).differences
+    assert found.here == "what its policy says"
     (found,) = (
         await start(
             node, {"buckets": {"photos": {"policy": {"Statement": {**statement, "Resource": "arn:aws:s3:::photos/*"}}}}}
         )
-    )["differences"]
-    assert (found["field"], found["here"]) == ("policy", "none")
+    ).differences
+    assert (found.field, found.here) == ("policy", "none")
 
 
 async def test_with_a_fault_anywhere_nothing_is_added(node: Node) -> None:
@@ -215,14 +216,14 @@ async def test_with_a_fault_anywhere_nothing_is_added(node: Node) -> None:
         "users": {"ann": {"groups": ["team", "none"], "policies": ["read-only@A"], "secret_env": "X"}},
     }
     done = await apply(node, document)
-    assert [(each["path"], each["message"]) for each in done["faults"]] == [
+    assert [(each.path, each.message) for each in done.faults] == [
         (("groups", "team", "policies"), 'there is no policy read-onyl - did you mean "read-only"?'),
         (("users", "ann", "policies"), 'there is no policy read-only@A - did you mean "read-only"?'),
         (("users", "ann", "groups"), "there is no group none"),
         (("users", "ann"), "ann: X is not set"),
     ]
     assert queries.bucket(node[0].registry.view(), BucketName("new")) is None
-    assert done["added"] == []
+    assert done.added == []
 
 
 async def test_an_address_belongs_to_one_user(node: Node) -> None:
@@ -230,14 +231,14 @@ async def test_an_address_belongs_to_one_user(node: Node) -> None:
     addresses = {"ann": "new@example.org", "bob": "new@example.org", "carl": "old@example.org", "dora": "d@example.org"}
     document = {"users": {name: {"email": email} for name, email in addresses.items()}}
     done = await start(node, document)
-    assert [each["path"][1] for each in done["faults"]] == ["ann", "bob", "carl"]
-    assert done["faults"][0]["message"] == "another user has the address new@example.org"
+    assert [each.path[1] for each in done.faults] == ["ann", "bob", "carl"]
+    assert done.faults[0].message == "another user has the address new@example.org"
 
 
 async def test_a_secret_is_not_needed_once_its_key_exists(node: Node) -> None:
     await start(node)
     document = {"users": {"app": {"secret_env": "APP_SECRET"}}}
-    assert (await start(node, document))["faults"] == []
+    assert (await start(node, document)).faults == []
 
 
 @pytest.mark.parametrize("text", ["[1]", "{", pytest.param("[" * 5000, id="nested")])
@@ -253,7 +254,7 @@ async def test_what_is_declared_no_longer_is_forgotten_first(node: Node, monkeyp
     await delete_user(node[0], calls.DeleteUser("ann"))
     for added in (["user eve"], []):
         found = await start(node, {"users": {"ann": {}, "eve": {}}})
-        assert (found["added"], found["deleted"]) == (added, ["user ann"])
+        assert (found.added, found.deleted) == (added, ["user ann"])
 
 
 def shared_with(name: str) -> dict[str, Any]:
@@ -270,9 +271,9 @@ def shared_with(name: str) -> dict[str, Any]:
 
 @pytest.mark.parametrize("dry_run", [False, True])
 async def test_a_bucket_policy_that_names_no_one_is_refused_and_nothing_is_added(node: Node, dry_run: bool) -> None:
-    (fault,) = (await apply(node, shared_with("anne") | {"users": {"ann": {}}}, dry_run=dry_run))["faults"]
-    assert fault["path"] == ("buckets", "shared", "policy")
-    assert fault["message"].endswith("found 'arn:aws:iam:::user/anne'")
+    (fault,) = (await apply(node, shared_with("anne") | {"users": {"ann": {}}}, dry_run=dry_run)).faults
+    assert fault.path == ("buckets", "shared", "policy")
+    assert fault.message.endswith("found 'arn:aws:iam:::user/anne'")
     view = node[0].registry.view()
     assert (queries.bucket(view, BucketName("shared")), queries.user_named(view, "ann")) == (None, None)
 
@@ -295,8 +296,8 @@ async def test_a_declared_schedule_of_snapshots_is_set_once_and_compared_later(n
         return {"buckets": {"new": {"snapshots": counts}}}
 
     for wrong in ({"monthly": 1}, {"daily": True}, {"daily": -1}, {"daily": 241}, 7):
-        assert (await apply(node, document(wrong)))["faults"][0]["path"] == ("buckets", "new", "snapshots")
+        assert (await apply(node, document(wrong))).faults[0].path == ("buckets", "new", "snapshots")
     await apply(node, document({"hourly": 24, "weekly": 4}))
-    assert (await apply(node, document({"daily": 1})))["differences"] == [
+    assert to_plain((await apply(node, document({"daily": 1}))).differences) == [
         {"thing": "new", "field": "snapshots", "here": "24 hourly, 4 weekly", "declared": "1 daily"}
     ]

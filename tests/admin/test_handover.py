@@ -23,10 +23,10 @@ async def test_a_bucket_its_user_and_a_key_are_made_together(make_grid: MakeGrid
     made = await hand_over(ports, VAULT, "eu-west-3", calls.HandOver("texts"))
     assert (made.bucket, made.region, made.user, made.is_new_user) == ("texts", "eu-west-3", "texts", True)
     assert made.expires_at is not None and 0 <= ports.clock.now() + 30 * 86_400_000 - made.expires_at < 60_000
-    assert made.allows.startswith("this key may do anything in texts until ")
+    assert str(made.allows).startswith("this key may do anything in texts until ")
     (user,) = await list_users(ports, calls.ListUsers())
-    assert user["access_keys"] == [made.access_key]
-    assert queries.bucket(ports.registry.view(), "texts").owner == user["id"]
+    assert user.access_keys == [made.access_key]
+    assert queries.bucket(ports.registry.view(), "texts").owner == user.id
 
 
 async def test_a_user_that_is_there_is_taken_only_if_it_is_named(make_grid: MakeGrid) -> None:
@@ -44,11 +44,11 @@ async def test_a_user_that_is_there_is_taken_only_if_it_is_named(make_grid: Make
 async def test_a_member_of_an_account_gets_the_right_to_the_bucket(make_grid: MakeGrid) -> None:
     ports = (await make_grid(1))[0].ports
     head = await create_user(ports, calls.CreateUser("ann"))
-    await add_user(ports, "bob", account=head["id"])
-    bob = next(user for user in await list_users(ports, calls.ListUsers()) if user["account"])
-    made = await hand_over(ports, VAULT, "", calls.HandOver("texts", bob["name"]))
-    assert queries.bucket(ports.registry.view(), "texts").owner == head["id"]
-    assert "has no such right" not in made.allows
+    await add_user(ports, "bob", account=head.id)
+    bob = next(user for user in await list_users(ports, calls.ListUsers()) if user.account)
+    made = await hand_over(ports, VAULT, "", calls.HandOver("texts", bob.name))
+    assert queries.bucket(ports.registry.view(), "texts").owner == head.id
+    assert "has no such right" not in str(made.allows)
 
 
 @pytest.mark.parametrize("kind", [CreateUser, CreateBucket, CreateKey])

@@ -40,7 +40,7 @@ class Node:
             event = Event(request, "GET", "::1", "GetObject", bucket="b", key=key, status=200)
             self.recent.note(Spent(event=event), seconds, 0, 0)
 
-    async def ask(self, **given: Any) -> live.Requests:
+    async def ask(self, **given: Any) -> calls.ServedRequests:
         return await live.requests(self.ports, self.recent, calls.RecentRequests(**given))
 
 

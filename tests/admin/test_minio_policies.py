@@ -29,7 +29,7 @@ def text_stored(ports: Ports, name: str) -> str:
 async def test_a_policy_may_take_the_name_of_a_ready_made_one(ports: Ports) -> None:
     await minio_policies.put_policy(ports, "read-only", MINE)
     assert minio.original_of(text_stored(ports, "read-only")) == MINE
-    listed = [each["is_ready_made"] for each in await rights.list_policies(ports) if each["name"] == "read-only"]
+    listed = [each.is_ready_made for each in await rights.list_policies(ports) if each.name == "read-only"]
     assert listed == [False]
 
 

@@ -9,6 +9,7 @@ from mys3d.admin import calls
 from mys3d.admin.access import create_user, list_users
 from mys3d.admin.passwords import change_password
 from mys3d.errors import Rejected
+from mys3d.messages.wire import to_plain
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 
@@ -17,10 +18,10 @@ async def test_a_password_is_given_and_removed_on_any_node(make_grid: MakeGrid) 
     grid = await make_grid(3)
     await create_user(grid[0].ports, calls.CreateUser("ann", "ann@example.com"))
     given = await change_password(grid[1].ports, calls.ChangePassword("ann@example.com", "correct horse"))
-    assert given == {"user": "ann", "had_password": False, "has_password": True}
-    assert [each["has_password"] for each in await list_users(grid[2].ports, calls.ListUsers())] == [True]
+    assert to_plain(given) == {"user": "ann", "had_password": False, "has_password": True}
+    assert [each.has_password for each in await list_users(grid[2].ports, calls.ListUsers())] == [True]
     removed = await change_password(grid[2].ports, calls.ChangePassword("ann", remove=True))
-    assert removed == {"user": "ann", "had_password": True, "has_password": False}
+    assert to_plain(removed) == {"user": "ann", "had_password": True, "has_password": False}
 
 
 @pytest.mark.parametrize(

@@ -20,6 +20,7 @@ from mys3d.admin.rights import (
 )
 from mys3d.auth.vault import Vault
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages.wire import to_plain
 from mys3d.model.access import ReadyMade, account_number, scoped
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, BucketName, UserId
@@ -51,16 +52,16 @@ async def test_policies_are_attached_and_detached(ports: Ports) -> None:
     await put_policy(ports, calls.PutPolicy("look", TEXT))
     wanted = calls.ChangeRights("ann", attach=("look", "read-only"), boundary="read-write")
     found = await change_rights(ports, wanted)
-    assert (found["policies"], found["boundary"]) == (["look", "read-only"], "read-write")
+    assert (found.policies, found.boundary) == (["look", "read-only"], "read-write")
     await change_rights(ports, calls.ChangeRights("ann", attach=("own",), text=TEXT))
     await change_rights(ports, calls.ChangeRights("ann", attach=("write-only",), buckets=("photos", "films")))
     wanted = calls.ChangeRights("ann", detach=("look", "own"), boundary="")
     found = await change_rights(ports, wanted)
-    assert (found["policies"], found["boundary"]) == (["read-only", "write-only@photos", "write-only@films"], "")
+    assert (found.policies, found.boundary) == (["read-only", "write-only@photos", "write-only@films"], "")
     await change_rights(ports, calls.ChangeRights("ann", detach=("write-only",), buckets=("films",)))
-    assert (await change_rights(ports, calls.ChangeRights("ann")))["policies"] == ["read-only", "write-only@photos"]
-    assert [each["name"] for each in await list_policies(ports)] == [*ACTIONS, "look"]
-    assert await delete_policy(ports, calls.DeletePolicy("look")) == {"name": "look"}
+    assert (await change_rights(ports, calls.ChangeRights("ann"))).policies == ["read-only", "write-only@photos"]
+    assert [each.name for each in await list_policies(ports)] == [*ACTIONS, "look"]
+    assert to_plain(await delete_policy(ports, calls.DeletePolicy("look"))) == {"name": "look"}
 
 
 async def test_groups_have_members_and_policies(ports: Ports) -> None:
@@ -68,7 +69,7 @@ async def test_groups_have_members_and_policies(ports: Ports) -> None:
     await change_rights(ports, calls.ChangeRights(group="team", attach=("read-only",)))
     await change_rights(ports, calls.ChangeRights("ann", join=("team",)))
     (team,) = await list_groups(ports)
-    assert (team["name"], team["policies"], team["members"]) == ("team", ["read-only"], ["ann"])
+    assert (team.name, team.policies, team.members) == ("team", ["read-only"], ["ann"])
     assert (await refused(delete_group(ports, calls.DeleteGroup("team"))))[0] is Reason.STILL_NEEDED
     await change_rights(ports, calls.ChangeRights("ann", leave=("team",)))
     await delete_group(ports, calls.DeleteGroup("team"))
@@ -76,7 +77,7 @@ async def test_groups_have_members_and_policies(ports: Ports) -> None:
     await create_group(ports, calls.CreateGroup("team"))
     await change_rights(ports, calls.ChangeRights("ann", join=("team",)))
     await delete_user(ports, calls.DeleteUser("ann"))
-    assert (await list_groups(ports))[0]["members"] == []
+    assert (await list_groups(ports))[0].members == []
 
 
 @pytest.mark.parametrize(
@@ -116,7 +117,7 @@ async def test_names_are_taken_once_and_there_is_a_most(ports: Ports, monkeypatc
 
 async def test_a_new_key_says_what_it_allows(ports: Ports) -> None:
     async def said(**wanted: Any) -> str:
-        return (await create_key(ports, VAULT, calls.CreateKey("ann", **wanted)))["allows"]
+        return str((await create_key(ports, VAULT, calls.CreateKey("ann", **wanted))).allows)
 
     only = ReadyMade.READ_ONLY
     assert await said() == "this key may do whatever ann may"
@@ -124,12 +125,12 @@ async def test_a_new_key_says_what_it_allows(ports: Ports) -> None:
     assert (await said(buckets=("photos",))).endswith("as far as ann may; but ann has no such right in photos yet")
     expected = "this key may read objects in films, as far as ann may"
     assert await said(buckets=("films",), only=only) == f"{expected}; but ann has no such right in films yet"
-    ann = (await list_users(ports, calls.ListUsers("ann")))[0]["id"]
+    ann = (await list_users(ports, calls.ListUsers("ann")))[0].id
     await ports.registry.propose(CreateBucket(BucketName("films"), UserId(ann), BucketConfiguration(), is_users=True))
     assert await said(buckets=("films",), only=only) == expected
     assert " until " in await said(expires_seconds=60)
     (shown,) = await list_users(ports, calls.ListUsers())
-    assert sorted(each["limits"] for each in shown["keys"]) == [
+    assert sorted(each.limits for each in shown.keys) == [
         "",
         "",
         "a policy of its own",
@@ -137,15 +138,15 @@ async def test_a_new_key_says_what_it_allows(ports: Ports) -> None:
         "read-only in films",
         "read-only in films",
     ]
-    assert sum(each["expires_at"] is not None for each in shown["keys"]) == 1
+    assert sum(each.expires_at is not None for each in shown.keys) == 1
 
 
 async def test_a_change_of_a_key_keeps_what_it_does_not_name(ports: Ports) -> None:
-    name = (await create_key(ports, VAULT, calls.CreateKey("ann", ("photos",), ReadyMade.READ_ONLY)))["access_key"]
+    name = (await create_key(ports, VAULT, calls.CreateKey("ann", ("photos",), ReadyMade.READ_ONLY))).access_key
 
     async def changed(**wanted: Any) -> tuple[str, str]:
         found = await change_key(ports, calls.ChangeKey(name, **wanted))
-        return found["limits"], found["allows"].partition(",")[0]
+        return found.limits, str(found.allows).partition(",")[0]
 
     assert await changed(buckets=("films", "photos")) == (
         "read-only in films, photos",
@@ -174,7 +175,7 @@ async def test_only_keys_of_users_are_changed_and_deleted(ports: Ports) -> None:
 async def test_a_key_moves_over_from_another_store(ports: Ports) -> None:
     wanted = calls.CreateKey("ann", access_key="minio/old:key=1", secret_key="minio123")
     made = await create_key(ports, VAULT, wanted)
-    stored = queries.credential(ports.registry.view(), made["access_key"])
+    stored = queries.credential(ports.registry.view(), made.access_key)
     assert stored is not None
     assert VAULT.open(stored.access_key, stored.sealed_secret) == "minio123"
     assert (await refused(create_key(ports, VAULT, wanted)))[0] is Reason.ACCESS_KEY_EXISTS
@@ -200,29 +201,29 @@ async def test_a_key_that_could_never_be_used_is_refused(ports: Ports, wanted: c
 
 
 async def test_members_of_accounts_have_names_that_say_whose_they_are(ports: Ports) -> None:
-    ann = (await list_users(ports, calls.ListUsers("ann")))[0]["id"]
+    ann = (await list_users(ports, calls.ListUsers("ann")))[0].id
     await ports.registry.propose(PutCredential(AccessKey("ROOT"), b"sealed", "root", is_root=True, replace=True))
     await create_user(ports, calls.CreateUser("bob"))
     member = await add_user(ports, scoped(UserId(ann), "bob"), account=ann)
     await add_user(ports, "carl", account="ROOT")
     number = account_number(UserId(ann))
-    shown = {each["name"]: each["account"] for each in await list_users(ports, calls.ListUsers())}
+    shown = {each.name: each.account for each in await list_users(ports, calls.ListUsers())}
     assert shown == {"ann": "", "bob": "", f"{number}/bob": "ann", "carl": "root"}
     found = await change_rights(ports, calls.ChangeRights(f"{number}/bob", attach=("read-only",)))
-    assert (found["policies"], found["arn"]) == (["read-only"], f"arn:aws:iam::{number}:user/bob")
-    assert (await change_rights(ports, calls.ChangeRights("bob")))["arn"] == "arn:aws:iam::000000000000:user/bob"
+    assert (found.policies, found.arn) == (["read-only"], f"arn:aws:iam::{number}:user/bob")
+    assert (await change_rights(ports, calls.ChangeRights("bob"))).arn == "arn:aws:iam::000000000000:user/bob"
     made = await create_key(ports, VAULT, calls.CreateKey(f"{number}/bob"))
-    assert (made["user_id"], made["user"]) == (member.id, f"{number}/bob")
+    assert (made.user_id, made.user) == (member.id, f"{number}/bob")
     reason, said = await refused(create_user(ports, calls.CreateUser(f"{number}/eve")))
     assert (reason, "begin with the number of an account" in said) == (Reason.INVALID_COMMAND, True)
     await ports.registry.propose(PutPolicy(f"{number}/look", TEXT))
-    assert (await delete_policy(ports, calls.DeletePolicy(f"{number}/look")))["name"] == f"{number}/look"
+    assert (await delete_policy(ports, calls.DeletePolicy(f"{number}/look"))).name == f"{number}/look"
 
 
 async def test_a_limit_that_a_node_would_ignore_is_refused(make_grid: MakeGrid) -> None:
     ports = (await make_grid(2))[0].ports
     await create_user(ports, calls.CreateUser("ann"))
-    name = (await create_key(ports, VAULT, calls.CreateKey("ann")))["access_key"]
+    name = (await create_key(ports, VAULT, calls.CreateKey("ann"))).access_key
     member = next(each for each in queries.members(ports.registry.view()) if each.id != ports.node)
     old = msgspec.structs.replace(member, level=1)
     ports.registry.rows.commit([(keys.member(member.id), codec.encode(old))])
@@ -235,7 +236,7 @@ async def test_a_limit_that_a_node_would_ignore_is_refused(make_grid: MakeGrid) 
     ):
         with pytest.raises(Unavailable, match=f"upgrade {member.name} first"):
             await asked
-    assert len((await list_users(ports, calls.ListUsers("ann")))[0]["access_keys"]) == 1
+    assert len((await list_users(ports, calls.ListUsers("ann")))[0].access_keys) == 1
     await delete_key(ports, calls.DeleteKey(name))
 
 
@@ -244,6 +245,6 @@ async def test_a_new_key_claims_no_missing_right_that_its_budget_cannot_prove(
 ) -> None:
     await change_rights(ports, calls.ChangeRights("ann", attach=("write-only",)))
     wanted = calls.CreateKey("ann", buckets=("photos",), only=ReadyMade.READ_ONLY)
-    assert (await create_key(ports, VAULT, wanted))["allows"].endswith("has no such right in photos yet")
+    assert str((await create_key(ports, VAULT, wanted)).allows).endswith("has no such right in photos yet")
     monkeypatch.setattr(limits, "decisions_at_once_work_max", 1)
-    assert (await create_key(ports, VAULT, wanted))["allows"].endswith("as far as ann may")
+    assert str((await create_key(ports, VAULT, wanted)).allows).endswith("as far as ann may")

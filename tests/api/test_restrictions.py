@@ -25,7 +25,7 @@ NO_DELETES = policy(ALL, {"Effect": "Deny", "Action": "s3:DeleteObject", "Resour
 
 async def key(client: Client, user: str = "ann", **limits: Any) -> Client:
     made = await create_key(client.services.ports, client.services.vault, calls.CreateKey(user, **limits))
-    return replace(client, access_key=made["access_key"], secret=made["secret_key"])
+    return replace(client, access_key=made.access_key, secret=made.secret_key)
 
 
 def public(action: Any, effect: str = "Allow") -> dict[str, Any]:

@@ -6,12 +6,15 @@ from typing import Any
 
 import pytest
 
+from mys3d.admin import calls
 from mys3d.cli import access, admin_client
 from mys3d.cli.failure import Exit, Failure
 from mys3d.config import Credentials, read_credentials, write_credentials
+from mys3d.messages.wire import to_plain
 
-ANN = {"id": "a" * 64, "name": "ann", "email": "", "access_keys": ["K1", "K2"]}
-KEY = {"access_key": "K3", "secret_key": "s3", "user": "ann", "user_id": "a" * 64}
+ANN = to_plain(calls.UserInfo(id="a" * 64, name="ann", email="", created_at=0, access_keys=["K1", "K2"]))
+KEY = to_plain(calls.NewKey("K3", "s3", "ann", "a" * 64))
+PLAIN_KEY = to_plain(calls.KeyInfo("K1", 0, None, 0, "", is_disabled=False))
 
 
 @pytest.fixture
@@ -20,7 +23,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     found: list[Any] = []
     answers = {"/user-create": ANN, "/user-list": [ANN], "/user-delete": ANN, "/key-create": KEY, "/key-delete": KEY}
 
-    def answer(_data: Path, method: str, path: str, wanted: object) -> Any:
+    def answer(_data: Path, method: str, path: str, wanted: object, *_: object) -> Any:
         found.append((method, path, wanted))
         return answers[path]
 
@@ -45,7 +48,7 @@ def test_users_are_created_listed_and_deleted(mys3d: Any, asked: list[Any]) -> N
 def test_a_password_is_read_from_standard_input(mys3d: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     found: list[Any] = []
 
-    def answer(_data: Path, _method: str, _path: str, wanted: dict[str, Any]) -> Any:
+    def answer(_data: Path, _method: str, _path: str, wanted: dict[str, Any], *_: object) -> Any:
         found.append(wanted)
         return {"user": "ann", "had_password": True, "has_password": "remove" not in wanted}
 
@@ -68,6 +71,14 @@ def test_keys_are_created_listed_and_deleted(mys3d: Any, asked: list[Any]) -> No
     ]
     assert json.loads(mys3d("key", "create", "ann", "--json").stdout) == KEY
     assert json.loads(mys3d("key", "list", "--json").stdout)[0] == {"access_key": "K1", "user": "ann"}
+
+
+def test_the_responses_of_release_0_1_are_read(mys3d: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    answering(monkeypatch, [{"id": "a", "name": "ann", "email": "", "created_at": 0, "access_keys": ["K1"]}])
+    assert mys3d("key", "list").stdout == "K1  ann\n"
+    assert "keys" not in json.loads(mys3d("user", "list", "--json").stdout)[0], "an empty list would be false"
+    answering(monkeypatch, {"access_key": "K3", "secret_key": "s3", "user": "ann", "user_id": "a"})
+    assert mys3d("key", "create", "ann").stdout == "access key  K3\nsecret key  s3\n"
 
 
 def test_a_key_is_created_with_limits(mys3d: Any, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -112,8 +123,8 @@ def test_members_of_an_account_are_listed_with_it(mys3d: Any, monkeypatch: pytes
 
 def test_a_key_is_changed_disabled_and_enabled(mys3d: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[Any] = []
-    answer = {"access_key": "K1", "user": "ann", "allows": "this key may"}
-    monkeypatch.setattr(admin_client, "ask_any", lambda *words: asked.append(words[2:]) or answer)
+    answer = PLAIN_KEY | {"user": "ann", "allows": "this key may"}
+    monkeypatch.setattr(admin_client, "ask_any", lambda *words: asked.append(words[2:4]) or answer)
     assert mys3d("key", "disable", "K1").stdout == "K1  ann  this key may\n"
     mys3d("key", "enable", "K1", "K2")
     mys3d("key", "change", "K1", "--drop-limits", "--read-only", "--bucket", "photos", "--expires", "never")
@@ -139,9 +150,9 @@ def test_a_key_is_changed_disabled_and_enabled(mys3d: Any, monkeypatch: pytest.M
 
 def test_a_list_of_keys_shows_limits_expiry_and_last_use(mys3d: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     keys = [
-        {"access_key": "K1", "created_at": 0, "expires_at": None, "used_at": 0, "limits": ""},
-        {"access_key": "K2", "created_at": 0, "expires_at": 0, "used_at": 3_600_000, "limits": "read-only in photos"},
-        {"access_key": "K3", "created_at": 0, "expires_at": 2**42, "used_at": 0, "limits": "", "is_disabled": True},
+        PLAIN_KEY | {"access_key": "K1", "expires_at": None, "used_at": 0, "limits": ""},
+        PLAIN_KEY | {"access_key": "K2", "expires_at": 0, "used_at": 3_600_000, "limits": "read-only in photos"},
+        PLAIN_KEY | {"access_key": "K3", "expires_at": 2**42, "used_at": 0, "limits": "", "is_disabled": True},
     ]
     monkeypatch.setattr(admin_client, "ask_any", lambda *_: [ANN | {"keys": keys}])
     assert mys3d("key", "list").stdout.splitlines() == [
@@ -178,10 +189,14 @@ def test_root_gets_another_secret(
 ) -> None:
     found: list[Any] = []
 
-    def answer(_data: Path, _method: str, path: str, asked: object) -> Any:
+    def answer(_data: Path, _method: str, path: str, asked: object, *_: object) -> Any:
         found.append((path, asked))
         key = {"access_key": "ROOT", "secret_key": "old", "region": "us-east-1"}
-        return key if path == "/key-root" else {"keys": [{"access_key": "ROOT", "secret_key": "new"}]}
+        return (
+            key
+            if path == "/key-root"
+            else {"keys": [{"access_key": "ROOT", "secret_key": "new", "user": "root"}], "after": ""}
+        )
 
     monkeypatch.setattr(admin_client, "ask_any", answer)
     write_credentials(tmp_path / "credentials", Credentials("ROOT", "stale"))

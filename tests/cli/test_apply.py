@@ -20,7 +20,7 @@ def answer(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> dict[str, Any]:
     found: dict[str, Any] = dict(NOTHING)
     (tmp_path / "declared.toml").write_text(TEXT)
 
-    def respond(_data: Path, _method: str, path: str, wanted: dict[str, Any], seconds: float) -> Any:
+    def respond(_data: Path, _method: str, path: str, wanted: dict[str, Any], seconds: float, *_: object) -> Any:
         assert path == "/apply"
         assert seconds > 60, "many things take long"
         found["asked"] = wanted

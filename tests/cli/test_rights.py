@@ -6,11 +6,13 @@ from typing import Any
 
 import pytest
 
+from mys3d.admin import calls
 from mys3d.cli import admin_client
 from mys3d.cli.failure import Exit
+from mys3d.messages.wire import to_plain
 
-ANN = {"name": "ann", "policies": ["read-only"], "boundary": "look", "groups": ["team"], "members": []}
-TEAM = {"name": "team", "policies": [], "boundary": "", "groups": [], "members": ["ann"]}
+ANN = to_plain(calls.RightsInfo("ann", "", ["read-only"], "look", ["team"], []))
+TEAM = to_plain(calls.RightsInfo("team", "", [], "", [], ["ann"]))
 LOOK = {"name": "look", "text": "{}", "is_ready_made": False}
 ANSWERS = {
     "/rights": ANN, "/group-create": TEAM, "/group-list": [TEAM], "/group-delete": TEAM, "/policy-put": LOOK,
@@ -24,7 +26,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     """What was asked of a node."""
     found: list[Any] = []
 
-    def answer(_data: Path, _method: str, path: str, wanted: object) -> Any:
+    def answer(_data: Path, _method: str, path: str, wanted: object, *_: object) -> Any:
         found.append((path, wanted))
         return ANSWERS[path]
 

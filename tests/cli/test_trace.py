@@ -25,7 +25,7 @@ def trace(mys3d: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
         asked: list[Any] = []
 
         def told(_: Path, *request: Any) -> Any:
-            asked.append(request[-1])
+            asked.append(request[2])
             return answers[len(asked) - 1]
 
         monkeypatch.setattr(admin_client, "ask_any", told)

@@ -42,7 +42,7 @@ async def test_root_keeps_its_one_key(iam: Caller) -> None:
 async def test_a_key_that_expires_makes_none_that_lasts(iam: Caller, as_user: Callable[..., Caller]) -> None:
     services = iam.store.services
     found = await create_key(services.ports, services.vault, calls.CreateKey("ann", expires_seconds=60))
-    key = as_user(found["access_key"], found["secret_key"])
+    key = as_user(found.access_key, found.secret_key)
     assert await refused(key.create_access_key()) == "AccessDenied"
     assert await refused(key.create_user(UserName="carol")) == "AccessDenied"
     assert (await key.list_users())["Users"] == []

@@ -8,7 +8,7 @@ from tests.minio.conftest import Caller
 
 async def test_users_of_other_accounts_are_neither_shown_nor_found(root: Caller) -> None:
     bob = await create_user(root.parts.ports, CreateUser("bob"))
-    await root.parts.ports.registry.propose(Creation("c" * 64, "123456789012/carol", "", account=bob["id"]))  # type: ignore[arg-type] # as text
+    await root.parts.ports.registry.propose(Creation("c" * 64, "123456789012/carol", "", account=bob.id))  # type: ignore[arg-type] # as text
     assert list(await root("GET", "list-users")) == ["bob"]
     for name in ("carol", "123456789012/carol", "c" * 64):
         assert (await root.refused("DELETE", "remove-user", accessKey=name))[0] == "XMinioAdminNoSuchUser"

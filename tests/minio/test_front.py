@@ -46,7 +46,7 @@ async def test_a_user_with_an_account_of_its_own_is_sent_elsewhere(root: Caller)
     ports, vault = root.parts.ports, root.parts.vault
     await create_user(ports, CreateUser("bob"))
     made = await create_key(ports, vault, CreateKey("bob"))
-    code, sentence = await root.as_key(made["access_key"], made["secret_key"]).refused("GET", "info")
+    code, sentence = await root.as_key(made.access_key, made.secret_key).refused("GET", "info")
     assert (code, "aws iam" in sentence) == ("AccessDenied", True)
 
 

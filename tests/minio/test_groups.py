@@ -15,7 +15,7 @@ async def test_a_group_is_made_with_its_first_members_and_removed_without_any(ro
         "members": ["ann"],
         "policy": "",
     }
-    assert [(each["name"], each["members"]) for each in await list_groups(root.parts.ports)] == [("team", ["ann"])]
+    assert [(each.name, each.members) for each in await list_groups(root.parts.ports)] == [("team", ["ann"])]
     assert (await root("GET", "user-info", accessKey="ann"))["memberOf"] == ["team"]
     empty = {"group": "team", "members": [], "isRemove": True}
     assert (await root.refused("PUT", "update-group-members", empty))[0] == "XMinioAdminGroupNotEmpty"

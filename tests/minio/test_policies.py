@@ -10,7 +10,7 @@ ADMIN = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ["
 
 async def test_a_policy_is_made_shown_and_removed(root: Caller) -> None:
     await root("PUT", "add-canned-policy", json.dumps(ADMIN).encode(), name="lister")
-    assert "lister" in [each["name"] for each in await list_policies(root.parts.ports)]
+    assert "lister" in [each.name for each in await list_policies(root.parts.ports)]
     assert (await root("GET", "list-canned-policies"))["lister"] == ADMIN
     assert await root("GET", "info-canned-policy", name="lister") == ADMIN
     shown = await root("GET", "info-canned-policy", name="lister", v="2")

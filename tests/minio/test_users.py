@@ -24,7 +24,7 @@ async def test_a_user_signs_with_its_name_and_may_do_what_policies_allow(
 
 async def test_users_are_those_that_mys3d_lists(root: Caller, ann: Caller) -> None:
     (found,) = await list_users(root.parts.ports, ListUsers())
-    assert (found["name"], found["account"], found["access_keys"]) == ("ann", "root", ["ann"])
+    assert (found.name, found.account, found.access_keys) == ("ann", "root", ["ann"])
     assert await root("GET", "list-users") == {"ann": {"policyName": "", "status": "enabled", "memberOf": []}}
     await root("DELETE", "remove-user", accessKey="ann")
     assert await list_users(root.parts.ports, ListUsers()) == []

@@ -1,18 +1,54 @@
 """Calls about users, keys, groups and policies.        Floor: admin (pure)."""
 
 import enum
-from typing import Annotated, Any
+from typing import Annotated
 
-from msgspec import Meta
+from msgspec import UNSET, Meta, Struct, UnsetType
 
 from mys3d import limits
 from mys3d.admin.calls.table import Bucket, Request, Right, User, call
+from mys3d.messages import Message, verbatim
 from mys3d.model.access import ReadyMade
 from mys3d.model.declarations import hidden
+from mys3d.model.names import UserId
+
+
+class KeyName(Struct, frozen=True):
+    access_key: str
+
+
+class KeyPair(KeyName, frozen=True):
+    secret_key: str
+
+
+class KeyInfo(KeyName, frozen=True):
+    """An access key without its secret. Times are milliseconds since 1970."""
+
+    created_at: int
+    expires_at: int | None  # None: never
+    used_at: int  # to the hour; 0: not yet
+    limits: str  # the Id of the policy that limits it; empty: it may do all that its user may
+    is_disabled: bool
+    title: str = ""  # what its user calls it
+
+
+class UserInfo(Struct, frozen=True, kw_only=True):
+    """A user. Release 0.1 had no accounts, passwords, policies or groups, and sends only the names of keys."""
+
+    id: UserId
+    name: str
+    email: str
+    created_at: int
+    account: str = ""  # the user or root whose account it is a member of; empty: its own
+    access_keys: list[str]
+    keys: list[KeyInfo] | UnsetType = UNSET
+    has_password: bool = False  # for the console
+    policies: list[str] = []  # inline policies too
+    groups: list[str] = []
 
 
 @call("user-create", Right.ACCESS)
-class CreateUser(Request[Any], frozen=True):
+class CreateUser(Request[UserInfo], frozen=True):
     """Create a user."""
 
     name: Annotated[
@@ -29,7 +65,7 @@ class CreateUser(Request[Any], frozen=True):
 
 
 @call("user-list", Right.READ)
-class ListUsers(Request[Any], frozen=True):
+class ListUsers(Request[list[UserInfo]], frozen=True):
     """List users and the names of their access keys."""
 
     user: Annotated[str, Meta(description="Only this one, by id, name or e-mail address.")] = ""
@@ -38,14 +74,20 @@ class ListUsers(Request[Any], frozen=True):
 
 
 @call("user-delete", Right.CHANGE)
-class DeleteUser(Request[Any], frozen=True):
+class DeleteUser(Request[UserInfo], frozen=True):
     """Delete a user and all its access keys. Refused while it owns buckets."""
 
     user: User
 
 
+class ChangedPassword(Struct, frozen=True):
+    user: str
+    had_password: bool
+    has_password: bool
+
+
 @call("user-password", Right.ACCESS, secrets=hidden("secret_password"))
-class ChangePassword(Request[Any], frozen=True):
+class ChangePassword(Request[ChangedPassword], frozen=True):
     """Give a user another password for the console, or none. It ends the sessions that the one before began."""
 
     user: User
@@ -61,8 +103,15 @@ KeyPolicy = Annotated[
 ]
 
 
+class NewKey(KeyPair, frozen=True):
+    user: str
+    user_id: str
+    expires_at: int | None = None  # None: never
+    allows: Message = verbatim("")  # empty from release 0.1, whose keys have no limits
+
+
 @call("key-create", Right.SECRETS, secrets=hidden("secret_key"))
-class CreateKey(Request[Any], frozen=True):
+class CreateKey(Request[NewKey], frozen=True):
     """Create an access key for a user. Its secret is not shown again."""
 
     user: User
@@ -78,8 +127,21 @@ class CreateKey(Request[Any], frozen=True):
     ] = ""
 
 
+class HandedOver(Struct, frozen=True):
+    """What the other side needs, besides the address."""
+
+    bucket: str
+    region: str
+    access_key: str
+    secret_key: str
+    expires_at: int | None  # None: never
+    user: str
+    is_new_user: bool
+    allows: Message
+
+
 @call("handover", Right.SECRETS)
-class HandOver(Request[Any], frozen=True):
+class HandOver(Request[HandedOver], frozen=True):
     """Create a bucket, and an access key that is limited to it. Its secret is not shown again."""
 
     bucket: Bucket
@@ -88,6 +150,11 @@ class HandOver(Request[Any], frozen=True):
     )
     only: Only = None
     expires_seconds: Annotated[int, Meta(ge=0, description="Refuse the key after this time. 0: never.")] = 30 * 86400
+
+
+class ChangedKey(KeyInfo, frozen=True, kw_only=True):
+    user: str
+    allows: Message
 
 
 class KeyState(enum.StrEnum):
@@ -102,7 +169,7 @@ class KeyState(enum.StrEnum):
     Right.ACCESS,
     revokes=lambda request: request == ChangeKey(request.access_key, KeyState.DISABLED),
 )
-class ChangeKey(Request[Any], frozen=True):
+class ChangeKey(Request[ChangedKey], frozen=True):
     """Disable or enable an access key, or change its limits or expiry."""
 
     access_key: Annotated[str, Meta(description="The access key.")]
@@ -124,7 +191,7 @@ class ChangeKey(Request[Any], frozen=True):
 
 
 @call("key-delete", Right.CHANGE)
-class DeleteKey(Request[Any], frozen=True):
+class DeleteKey(Request[KeyName], frozen=True):
     """Delete an access key."""
 
     access_key: Annotated[str, Meta(description="The access key.")]
@@ -134,8 +201,19 @@ Group = Annotated[str, Meta(description="The name of a group.")]
 PolicyName = Annotated[str, Meta(description="The name of a policy.")]
 
 
+class RightsInfo(Struct, frozen=True):
+    """What is attached to a user or a group."""
+
+    name: str
+    arn: str  # what policies call a user; empty: this is a group
+    policies: list[str]  # inline policies too
+    boundary: str
+    groups: list[str]
+    members: list[str]
+
+
 @call("rights", Right.ACCESS, reads=lambda request: not request.changes)
-class ChangeRights(Request[Any], frozen=True):
+class ChangeRights(Request[RightsInfo], frozen=True):
     """Show or change what a user or group may do beyond its own buckets."""
 
     user: Annotated[str, Meta(description="The id, name or e-mail address of a user.")] = ""
@@ -156,26 +234,32 @@ class ChangeRights(Request[Any], frozen=True):
 
 
 @call("group-create", Right.CHANGE)
-class CreateGroup(Request[Any], frozen=True):
+class CreateGroup(Request[RightsInfo], frozen=True):
     """Create a group of users."""
 
     group: Group
 
 
 @call("group-list", Right.READ)
-class ListGroups(Request[Any], frozen=True):
+class ListGroups(Request[list[RightsInfo]], frozen=True):
     """List groups with their members and policies."""
 
 
 @call("group-delete", Right.CHANGE)
-class DeleteGroup(Request[Any], frozen=True):
+class DeleteGroup(Request[RightsInfo], frozen=True):
     """Delete a group. Refused while it has members."""
 
     group: Group
 
 
+class PolicyInfo(Struct, frozen=True):
+    name: str
+    text: str
+    is_ready_made: bool
+
+
 @call("policy-put", Right.ACCESS)
-class PutPolicy(Request[Any], frozen=True):
+class PutPolicy(Request[PolicyInfo], frozen=True):
     """Create a policy that users and groups can share, or replace its text."""
 
     policy: PolicyName
@@ -183,26 +267,43 @@ class PutPolicy(Request[Any], frozen=True):
 
 
 @call("policy-list", Right.READ)
-class ListPolicies(Request[Any], frozen=True):
+class ListPolicies(Request[list[PolicyInfo]], frozen=True):
     """List the policies that can be attached to users and groups."""
 
 
+class DeletedPolicy(Struct, frozen=True):
+    name: str
+
+
 @call("policy-delete", Right.CHANGE)
-class DeletePolicy(Request[Any], frozen=True):
+class DeletePolicy(Request[DeletedPolicy], frozen=True):
     """Delete a policy. Refused while a user or group has it."""
 
     policy: PolicyName
 
 
+class RootKey(KeyPair, frozen=True):
+    region: str
+
+
 @call("key-root", Right.SECRETS, reads=lambda _: True)
-class ShowRootKey(Request[Any], frozen=True):
+class ShowRootKey(Request[RootKey], frozen=True):
     """Show root's access key and its secret."""
 
     access_key: Annotated[str, Meta(description="This one, if root has several.")] = ""
 
 
+class RotatedSecret(KeyPair, frozen=True):
+    user: str
+
+
+class RotatedSecrets(Struct, frozen=True):
+    keys: list[RotatedSecret]
+    after: str  # where the next call continues; empty: these were the last
+
+
 @call("key-rotate", Right.SECRETS)
-class RotateSecrets(Request[Any], frozen=True):
+class RotateSecrets(Request[RotatedSecrets], frozen=True):
     """Give access keys other secrets: those that are named, or the next of all of them, root's too."""
 
     access_keys: Annotated[
@@ -220,13 +321,37 @@ class RotateSecrets(Request[Any], frozen=True):
     ] = 0
 
 
+class DeclaredFault(Struct, frozen=True):
+    """Where in a document something is wrong, from the outermost table on, and what was expected."""
+
+    path: tuple[str, ...]
+    message: str
+
+
+class DeclaredDifference(Struct, frozen=True):
+    """A field whose value in the cluster is not the declared one."""
+
+    thing: str  # the name of the bucket, policy, group, user or key
+    field: str  # as the document calls it
+    here: str
+    declared: str
+
+
+class ApplyResult(Struct, frozen=True):
+    added: list[str]  # such as "bucket photos"; in a dry run, what would be added
+    deleted: list[str]  # these existed once, and are not added again
+    differences: list[DeclaredDifference]
+    secrets: list[KeyPair]
+    faults: list[DeclaredFault]  # if there is one, nothing was added
+
+
 @call(
     "apply",
     Right.SECRETS,
     secrets=hidden("secret_document"),
     reads=lambda request: request.dry_run,
 )
-class Apply(Request[Any], frozen=True):
+class Apply(Request[ApplyResult], frozen=True):
     """Add the buckets, policies, groups, users and keys that a document declares and the cluster lacks."""
 
     secret_document: Annotated[

@@ -3,10 +3,13 @@
 import enum
 from typing import Annotated, Any
 
+import msgspec
 from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.calls.table import AnyNode, Request, Right, call
+from mys3d.health.states import Chart
+from mys3d.model.audit import Served
 
 
 @call("why", Right.READ)
@@ -53,7 +56,7 @@ class Simulate(Request[Any], frozen=True):
 
 
 @call("history", Right.READ, needs_majority=False)
-class History(Request[Any], frozen=True):
+class History(Request[Chart], frozen=True):
     """Show throughput, latency, errors and disk space of the last minutes or days, as columns of a chart."""
 
     seconds: Annotated[int, Meta(ge=2, le=60 * limits.history_minutes_max, description="How many seconds to show.")] = (
@@ -73,8 +76,18 @@ class Shown(enum.StrEnum):
     ALL = "all"
 
 
+class ServedRequests(msgspec.Struct, frozen=True):
+    """Requests that have ended, the oldest first."""
+
+    nodes: tuple[str, ...]  # names of those that answered
+    away: tuple[str, ...]  # names of those that did not answer
+    requests: list[Served]
+    missed: int  # came since the last answer as well, and are not shown: there were too many
+    next: str  # for the field `after` of the next call, which then gets only newer ones
+
+
 @call("requests", Right.READ, needs_majority=False)
-class RecentRequests(Request[Any], frozen=True):
+class RecentRequests(Request[ServedRequests], frozen=True):
     """Show the last slow requests to S3, or watch all of them."""
 
     show: Annotated[
@@ -85,6 +98,28 @@ class RecentRequests(Request[Any], frozen=True):
     node: AnyNode = None
 
 
+class Filling(enum.StrEnum):
+    """How disks fill."""
+
+    UNKNOWN = "unknown"  # the disks of some node are not known for long enough
+    STEADY = "steady"  # no growth can be seen
+    GROWING = "growing"
+
+
+class Fullness(msgspec.Struct, frozen=True):
+    """When disks with objects will be full."""
+
+    nodes: tuple[str, ...]  # names of those that it is about
+    away: tuple[str, ...]  # names of those that did not answer
+    state: Filling
+    used_bytes: int  # by anything
+    free_bytes: int  # for objects: some space is kept for deleting
+    known_seconds: int  # the time that the growth is taken from
+    bytes_per_day: int | None  # None: unknown
+    full_at: int | None  # seconds since 1970, when the first of the nodes is full; None: unknown, or it does not grow
+    first_full: str  # its name; empty: as above
+
+
 @call("forecast", Right.READ, needs_majority=False)
-class Forecast(Request[Any], frozen=True):
+class Forecast(Request[Fullness], frozen=True):
     """Say when the disks of the cluster will be full, if they fill as in the last days."""

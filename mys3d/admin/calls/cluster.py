@@ -28,8 +28,12 @@ class NewToken(Request[NewJoinToken], frozen=True):
     replace: Annotated[str, Meta(description="The name or id of a dead member that the new node replaces.")] = ""
 
 
+class ConsoleLink(msgspec.Struct, frozen=True):
+    link: str
+
+
 @call("console-link", Right.SECRETS)
-class NewConsoleLink(Request[Any], frozen=True):
+class NewConsoleLink(Request[ConsoleLink], frozen=True):
     """Make a link that signs in to the console once, as root, within a day."""
 
 

@@ -12,8 +12,8 @@ from mys3d.audit.lines import Owner
 from mys3d.auth.vault import ClusterKeys
 from mys3d.blobs.outside import Location
 from mys3d.duties.access_logs import LogTarget
-from mys3d.duties.recent import Served
 from mys3d.meters import Counts
+from mys3d.model.audit import Served
 from mys3d.model.body import BlobRef
 from mys3d.model.changes import Requester
 from mys3d.model.digest import Digest

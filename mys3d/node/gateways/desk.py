@@ -18,7 +18,7 @@ from mys3d.audit.lines import Owner
 from mys3d.audit.log import NOBODY, AuditLog
 from mys3d.blobs.outside import Location
 from mys3d.duties.access_logs import LogTarget
-from mys3d.duties.recent import Recent, Served
+from mys3d.duties.recent import Recent
 from mys3d.engine.direct_shards import still_in_shards, write_shards
 from mys3d.engine.holdings import held_at, touch_shards
 from mys3d.engine.replicate import copy_to
@@ -26,6 +26,7 @@ from mys3d.engine.scheme import want_copy
 from mys3d.engine.shard_sources import find_shards, read_shard
 from mys3d.engine.sources import is_coded_by_row, read_here
 from mys3d.engine.survey import absent_holders
+from mys3d.model.audit import Served
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.changes import Requester
 from mys3d.model.digest import Digest

@@ -13,8 +13,9 @@ from mys3d import limits
 from mys3d.blobs.outside import Location, OutsideReader
 from mys3d.blobs.record import shard_key
 from mys3d.duties.access_logs import AccessLogs, LogTarget
-from mys3d.duties.recent import Recent, Served
+from mys3d.duties.recent import Recent
 from mys3d.errors import Unavailable
+from mys3d.model.audit import Served
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import BucketName, GcEpoch, Instant, LogIndex, NodeId

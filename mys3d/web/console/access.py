@@ -7,7 +7,7 @@ the page names the missing permission.
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import Any, Final
+from typing import Final, NamedTuple, TypeVar
 
 from quart import Response
 
@@ -18,10 +18,14 @@ from mys3d.admin.calls import (
     ChangeRights,
     CreateUser,
     DeleteUser,
+    KeyInfo,
     ListGroups,
     ListPolicies,
     ListUsers,
+    NewKey,
+    PolicyInfo,
     Request,
+    UserInfo,
     UserUsage,
 )
 from mys3d.errors import Rejected, S3Error, Unavailable
@@ -34,9 +38,19 @@ from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.permissions import NO_OWN_BUCKETS, require, some_of
 
 _RESERVED: Final = frozenset(("root", "anonymous", ROOTS))
+_Response = TypeVar("_Response")
 
 
-async def asked(visit: Visit, record: Request[object]) -> Any:
+class KeyCard(NamedTuple):
+    """A new access key, with what a client needs to use it."""
+
+    key: NewKey
+    region: str
+    programs: list[tuple[str, str]]  # the title of each client, and what to paste into it
+    example: str  # the made-up bucket in these; empty: they name a real one
+
+
+async def asked(visit: Visit, record: Request[_Response]) -> _Response | None:
     """The answer to a call. None: the visitor may not make it. Raises as `Visitor.ask`."""
     return None if visit.visitor.lacks(type(record)) else await visit.visitor.ask(record)
 
@@ -51,17 +65,17 @@ async def bucket_names(visit: Visit) -> list[str]:
 
 async def user_names(visit: Visit) -> list[str]:
     """Some users, to choose from; others can be typed."""
-    return sorted(each["name"] for each in await asked(visit, ListUsers(limit=limits.console_rows)) or [])
+    return sorted(each.name for each in await asked(visit, ListUsers(limit=limits.console_rows)) or [])
 
 
-async def policies_by_name(visit: Visit) -> dict[str, Any]:
-    return {each["name"]: each for each in await asked(visit, ListPolicies()) or []}
+async def policies_by_name(visit: Visit) -> dict[str, PolicyInfo]:
+    return {each.name: each for each in await asked(visit, ListPolicies()) or []}
 
 
-def keys_of(users: Sequence[Any]) -> list[tuple[str, Any]]:
+def keys_of(users: Sequence[UserInfo]) -> list[tuple[str, KeyInfo]]:
     """The access keys of users, each after the name of its user, the newest first."""
-    pairs = [(user["name"], key) for user in users for key in user["keys"]]
-    return sorted(pairs, key=lambda pair: -pair[1]["created_at"])
+    pairs = [(user.name, key) for user in users for key in user.keys or ()]
+    return sorted(pairs, key=lambda pair: -pair[1].created_at)
 
 
 @page("/access")
@@ -71,7 +85,7 @@ async def show_users(visit: Visit) -> Response:
     return await visit.show_list(
         "access.html",
         is_hidden=users is None,
-        users=sorted((users or [])[: limits.console_users_rows], key=lambda user: user["name"].lower()),
+        users=sorted((users or [])[: limits.console_users_rows], key=lambda user: user.name.lower()),
         are_more=len(users or []) > limits.console_users_rows,
         find=words,
         buckets=await bucket_names(visit),
@@ -139,7 +153,7 @@ async def delete_user(visit: Visit) -> Response:
         title = visit.t("Delete the user {user}?", user=name)
         visit.confirm(title, *await _effects_of_deleting(visit, name), button=visit.t("Delete user"))
     gone = await visit.visitor.ask(DeleteUser(name))
-    return visit.go("access", visit.t("The user {user} was deleted.", user=gone["name"]))
+    return visit.go("access", visit.t("The user {user} was deleted.", user=gone.name))
 
 
 async def _effects_of_deleting(visit: Visit, name: str) -> list[str]:
@@ -147,10 +161,10 @@ async def _effects_of_deleting(visit: Visit, name: str) -> list[str]:
     effects = [visit.t("{user} loses all access at once. This cannot be undone.", user=name)]
     for user in await asked(visit, ListUsers(name)) or []:
         view = visit.visitor.ports.registry.view()
-        if owned := [each.name for each in queries.buckets_of(view, user["id"], "", limits.console_rows)]:
+        if owned := [each.name for each in queries.buckets_of(view, user.id, "", limits.console_rows)]:
             text = "{user} cannot be deleted while it owns buckets. Delete these first: {buckets}."
             raise FieldError("", visit.t(text, user=name, buckets=some_of(visit, owned)), status=409)
-        if keys := user["access_keys"]:
+        if keys := user.access_keys:
             effects.append(
                 visit.tn(
                     len(keys),
@@ -159,7 +173,7 @@ async def _effects_of_deleting(visit: Visit, name: str) -> list[str]:
                     keys=some_of(visit, keys),
                 )
             )
-        if user["has_password"]:
+        if user.has_password:
             effects.append(visit.t("The console password is deleted, and its sessions end."))
     effects.append(visit.t("Replication, events and inventories that this user set up stop. Uploaded objects stay."))
     return effects
@@ -170,7 +184,7 @@ async def show_user(visit: Visit) -> Response:
     return await drawn_user(visit, visit.given["name"])
 
 
-async def drawn_user(visit: Visit, name: str, made: Any = None) -> Response:
+async def drawn_user(visit: Visit, name: str, made: KeyCard | None = None) -> Response:
     """The page of a user. `made`: a new access key with its secret, which no other answer has."""
     if not name:
         return visit.go("access")
@@ -183,12 +197,12 @@ async def drawn_user(visit: Visit, name: str, made: Any = None) -> Response:
         made=made,
         keys=keys_of([user]),
         now=visit.visitor.ports.clock.now(),
-        boundary="" if rights is None else rights["boundary"],
-        usage=[] if user["account"] else await asked(visit, UserUsage(name)) or [],
+        boundary="" if rights is None else rights.boundary,
+        usage=[] if user.account else await asked(visit, UserUsage(name)) or [],
         buckets=await bucket_names(visit),
         policies=await policies_by_name(visit),
-        joinable=[(each["name"], each["name"]) for each in groups if user["name"] not in each["members"]],
-        groups={each["name"]: each["policies"] for each in groups},
+        joinable=[(each.name, each.name) for each in groups if user.name not in each.members],
+        groups={each.name: each.policies for each in groups},
         describe=partial(permissions.describe, visit),
     )
 
@@ -197,7 +211,7 @@ async def drawn_user(visit: Visit, name: str, made: Any = None) -> Response:
 async def change_own_buckets(visit: Visit) -> Response:
     """Save the checkbox "May create buckets"."""
     user, may_create = visit.given["user"], "may_create" in visit.given
-    if may_create == (NO_OWN_BUCKETS in (await visit.visitor.ask(ChangeRights(user)))["policies"]):
+    if may_create == (NO_OWN_BUCKETS in (await visit.visitor.ask(ChangeRights(user))).policies):
         allow = ChangeRights(user, detach=(NO_OWN_BUCKETS,))
         await visit.visitor.ask(allow if may_create else permissions.deny_own_buckets(user))
     return visit.go("user", visit.t("The permissions of {name} were changed.", name=user), name=user)

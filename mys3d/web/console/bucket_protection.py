@@ -30,7 +30,7 @@ async def show(visit: Visit) -> Response:
         bucket=bucket,
         held=used if used.is_counted and not visitor.lacks("s3:ListBucket", bucket.name) else None,
         encryption=await read_to_show(visitor, bucket.name, ENCRYPTION),
-        key_names=None if keys is None else [each["name"] for each in keys],
+        key_names=None if keys is None else [each.name for each in keys],
     )
 
 

@@ -6,7 +6,6 @@ from typing import Final
 from quart import Response
 
 from mys3d.admin import calls
-from mys3d.admin.encryption_keys import Shown
 from mys3d.auth.data_keys import bare_name
 from mys3d.model.encryption import OWN_KEY, USUAL_KEY
 from mys3d.registry import queries
@@ -55,8 +54,8 @@ async def rotate(visit: Visit) -> Response:
         button=visit.t("Rotate key"),
         is_dangerous=False,
     )
-    key: Shown = await visit.visitor.ask(calls.RotateEncryptionKey(name))
-    said = visit.t("New objects now use version {number} of {name}.", number=key["versions"], name=name)
+    key = await visit.visitor.ask(calls.RotateEncryptionKey(name))
+    said = visit.t("New objects now use version {number} of {name}.", number=key.versions, name=name)
     return visit.go("encryption", said)
 
 

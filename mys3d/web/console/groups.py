@@ -2,12 +2,11 @@
 
 from functools import partial
 from http import HTTPStatus
-from typing import Any
 
 from quart import Response
 
 from mys3d import limits
-from mys3d.admin.calls import ChangeRights, CreateGroup, DeleteGroup, ListGroups
+from mys3d.admin.calls import ChangeRights, CreateGroup, DeleteGroup, ListGroups, RightsInfo
 from mys3d.errors import Reason, Rejected
 from mys3d.web.console.access import asked, bucket_names, policies_by_name, user_names
 from mys3d.web.console.forms import FieldError
@@ -20,7 +19,7 @@ from mys3d.web.console.policies import name_in
 async def show_groups(visit: Visit) -> Response:
     found = await asked(visit, ListGroups())
     words = visit.given.get("find", "").strip()
-    groups = [each for each in found or [] if words.lower() in each["name"].lower()]
+    groups = [each for each in found or [] if words.lower() in each.name.lower()]
     return await visit.show_list(
         "access_groups.html",
         is_hidden=found is None,
@@ -36,7 +35,7 @@ async def show_groups(visit: Visit) -> Response:
 async def create_group(visit: Visit) -> Response:
     with visit.field("group"):
         made = await visit.visitor.ask(CreateGroup(name_in(visit, "group")))
-    return visit.go("group", visit.t("The group {name} was created.", name=made["name"]), name=made["name"])
+    return visit.go("group", visit.t("The group {name} was created.", name=made.name), name=made.name)
 
 
 @page("/delete-group", "POST")
@@ -44,7 +43,7 @@ async def delete_group(visit: Visit) -> Response:
     """Remove the members of a group, and then the group."""
     require(visit, DeleteGroup)
     group = await _group(visit, visit.given["group"])
-    name, members = group["name"], group["members"]
+    name, members = group.name, group.members
     if len(members) > limits.console_detached_max:
         text = visit.t(
             "This group has more than {count} members. Remove some first.", count=limits.console_detached_max
@@ -61,8 +60,8 @@ async def delete_group(visit: Visit) -> Response:
                 names=some_of(visit, members),
             )
         ]
-    if group["policies"]:
-        titles = [describe(visit, each) for each in group["policies"]]
+    if group.policies:
+        titles = [describe(visit, each) for each in group.policies]
         effects.append(visit.t("Permissions of the group: {names}.", names=some_of(visit, titles)))
     visit.confirm(visit.t("Delete the group {name}?", name=name), *effects, button=visit.t("Delete group"))
     for member in members:
@@ -77,26 +76,26 @@ async def show_group(visit: Visit) -> Response:
     return await visit.show_list(
         "access_group.html",
         group=group,
-        others=sorted(set(await user_names(visit)) - set(group["members"])),
+        others=sorted(set(await user_names(visit)) - set(group.members)),
         policies=await policies_by_name(visit),
         buckets=await bucket_names(visit),
         describe=partial(describe, visit),
     )
 
 
-async def _group(visit: Visit, name: str) -> Any:
+async def _group(visit: Visit, name: str) -> RightsInfo:
     """A group, by whichever call the visitor may make. Raises as `Visitor.ask`."""
     if name and not visit.visitor.lacks(ChangeRights):
         return await visit.visitor.ask(ChangeRights(group=name))
     for group in await visit.visitor.ask(ListGroups()):
-        if group["name"].lower() == name.lower():
+        if group.name.lower() == name.lower():
             return group
     raise Rejected(Reason.NO_SUCH_GROUP, name)
 
 
 async def _leaving(visit: Visit, user: str, group: str) -> ChangeRights:
     """A user's row names a group as it was typed when the user joined, in any case of its letters."""
-    joined = (await visit.visitor.ask(ChangeRights(user)))["groups"]
+    joined = (await visit.visitor.ask(ChangeRights(user))).groups
     return ChangeRights(user, leave=tuple(each for each in joined if each.lower() == group.lower()))
 
 

@@ -6,11 +6,11 @@ The secret is in one answer. A bucket that does not exist is created, after a co
 
 from contextlib import nullcontext
 from itertools import count
-from typing import Any, Final
+from typing import Final
 
 from quart import Response
 
-from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, HandOver
+from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, HandedOver, HandOver, NewKey
 from mys3d.admin.snippets import Access
 from mys3d.model.access import ReadyMade
 from mys3d.model.buckets import Bucket
@@ -55,6 +55,7 @@ async def hand_over(visit: Visit) -> Response:
     known = queries.find_user(visit.visitor.ports.registry.view(), user)
     user = user_in(visit, "user", user).name if known is None else known.name
     granted = f"{permissions.RETAINING if retains else level}@{name}"
+    made: HandedOver | NewKey
     if bucket is None:
         made = await _with_new_bucket(visit, HandOver(name, user, level, seconds))
     else:
@@ -67,13 +68,13 @@ async def hand_over(visit: Visit) -> Response:
         made = await _for_bucket(
             visit, wanted, grant, is_new=known is None, owns=known is not None and known.id == bucket.owner
         )
-    access = Access(visit.s3_origin, visit.parts.services.region, name, made["access_key"], made["secret_key"])
+    access = Access(visit.s3_origin, visit.parts.services.region, name, made.access_key, made.secret_key)
     return visit.show(
         "access_card.html",
         access=access,
         user=user,
         allows=permissions.describe(visit, granted),
-        expires_at=made["expires_at"],
+        expires_at=made.expires_at,
         programs=programs_for(access),
     )
 
@@ -89,7 +90,7 @@ def _bucket(visit: Visit, name: str) -> Bucket | None:
     return queries.bucket(visit.visitor.ports.registry.view(), BucketName(name))
 
 
-async def _with_new_bucket(visit: Visit, wanted: HandOver) -> Any:
+async def _with_new_bucket(visit: Visit, wanted: HandOver) -> HandedOver:
     """Raises Question, FieldError."""
     known = queries.find_user(visit.visitor.ports.registry.view(), wanted.user)
     is_new = known is None
@@ -114,11 +115,10 @@ async def _with_new_bucket(visit: Visit, wanted: HandOver) -> Any:
         async with new_user(visit, CreateUser(wanted.user), "user") if is_denied else nullcontext():
             if is_denied:
                 await visit.visitor.ask(permissions.deny_own_buckets(wanted.user))
-            made = await visit.visitor.ask(wanted)
-    return {"access_key": made.access_key, "secret_key": made.secret_key, "expires_at": made.expires_at}
+            return await visit.visitor.ask(wanted)
 
 
-async def _for_bucket(visit: Visit, wanted: CreateKey, grant: ChangeRights, *, is_new: bool, owns: bool) -> Any:
+async def _for_bucket(visit: Visit, wanted: CreateKey, grant: ChangeRights, *, is_new: bool, owns: bool) -> NewKey:
     """Give the user the permission unless it owns the bucket, and the key. Raises FieldError."""
     with visit.field("user"):
         async with new_user(visit, CreateUser(wanted.user), "user") if is_new else nullcontext():

@@ -6,24 +6,25 @@ the field `own` is about the visitor's keys, and follows the rules of `own_keys`
 
 from functools import partial
 from http import HTTPStatus
-from typing import Any, Final
+from typing import Final, TypeVar
 
 from quart import Response
 
 from mys3d import limits
-from mys3d.admin.calls import ChangeKey, CreateKey, DeleteKey, KeyState, ListUsers, Request
+from mys3d.admin.calls import ChangeKey, CreateKey, DeleteKey, KeyState, ListUsers, Request, UserInfo
 from mys3d.admin.snippets import Access, snippets_of
 from mys3d.api.restrictions import restrictions_of
 from mys3d.errors import S3Error
 from mys3d.policy.work import Budget
 from mys3d.web.console import permissions
-from mys3d.web.console.access import asked, bucket_names, drawn_user, keys_of
+from mys3d.web.console.access import KeyCard, asked, bucket_names, drawn_user, keys_of
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.own_keys import OwnKeyExchange, owner_of
 
 TITLES: Final = {"aws": "aws cli", "boto3": "Python (boto3)", "terraform": "Terraform"}
 _EXAMPLE_BUCKET: Final = "my-bucket"
+_Response = TypeVar("_Response")
 
 
 @page("/access-keys")
@@ -31,7 +32,7 @@ async def show_own(visit: Visit) -> Response:
     return await _drawn_own(visit)
 
 
-async def _drawn_own(visit: Visit, made: Any = None) -> Response:
+async def _drawn_own(visit: Visit, made: KeyCard | None = None) -> Response:
     """`made`: a new access key with its secret."""
     visitor, view = visit.visitor, visit.visitor.ports.registry.view()
     owner = owner_of(view, visitor.principal)
@@ -85,9 +86,9 @@ async def create_key(visit: Visit) -> Response:
         visit.confirm(visit.t("Create this access key?"), *remarks, button=visit.t("Create access key"))
     made = await _ask(visit, wanted)
     bucket = buckets[0] if buckets else _EXAMPLE_BUCKET
-    access = Access(visit.s3_origin, visit.parts.services.region, bucket, made["access_key"], made["secret_key"])
-    made = {**made, "region": access.region, "programs": programs_for(access), "example": "" if buckets else bucket}
-    return await (_drawn_own(visit, made) if is_own else drawn_user(visit, user, made))
+    access = Access(visit.s3_origin, visit.parts.services.region, bucket, made.access_key, made.secret_key)
+    card = KeyCard(made, access.region, programs_for(access), "" if buckets else bucket)
+    return await (_drawn_own(visit, card) if is_own else drawn_user(visit, user, card))
 
 
 def programs_for(access: Access) -> list[tuple[str, str]]:
@@ -110,7 +111,7 @@ async def change_key(visit: Visit) -> Response:
     if state is KeyState.DISABLED and key == visit.visitor.session.key:
         effect = visit.t("You signed in with this key, so you will be signed out.")
         visit.confirm(visit.t("Disable the access key {key}?", key=key), effect, button=visit.t("Disable"))
-    if (await _ask(visit, ChangeKey(key, state)))["is_disabled"]:
+    if (await _ask(visit, ChangeKey(key, state))).is_disabled:
         return _back(visit, visit.t("The access key {key} is disabled.", key=key))
     return _back(visit, visit.t("The access key {key} is enabled.", key=key))
 
@@ -133,13 +134,14 @@ async def delete_key(visit: Visit) -> Response:
 
 async def _last_use(visit: Visit, key: str) -> list[str]:
     """A sentence, if the visitor may know it. Raises FieldError: the user has no such key."""
+    users: list[UserInfo] | None
     if "own" in visit.given:
         users = await _ask(visit, ListUsers(visit.visitor.principal.actor))
     else:
         users = await asked(visit, ListUsers(visit.given["user"], limit=1))
     if users is None:
         return []
-    used_at = next((each["used_at"] for user in users for each in user["keys"] if each["access_key"] == key), None)
+    used_at = next((each.used_at for user in users for each in user.keys or () if each.access_key == key), None)
     if used_at is None:
         raise FieldError("", visit.t("There is no access key {name}.", name=key), status=HTTPStatus.CONFLICT)
     days = (visit.visitor.ports.clock.now() - used_at) // 86_400_000
@@ -150,7 +152,7 @@ async def _last_use(visit: Visit, key: str) -> list[str]:
     return [visit.tn(days, "It was last used {count} day ago.", "It was last used {count} days ago.")]
 
 
-async def _ask(visit: Visit, record: Request[object]) -> Any:
+async def _ask(visit: Visit, record: Request[_Response]) -> _Response:
     """Raises as `Visitor.ask`."""
     return await (visit.visitor.ask(record, OwnKeyExchange) if "own" in visit.given else visit.visitor.ask(record))
 

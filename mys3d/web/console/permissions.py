@@ -218,8 +218,8 @@ async def _apply(visit: Visit, change: ChangeRights, field: str) -> Response:
         found = await visit.visitor.ask(change)
     if _needs_own_buckets(visit, change):
         await visit.visitor.ask(ChangeRights(change.user, detach=(NO_OWN_BUCKETS,)))
-    said = visit.t("The permissions of {name} were changed.", name=found["name"])
-    return visit.go("group" if change.group else "user", said, name=found["name"])
+    said = visit.t("The permissions of {name} were changed.", name=found.name)
+    return visit.go("group" if change.group else "user", said, name=found.name)
 
 
 def _confirm_loss(visit: Visit, change: ChangeRights) -> None:

@@ -6,7 +6,7 @@ Switching between the two editors loses nothing. A change of a policy that is in
 import json
 import re
 from http import HTTPStatus
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from quart import Response
 
@@ -40,14 +40,14 @@ class Holder(NamedTuple):
 async def show_policies(visit: Visit) -> Response:
     found = await asked(visit, ListPolicies())
     words = visit.given.get("find", "").strip()
-    own = [each["name"] for each in found or [] if not each["is_ready_made"] and words.lower() in each["name"].lower()]
+    own = [each.name for each in found or [] if not each.is_ready_made and words.lower() in each.name.lower()]
     return await visit.show_list(
         "access_policies.html",
         is_hidden=found is None,
         own=own[: limits.console_rows],
         are_more=len(own) > limits.console_rows,
         find=words,
-        built_in=[each["name"] for each in found or [] if each["is_ready_made"]],
+        built_in=[each.name for each in found or [] if each.is_ready_made],
     )
 
 
@@ -57,12 +57,12 @@ async def show_policy(visit: Visit) -> Response:
     name = visit.given.get("name", "")
     if not name:
         return await _drawn(visit, rows=[Clicks()])
-    found: Any = next((each for each in await visit.visitor.ask(ListPolicies()) if each["name"] == name), None)
+    found = next((each for each in await visit.visitor.ask(ListPolicies()) if each.name == name), None)
     if found is None:
         raise Rejected(Reason.NO_SUCH_POLICY, name)
-    if found["is_ready_made"]:
-        return visit.show("access_built_in.html", name=name, text=json.dumps(json.loads(found["text"]), indent=2))
-    return await _drawn(visit, name=name, before=name, text=found["text"], rows=_rows_of(found["text"]))
+    if found.is_ready_made:
+        return visit.show("access_built_in.html", name=name, text=json.dumps(json.loads(found.text), indent=2))
+    return await _drawn(visit, name=name, before=name, text=found.text, rows=_rows_of(found.text))
 
 
 @page("/policy", "POST")

@@ -39,4 +39,4 @@ async def sign_in_allowed(reader: Any, *actions: str) -> None:
     await create_user(services.ports, CreateUser("ann"))
     await change_rights(services.ports, ChangeRights("ann", attach=("own",), text=text))
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    await reader.sign_in(made["access_key"], made["secret_key"])
+    await reader.sign_in(made.access_key, made.secret_key)

@@ -74,7 +74,7 @@ async def sign_in_with(root: Reader, *actions: str) -> None:
     await visitor.ask(PutPolicy("some", json.dumps(policy)))
     await visitor.ask(ChangeRights("ann", attach=("some",)))
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    assert (await root.sign_in(made["access_key"], made["secret_key"])).status == 303
+    assert (await root.sign_in(made.access_key, made.secret_key)).status == 303
 
 
 async def change(reader: Reader, tab: str, at: str, **form: Any) -> Answer:

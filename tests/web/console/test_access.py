@@ -39,7 +39,7 @@ async def test_a_new_user_creates_buckets_only_once_that_is_ticked(root: Any, vi
     with pytest.raises(Refusal, match="Denied"):
         await ann.s3("PUT", "more")
     await root.post("create-user", name="bob", may_create="on")
-    assert (await visitor.ask(ChangeRights("bob")))["policies"] == []
+    assert (await visitor.ask(ChangeRights("bob"))).policies == []
 
 
 @pytest.mark.slow
@@ -58,7 +58,7 @@ async def test_a_mistake_is_named_at_its_field_and_creates_nobody(root: Any, vis
     ):
         assert (await root.post("create-user", **{"name": "bob", **form})).field == field, form
     assert (await root.post("create-user", name="bob", grants="on", level="read-only", buckets="photso")).is_question
-    assert [each["name"] for each in await visitor.ask(ListUsers())] == ["ann"]
+    assert [each.name for each in await visitor.ask(ListUsers())] == ["ann"]
 
 
 @pytest.mark.slow

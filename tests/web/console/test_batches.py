@@ -52,7 +52,7 @@ async def sign_in_without(reader: Any, visitor: Visitor, action: str, key: str =
     await visitor.s3("PUT", bucket, query={"policy": ""}, body=json.dumps({"Statement": statements}).encode())
     await create_user(services.ports, CreateUser("ann"))
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    await reader.sign_in(made["access_key"], made["secret_key"])
+    await reader.sign_in(made.access_key, made.secret_key)
 
 
 async def test_after_an_error_begun_work_finishes_and_no_other_begins(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -100,7 +100,7 @@ async def test_a_user_empties_its_own_bucket_and_does_not_learn_what_others_hold
     services = root.parts.services
     await create_user(services.ports, CreateUser("ann"))
     key: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    await root.sign_in(key["access_key"], key["secret_key"])
+    await root.sign_in(key.access_key, key.secret_key)
     await root.post("create-bucket", name="anns-own")
     page = await root.get("bucket-contents?name=anns-own&with_bucket=on")
     assert (await root.post("empty-bucket", **fields_of(page), typed="anns-own")).to == "buckets"

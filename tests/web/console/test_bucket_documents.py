@@ -29,7 +29,7 @@ async def sign_in_with(root: Any, policy: str) -> None:
     await create_user(services.ports, CreateUser("ann"))
     await change_rights(services.ports, ChangeRights("ann", attach=(policy,)))
     key: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    await root.sign_in(key["access_key"], key["secret_key"])
+    await root.sign_in(key.access_key, key.secret_key)
 
 
 async def test_a_form_does_not_replace_what_someone_else_saved_meanwhile(root: Any, visitor: Any) -> None:

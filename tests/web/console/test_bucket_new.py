@@ -47,7 +47,7 @@ async def test_a_creation_that_half_fails_says_what_was_done(root: Any) -> None:
     await create_user(services.ports, CreateUser("ann"))
     policy = json.dumps({"Version": "2012-10-17", "Statement": statement})
     key: Any = await create_key(services.ports, services.vault, CreateKey("ann", policy=policy))
-    await root.sign_in(key["access_key"], key["secret_key"])
+    await root.sign_in(key.access_key, key.secret_key)
     assert 'name="trash"' not in (await root.get("create-bucket")).html
     answer = await root.post("create-bucket", name="own", keeps_versions="on", trash="on", trash_days="7")
     assert "own was created, but not all" in answer.text

@@ -40,7 +40,7 @@ async def test_a_user_sees_its_own_buckets(root: Any) -> None:
     await create_user(services.ports, CreateUser("ann"))
     key: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
     await root.post("create-bucket", name="pictures")
-    await root.sign_in(key["access_key"], key["secret_key"])
+    await root.sign_in(key.access_key, key.secret_key)
     assert "No buckets yet" in (await root.get("buckets")).text
     assert (await root.post("create-bucket", name="anns-own")).status == 303
     page = await root.get("buckets")
@@ -58,7 +58,7 @@ async def test_a_user_finds_the_bucket_of_someone_else_that_a_policy_allows(root
     await root.post("create-user", name="ann")
     await root.post("change-rights", user="ann", attach="read-only", buckets="family")
     key: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    await root.sign_in(key["access_key"], key["secret_key"])
+    await root.sign_in(key.access_key, key.secret_key)
     await root.post("create-bucket", name="family-old")
     page = await root.get("buckets")
     assert 'href="objects?bucket=family"' in page.html
@@ -73,7 +73,7 @@ async def test_who_may_list_all_buckets_sees_each_of_them_once(root: Any) -> Non
     await root.post("create-user", name="ann")
     await root.post("change-rights", user="ann", attach="ReadOnlyAccess")
     key: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    await root.sign_in(key["access_key"], key["secret_key"])
+    await root.sign_in(key.access_key, key.secret_key)
     assert (await root.get("buckets")).html.count('href="bucket?name=family"') == 1
 
 
@@ -87,7 +87,7 @@ async def test_who_may_list_no_buckets_sees_those_that_may_be_used(root: Any) ->
         statement = {"Effect": "Allow", "Action": "s3:ListBucket", "Resource": f"arn:aws:s3:::{resource}"}
         policy = json.dumps({"Version": "2012-10-17", "Statement": statement})
         key: Any = await create_key(services.ports, services.vault, CreateKey("ann", policy=policy))
-        await root.sign_in(key["access_key"], key["secret_key"])
+        await root.sign_in(key.access_key, key.secret_key)
         page = await root.get("buckets")
         assert (page.status, expected in page.text, "secrets" in page.text) == (200, True, False)
         await root.sign_in()

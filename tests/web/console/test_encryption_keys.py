@@ -15,7 +15,7 @@ async def test_a_key_is_created_and_rotated_after_a_question(root: Any, visitor:
     for wrong in ("aws/s3", "a b", "alias/team"):
         assert (await root.post("create-encryption-key", name=wrong)).field == "name"
     assert (await root.post("rotate-encryption-key", name="aws/s3")).is_question
-    assert (await visitor.ask(ListEncryptionKeys()))[0]["versions"] == 1
+    assert (await visitor.ask(ListEncryptionKeys()))[0].versions == 1
     await root.post("rotate-encryption-key", name="aws/s3", confirmed="yes")
     page = await root.get("encryption")
     assert "aws/s3 Default for SSE-KMS 2" in page.text and "Automatic encryption Off" in page.text

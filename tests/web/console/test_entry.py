@@ -28,12 +28,12 @@ async def test_a_session_ends_with_the_access_key_that_began_it(stranger: Any) -
     parts, ports, vault = stranger.parts, stranger.parts.services.ports, stranger.parts.services.vault
     await create_user(ports, CreateUser("ann"))
     made: Any = await create_key(ports, vault, CreateKey("ann"))
-    ticket = await entry.begin_by_key(parts, made["access_key"], made["secret_key"])
+    ticket = await entry.begin_by_key(parts, made.access_key, made.secret_key)
     assert ticket is not None
     assert entry.visitor_of(parts, ticket, "", "http") is not None
-    await change_key(ports, ChangeKey(made["access_key"], KeyState.DISABLED))
+    await change_key(ports, ChangeKey(made.access_key, KeyState.DISABLED))
     assert entry.visitor_of(parts, ticket, "", "http") is None
-    assert await entry.begin_by_key(parts, made["access_key"], made["secret_key"]) is None
+    assert await entry.begin_by_key(parts, made.access_key, made.secret_key) is None
 
 
 async def test_a_changed_ticket_belongs_to_nobody(stranger: Any) -> None:

@@ -104,7 +104,7 @@ async def test_who_may_only_write_objects_may_upload_at_the_top_of_a_bucket(stra
     services = stranger.parts.services
     await create_user(services.ports, CreateUser("ann"))
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    await stranger.sign_in(made["access_key"], made["secret_key"])
+    await stranger.sign_in(made.access_key, made.secret_key)
     page = await stranger.get("objects?bucket=pictures")
     assert set(re.findall(r'data-missing="You need the permission ([^"]*)\."', page.html)) == {"s3:DeleteObject"}
 

@@ -45,7 +45,7 @@ async def test_someone_signs_in_and_sees_the_state_while_no_majority_answers(
     ports = stranger.parts.services.ports
     monkeypatch.setattr(ports.registry, "barrier", fail)
     if by_link:
-        link = (await new_link(ports, stranger.parts.calls.links))["link"]
+        link = (await new_link(ports, stranger.parts.calls.links)).link
         assert (await stranger.post("sign-in-link", link=link.partition("#")[2])).to == "."
     else:
         assert (await stranger.sign_in()).to == "."

@@ -23,7 +23,7 @@ def policy(*statements: tuple[str, str], **more: object) -> str:
 
 
 async def keys_of(visitor: Visitor, user: str) -> list[str]:
-    return list((await visitor.ask(ListUsers(user)))[0]["access_keys"])
+    return list((await visitor.ask(ListUsers(user)))[0].access_keys)
 
 
 @pytest.fixture(params=["head", pytest.param("member", marks=pytest.mark.slow)])
@@ -76,7 +76,7 @@ async def test_a_restricted_or_expiring_key_creates_and_enables_none(ann: Any, v
     ):
         made = await visitor.ask(wanted)
         before = await keys_of(visitor, "ann")
-        await ann.sign_in(made["access_key"], made["secret_key"])
+        await ann.sign_in(made.access_key, made.secret_key)
         assert (await ann.post("create-key", **NEW)).status == 403
         assert (await ann.post("change-key", own="yes", access_key=disabled, state="enabled")).status == 403
         if wanted.buckets:
@@ -138,7 +138,7 @@ async def test_root_its_service_accounts_and_roles_have_no_keys_of_their_own(roo
     assert (await root.post("create-key", **NEW)).status == 403
     await visitor.ask(CreateUser("bob"))
     made = await visitor.ask(CreateKey("bob"))
-    bob = (await root.visitor_with(made["access_key"], made["secret_key"])).principal
+    bob = (await root.visitor_with(made.access_key, made.secret_key)).principal
     view = visitor.ports.registry.view()
     assert owner_of(view, bob) is not None
     assert owner_of(view, replace(bob, member="rstaff", session="bob")) is None

@@ -33,7 +33,7 @@ async def key(root: Any) -> tuple[str, str]:
     await create_user(services.ports, CreateUser("ann"))
     await change_rights(services.ports, ChangeRights("ann", attach=("administrator",)))
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    return made["access_key"], made["secret_key"]
+    return made.access_key, made.secret_key
 
 
 @pytest.fixture

@@ -23,7 +23,7 @@ async def test_nothing_is_granted_without_a_choice(root: Any, visitor: Visitor) 
     mistyped = {"user": "ann", "level": "read-only", "scope": "some", "buckets": "pictures, photso"}
     question = await root.post("grant-access", **mistyped)
     assert (question.is_question, "There is no bucket photso." in question.text) == (True, True)
-    assert (await visitor.ask(ChangeRights("ann")))["policies"] == ["no-own-buckets"]
+    assert (await visitor.ask(ChangeRights("ann"))).policies == ["no-own-buckets"]
     await root.post("grant-access", confirmed="yes", **mistyped)
     await root.post("grant-access", user="ann", level="write-only", scope="all")
     await root.post("change-rights", user="ann", detach="read-only@photso")
@@ -51,9 +51,9 @@ async def test_every_way_to_administrator_access_asks_first(root: Any, visitor: 
     assert "make objects public" in one.text
     for policy in ("AmazonS3FullAccess", "readwrite"):
         assert "make objects public" in (await root.post("change-rights", user="ann", attach=policy)).text
-    assert (await visitor.ask(ChangeRights("ann")))["policies"] == ["no-own-buckets"]
+    assert (await visitor.ask(ChangeRights("ann"))).policies == ["no-own-buckets"]
     await root.post("change-rights", user="ann", attach="administrator", confirmed="yes")
-    assert (await visitor.ask(ChangeRights("ann")))["policies"] == ["administrator"]
+    assert (await visitor.ask(ChangeRights("ann"))).policies == ["administrator"]
 
 
 def test_a_policy_that_can_give_access_is_administrative() -> None:

@@ -19,7 +19,7 @@ DENIES = '{"Statement": {"Effect": "Deny", "Action": "s3:DeleteObject*", "Resour
 
 async def stored(reader: Any, name: str) -> str | None:
     found = await list_policies(reader.parts.services.ports)
-    return next((each["text"] for each in found if each["name"] == name), None)
+    return next((each.text for each in found if each.name == name), None)
 
 
 async def test_the_visual_editor_assumes_nothing_and_shows_its_policy_again(root: Any) -> None:

@@ -49,7 +49,7 @@ async def test_a_link_of_a_key_that_ends_says_so(stranger: Any, visitor: Visitor
     services = stranger.parts.services
     await create_user(services.ports, CreateUser("ann"))
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann", expires_seconds=DAY))
-    await stranger.sign_in(made["access_key"], made["secret_key"])
+    await stranger.sign_in(made.access_key, made.secret_key)
     link, said = await link_from(stranger, seconds=str(7 * DAY))
     assert f"X-Amz-Expires={DAY}&" in link
     assert "when the session or key that signed it ends" in said
@@ -75,8 +75,8 @@ async def test_a_secret_that_was_replaced_signs_links_only_while_it_is_accepted(
     await create_user(services.ports, CreateUser("ann"))
     await change_rights(services.ports, ChangeRights("ann", attach=("read-only",)))
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    await root.sign_in(made["access_key"], made["secret_key"])
-    await rotate_secrets(services.ports, services.vault, RotateSecrets((made["access_key"],), keep_seconds=DAY))
+    await root.sign_in(made.access_key, made.secret_key)
+    await rotate_secrets(services.ports, services.vault, RotateSecrets((made.access_key,), keep_seconds=DAY))
     link, _ = await link_from(root, seconds=str(7 * DAY))
     assert await status_of(root.parts, link) == 200
     services.ports.clock.date += (DAY + 1) * 1000

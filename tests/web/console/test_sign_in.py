@@ -53,8 +53,8 @@ async def test_an_unknown_key_and_a_wrong_secret_get_the_same_answer(stranger: A
 
 async def test_a_link_signs_in_once_and_not_after_its_day(stranger: Any) -> None:
     ports, links = stranger.parts.services.ports, stranger.parts.calls.links
-    secret = (await new_link(ports, links))["link"].partition("#")[2]
-    late = (await new_link(ports, links))["link"].partition("#")[2]
+    secret = (await new_link(ports, links)).link.partition("#")[2]
+    late = (await new_link(ports, links)).link.partition("#")[2]
     assert (await stranger.post("sign-in-link", link=secret)).to == "."
     assert "root" in (await stranger.get()).text
     assert (await stranger.post("sign-in-link", link=secret)).status == 403

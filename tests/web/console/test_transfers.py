@@ -93,7 +93,7 @@ async def test_nobody_uploads_what_a_policy_does_not_allow(stranger: Any, root: 
     services = stranger.parts.services
     await create_user(services.ports, CreateUser("ann"))
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    await stranger.sign_in(made["access_key"], made["secret_key"])
+    await stranger.sign_in(made.access_key, made.secret_key)
     (link,) = await links(stranger, {"key": "a"})
     with pytest.raises(Exception, match="AccessDenied"):
         await send(stranger, link, b"x")

@@ -46,7 +46,7 @@ async def ann(stranger: Any, visitor_of: Any) -> Visitor:
     services = stranger.parts.services
     await create_user(services.ports, CreateUser("ann"))
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann"))
-    return await visitor_of(made["access_key"], made["secret_key"])  # type: ignore[no-any-return]
+    return await visitor_of(made.access_key, made.secret_key)  # type: ignore[no-any-return]
 
 
 async def test_it_uses_s3_as_its_visitor(visitor_of: Any, ann: Visitor) -> None:
@@ -137,8 +137,8 @@ async def test_a_key_that_expires_makes_no_access_that_lasts(stranger: Any, visi
     services = stranger.parts.services
     await change_rights(services.ports, ChangeRights("ann", attach=("administrator",)))
     made: Any = await create_key(services.ports, services.vault, CreateKey("ann", expires_seconds=3600))
-    brief = await visitor_of(made["access_key"], made["secret_key"])
-    for record in (CreateKey("ann"), NewConsoleLink(), ChangeKey(made["access_key"], expires_seconds=0)):
+    brief = await visitor_of(made.access_key, made.secret_key)
+    for record in (CreateKey("ann"), NewConsoleLink(), ChangeKey(made.access_key, expires_seconds=0)):
         with pytest.raises(S3Error, match="An access key that expires"):
             await brief.ask(record)
     assert await brief.ask(ListUsers())
