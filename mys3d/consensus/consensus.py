@@ -37,6 +37,7 @@ from mys3d.consensus.ticker import Sync, Ticker
 from mys3d.consensus.transport import RaftTransport
 from mys3d.consensus.writer import own_thread
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.ports import SPENT, AppliedEntry, Clock, Entropy, RaftStatus, SnapshotOffer, Wire
 from mys3d.ports.requesters import requester_of
@@ -200,7 +201,7 @@ class Consensus:
             if index is not None:
                 await self.applier.wait(index)
                 return index
-        raise Unavailable(f"node {self.node}: no majority of the voters confirmed a leader")
+        raise Unavailable(Message("refusals.at-node", node=self.node, cause=Message("consensus.no-confirmed-leader")))
 
     async def scan(self, query: Callable[[Reader], T]) -> T:
         with self._store.snapshot() as reader:

@@ -19,6 +19,7 @@ from mys3d import limits
 from mys3d.consensus import membership
 from mys3d.consensus.raft import Answer, Raft
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.meters import Histogram
 from mys3d.model.changes import Requester
 from mys3d.model.names import LogIndex, OperationId
@@ -31,10 +32,10 @@ FORMAT: Final = 1
 OPERATION_ID_BYTES: Final = 16
 retry_seconds: Final = 0.05  # after a refusal, unless the leader changes first
 _REFUSALS: Final = {
-    Answer.QUEUE_FULL: "the queue of proposals is full",
-    Answer.CLOCK_SKEW: f"this node's clock differs from the leader's by more than {limits.clock_skew_max_ms} ms",
-    Answer.DENIED: "the leader denied the command",
-    Answer.NO_LEADER: "no majority of the voters is within reach",
+    Answer.QUEUE_FULL: Message("consensus.queue-full"),
+    Answer.CLOCK_SKEW: Message("consensus.clock-skew", most=limits.clock_skew_max_ms),
+    Answer.DENIED: Message("consensus.denied"),
+    Answer.NO_LEADER: Message("consensus.no-majority"),
 }
 COMMIT_SECONDS: Final = Histogram(
     "mys3d_raft_commit_seconds", "Time from a Raft proposal of this node until it is applied here."
@@ -103,7 +104,7 @@ class Proposer:
             raise Rejected(Reason.TOO_LARGE, detail)
         is_heavy = self._slots_bytes + len(payload) > limits.proposals_bytes_max
         if is_heavy or len(self._slots) >= limits.peer_queue_frames_max:
-            raise Unavailable("too many proposals are under way on this node")
+            raise Unavailable(Message("consensus.too-many-proposals"))
         began = self._clock.monotonic()
         slot = _Slot(
             bytes((membership.REGULAR,)) + payload,
@@ -233,12 +234,12 @@ def _conclude(slot: _Slot, operation: OperationId) -> Applied:
         return outcome
     if isinstance(outcome, Rejected):
         if outcome.reason is Reason.EXPIRED:
-            raise Unavailable("the command expired, or was given up, before it reached the log")
+            raise Unavailable(Message("consensus.expired"))
         raise outcome
     if slot.refusal is not None:
         raise Unavailable(_REFUSALS[slot.refusal])
     if slot.open_count == 0:
-        raise Unavailable("no leader took the command before its deadline")
+        raise Unavailable(Message("consensus.no-leader-in-time"))
     raise OutcomeUnknown(operation)
 
 

@@ -6,12 +6,13 @@ LIMIT: a value that contains the words which follow it in the sentence is cut at
 """
 
 import ast
+import re
 import shlex
 from functools import cache, lru_cache
 from string import Formatter
 from typing import Final, NamedTuple
 
-from mys3d.messages.catalogue import all_entries
+from mys3d.messages.catalogue import all_entries, entry_of
 from mys3d.messages.records import Message, Value, verbatim
 
 _LENGTH_MAX: Final = 8192  # characters; longer texts are not ours
@@ -19,6 +20,15 @@ _DEPTH_MAX: Final = 4  # messages inside messages
 _LETTERS_MIN: Final = 4  # a wording with fewer letters of its own would match the sentences of others
 _CACHED_MAX: Final = 256
 _WHOLE_NUMBERS: Final = ("count", "d")
+# Without these, a short wording such as "node {id:hex}: {cause}" would match sentences that only begin like it.
+_SHAPES: Final = {"hex": re.compile(r"[0-9a-f]+"), "word": re.compile(r"\S+")}
+# With these reasons a detail is never a sentence for people. It is an object key, or has epochs, ids and timestamps.
+REASONS_WITHOUT_SENTENCE: Final = frozenset(
+    {
+        "no-such-key", "no-such-version", "no-such-upload", "no-such-body", "upload-changed", "layout-epoch-old",
+        "gc-epoch-old", "expired", "transition-running", "no-transition", "keys-rotated", "members-changed",
+    }
+)  # fmt: skip
 
 
 class _Pattern(NamedTuple):
@@ -34,11 +44,34 @@ def recognize(text: str) -> Message:
     return _recognize(text, _DEPTH_MAX) if 0 < len(text) <= _LENGTH_MAX else verbatim(text)
 
 
+def recognize_refusal(reason: str, detail: str) -> Message:
+    """The record of a refusal whose detail is a sentence, a name, or empty. A newer node may give an unknown reason."""
+    if " " in detail and reason not in REASONS_WITHOUT_SENTENCE:
+        message = recognize(detail)
+        return (
+            Message("refusals.invalid-field", fault=message) if message.id.startswith("registry_faults.") else message
+        )
+    message_id = f"reason.{reason}"
+    if entry_of(message_id) is None:
+        return Message("refusals.unknown-reason", reason=f"{reason.replace('-', ' ')} {detail}".strip())
+    if not detail and entry_of(f"{message_id}-unnamed") is not None:
+        return Message(f"{message_id}-unnamed")
+    return Message(message_id, name=detail)
+
+
+def split_refusal(text: str) -> tuple[str, Message]:
+    """The reason and the record of a `Rejected` that an older node has sent as one line."""
+    reason, _, detail = text.partition(": ")
+    return reason, recognize_refusal(reason, detail)
+
+
 @lru_cache(_CACHED_MAX)
 def _recognize(text: str, depth: int) -> Message:
     for pattern in _patterns() if depth else ():
         if (pieces := _split(text, pattern.literals)) is not None:
-            slots = zip(pattern.slots, pieces, strict=True)
+            slots = list(zip(pattern.slots, pieces, strict=True))
+            if any(spec in _SHAPES and not _SHAPES[spec].fullmatch(piece) for (_, spec), piece in slots):
+                continue
             values = {name: _value(piece, spec, depth - 1) for (name, spec), piece in slots}
             if all(isinstance(values[name], int) for name, spec in pattern.slots if spec in _WHOLE_NUMBERS):
                 return Message(pattern.message_id, **values).received_as(text)

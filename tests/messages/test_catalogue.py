@@ -5,6 +5,7 @@ from functools import cache
 from pathlib import Path
 
 import mys3d
+from mys3d.errors import Reason
 from mys3d.messages.catalogue import all_entries, entry_of
 from mys3d.messages.records import placeholders
 
@@ -56,6 +57,7 @@ def test_code_asks_only_for_ids_that_exist() -> None:
 
 def test_no_entry_is_left_over() -> None:
     quoted = {piece for text in sources().values() for piece in text.split('"')}
+    quoted |= {f"reason.{reason}{ending}" for reason in Reason for ending in ("", "-unnamed")}
     assert [name for name, entry in all_entries().items() if name not in quoted and not entry.legacy] == []
 
 
