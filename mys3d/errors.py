@@ -120,8 +120,8 @@ class S3Error(Exception):
         return self
 
 
-NO_MAJORITY: Final = "no majority of the voters"  # in the text of an Unavailable, by which commands choose their advice
-SNAPSHOTS_BUSY: Final = "copies of the registry are being sent to other nodes"  # a backup waits for that to end
+# The ids of an Unavailable for which front ends advise a recovery: `message_of(error).find(*NO_MAJORITY)`.
+NO_MAJORITY: Final = ("consensus.no-majority", "consensus.no-confirmed-leader")
 
 
 class Unavailable(Exception):
@@ -164,10 +164,10 @@ class Damaged(Exception):
 
 def message_of(error: BaseException) -> Message:
     """The record that an error carries. One of ours that has only text came from a row or from another node."""
-    from mys3d.messages.adapter import recognize
+    from mys3d.messages.adapter import recognize, recognize_refusal
 
     if isinstance(error, Rejected):
-        return error.record or recognize(error.detail)
+        return error.record or recognize_refusal(error.reason, error.detail)
     if isinstance(error, S3Error):
         return error.record or verbatim(error.message)
     if error.args and isinstance(error.args[0], Message):

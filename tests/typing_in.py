@@ -32,7 +32,7 @@ async def type_in(command: str, given: str = "", **parts: Any) -> Result:
         left = list(answers)
 
         def ask_any(
-            _data: Path, _method: str, path: str, fields: object = None, *_: float, left: list[Any] = left
+            _data: Path, _method: str, path: str, fields: object = None, *_: object, left: list[Any] = left
         ) -> Any:
             if not left:
                 raise _Unanswered(path[1:], fields or {})

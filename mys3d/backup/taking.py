@@ -24,7 +24,7 @@ from mys3d.backup.manifests import has_intact_marker, manifests_in
 from mys3d.backup.packs import Packing
 from mys3d.backup.places import Place
 from mys3d.backup.repairing import Repair
-from mys3d.errors import SNAPSHOTS_BUSY, Unavailable
+from mys3d.errors import Unavailable, message_of
 from mys3d.model.body import BlobRef, batches
 from mys3d.registry import carried, keys, members, queries
 from mys3d.registry.levels import LEVEL
@@ -115,7 +115,7 @@ def _freeze(source: Source) -> BackupHold:
         try:
             return source.hold(freezes=True)
         except Unavailable as error:
-            if SNAPSHOTS_BUSY not in str(error) or time.monotonic() > deadline:
+            if not message_of(error).find("consensus.snapshots-busy") or time.monotonic() > deadline:
                 raise
         time.sleep(limits.snapshot_rest_seconds)
 

@@ -15,11 +15,14 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, with_advice
+import msgspec
+
+from mys3d.cli import refusals
+from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import RunningNode, running_nodes
-from mys3d.cli.refusals import refusal_words, unavailable_words
-from mys3d.errors import NO_MAJORITY, Reason
-from mys3d.messages.wire import RECORDS, RECORDS_HEADER
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize, split_refusal
+from mys3d.messages.wire import RECORDS, RECORDS_HEADER, from_either
 from mys3d.model.admin_calls import API_PATH, NONCE_BYTES, AdminCall, admin_token, digest_of, is_loopback
 from mys3d.model.names import Instant
 
@@ -29,6 +32,12 @@ KEY_NAME: Final = "cluster.key"
 
 class NotKnown(Failure):
     """The node runs software that does not know this call."""
+
+
+class _ErrorResponse(msgspec.Struct, frozen=True):
+    error: str
+    reason: str = ""
+    message: Message | None = None  # None: the node is older, or records were not requested
 
 
 def ask_any(
@@ -77,41 +86,26 @@ def ask_bytes(
         places_of(node), node.certificate, method, target, headers, body, seconds, only_here=is_token
     )
     if status in (401, 403):
-        message = f"{node.name} at {node.admin} refused what {node.data / KEY_NAME} proves: {_reason(answer)}"
+        message = f"{node.name} at {node.admin} refused what {node.data / KEY_NAME} proves: {_error_in(answer).error}"
         raise Failure(message, "does another cluster's node listen on this port?", Exit.DENIED)
     if status != 200:
-        raise _failure_of(node, status, _reason(answer))
+        raise _failure_of(node, status, _error_in(answer))
     return answer
 
 
-def _failure_of(node: RunningNode, status: int, text: str) -> Failure:
-    if status == 404 or (status == 400 and "unknown field" in text):
-        return NotKnown(f"{node.name} runs a release that cannot do this yet ({text})", "upgrade that node")
+def _failure_of(node: RunningNode, status: int, response: _ErrorResponse) -> Failure:
+    text = response.error
     if status == 409:
-        return _refusal_of(text)
+        reason, message = split_refusal(text) if response.message is None else (response.reason, response.message)
+        return refusals.refused(reason, message)
+    message = response.message or recognize(text)
+    if status == 404 or (status == 400 and message.is_a("refusals.unknown-field")):
+        return NotKnown(f"{node.name} runs a release that cannot do this yet ({text})", "upgrade that node")
     if status == 400:
-        return Failure(text)
+        return Failure(message)
     if status == 503:
-        hint = WITHOUT_MAJORITY if NO_MAJORITY in text else "look at: mys3d status"
-        return Failure(f"{node.name} cannot complete this now: {unavailable_words(text)}", hint, Exit.UNREACHABLE)
+        return refusals.unavailable(node.name, message)
     return Failure(f"{node.name} at {node.admin} failed: {text or 'it gave no reason'}", "look at the log of that node")
-
-
-def _refusal_of(text: str) -> Failure:
-    """`text`: a `Rejected`, as the node prints it."""
-    reason, _, detail = text.partition(": ")
-    sentence, hint = refusal_words(reason, detail)
-    if reason == Reason.NOT_IN_TRASH:
-        return Failure(sentence, "mys3d trash list [BUCKET]", Exit.NOT_FOUND)
-    if reason == Reason.NO_SUCH_RESTORE and detail:
-        return Failure(sentence, code=Exit.NOT_FOUND)
-    if reason in (Reason.STILL_NEEDED, Reason.NO_SUCH_MEMBER) and " " in detail:
-        return with_advice(sentence, Exit.FAILED)
-    if reason == Reason.DESTINATION_UNFIT:
-        return Failure(sentence, code=Exit.REFUSED)
-    if reason == Reason.DISKS_UNFIT or (reason in (Reason.NAME_TAKEN, Reason.TOO_MANY) and "snapshot" in detail):
-        return with_advice(sentence, Exit.REFUSED)
-    return Failure(sentence, hint)
 
 
 def authorization(node: RunningNode, method: str, target: str, body: bytes = b"") -> str:
@@ -134,12 +128,12 @@ def cluster_key(data: Path) -> bytes:
         raise Failure(f"{data / KEY_NAME} cannot be read", "use the node's user, or sudo", Exit.DENIED) from error
 
 
-def _reason(body: bytes) -> str:
-    """The message of an error response, else its text."""
+def _error_in(body: bytes) -> _ErrorResponse:
+    """A body that is not an error response of ours counts as its text."""
     try:
-        return str(json.loads(body)["error"])
-    except (ValueError, KeyError, TypeError):
-        return body.decode(errors="replace").strip()[:500]
+        return msgspec.json.decode(body, type=_ErrorResponse, dec_hook=from_either)
+    except (msgspec.DecodeError, UnicodeDecodeError):
+        return _ErrorResponse(body.decode(errors="replace").strip()[:500])
 
 
 def health(node: RunningNode, kind: str, seconds: float = 2.0) -> bool:

@@ -12,9 +12,9 @@ from typing import IO, Any, Final
 import click
 
 from mys3d.cli.output import echo, echo_document
-from mys3d.cli.refusals import refusal_words, unavailable_words
 from mys3d.cli.suggestions import named_directory, with_data
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, Unproven
+from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, Unproven, message_of
+from mys3d.messages import Message, verbatim
 
 
 class Exit(enum.IntEnum):
@@ -35,10 +35,18 @@ class Failure(click.ClickException):
     """A sentence for the operator, a hint for the next step (may be empty), and the exit code.
 
     `details`: lines between the two, such as an excerpt of a file or of a log.
+    `reason`: that of the node's refusal, if it was one. A message brings its own hint, unless `hint` is given.
     """
 
-    def __init__(self, message: str, hint: str = "", code: Exit = Exit.FAILED, details: str = "") -> None:
+    def __init__(
+        self, message: str | Message, hint: str = "", code: Exit = Exit.FAILED, details: str = "", *, reason: str = ""
+    ) -> None:
+        self.record = message if isinstance(message, Message) else verbatim(message)
+        if isinstance(message, Message):
+            message, hint = (message.render(), hint) if hint else message.sentence_and_hint()
         super().__init__(message)
+        self.args = (self.record,)  # where `message_of` looks
+        self.reason = reason
         self.hint = hint
         self.code = code
         self.details = details
@@ -75,6 +83,13 @@ def with_advice(detail: str, code: Exit) -> Failure:
     return Failure(message, hint, code)
 
 
+def without_ids(message: Message) -> Message:
+    """Why a node cannot respond, without the ids of the node and of the operation, which only help in logs."""
+    if message.is_a("refusals.at-node") and isinstance(cause := message.values.get("cause"), Message):
+        return without_ids(cause)
+    return Message("refusals.unknown-outcome") if message.is_a("general.unknown-outcome") else message
+
+
 @contextmanager
 def as_failures(*kinds: type[Exception]) -> Iterator[None]:
     """Turn errors that an operator can fix into a Failure; others, our own faults, are raised unchanged."""
@@ -103,18 +118,18 @@ def failure_of(error: BaseException) -> Failure | None:
         case Rejected(reason=Reason.NO_SUCH_MEMBER, detail=detail):
             message = f"{detail}: the others say that it is not a member any more"
             return Failure(message, "print a token on a member, and join again: mys3d join - --rejoin", Exit.DENIED)
-        case Rejected(reason=Reason.NAME_TAKEN, detail=name) if " " not in name:
+        case Rejected(reason=Reason.NAME_TAKEN, detail=name) if message_of(error).is_a("reason.name-taken"):
             return Failure(f"another node is called {name}", "choose another name: --name NAME", Exit.REFUSED)
-        case Rejected(reason=Reason.NAME_TAKEN | Reason.STILL_NEEDED, detail=detail):
+        case Rejected(reason=Reason.NAME_TAKEN | Reason.STILL_NEEDED, detail=detail, record=None):
             return with_advice(detail, Exit.REFUSED)
-        case Rejected(reason=reason, detail=detail):
-            return Failure(*refusal_words(reason, detail), Exit.REFUSED)
+        case Rejected(reason=reason):
+            return Failure(message_of(error), code=Exit.REFUSED, reason=reason)
         case Unproven():
             return Failure(error.risk, error.remedy, Exit.REFUSED)
         case Unavailable():
-            return Failure(unavailable_words(str(error)), code=Exit.UNREACHABLE)
+            return Failure(without_ids(message_of(error)), code=Exit.UNREACHABLE)
         case OutcomeUnknown():
-            return Failure(unavailable_words(str(error)), "look at `mys3d status` before trying again", Exit.TIMEOUT)
+            return Failure(without_ids(message_of(error)), "look at `mys3d status` before trying again", Exit.TIMEOUT)
         case OSError():
             where = f" ({error.filename})" if error.filename else ""
             is_closed = isinstance(error, PermissionError) and bool(where)

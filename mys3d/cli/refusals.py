@@ -1,122 +1,66 @@
-"""The refusals of a cluster as sentences.        Floor: top (pure). Called by: failure, admin_client.
+"""Choose the exit code and the hint for a call that a node has refused.
 
-Invariant: the name of a reason is never shown. The details of refusals are stored in the registry and cannot be
-reworded there, so they are completed here.
+Invariant: both follow from the reason and the id of the message, never from its words. Scripts rely on the codes.
 """
 
-import re
-from typing import Final
+from typing import Final, NamedTuple
 
-from mys3d.errors import Reason
+from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, without_ids
+from mys3d.errors import NO_MAJORITY, Reason
+from mys3d.messages import Message
 
-# For a detail that is a name, or empty. `{}` stands for the name; a sentence without it does not show the name.
-_SENTENCES: Final[dict[str, str]] = {
-    Reason.BUCKET_EXISTS: "there is a bucket {} already",
-    Reason.BUCKET_OWNED_BY_YOU: "there is a bucket {} already",
-    Reason.BUCKET_NOT_EMPTY: "the bucket {} is not empty",
-    Reason.NO_SUCH_BUCKET: "there is no bucket {}",
-    Reason.NO_SUCH_KEY: "there is no object {}",
-    Reason.NO_SUCH_VERSION: "the object {} has no such version",
-    Reason.NO_SUCH_UPLOAD: "the upload has ended",
-    Reason.NO_SUCH_BODY: "the upload has expired",
-    Reason.PRECONDITION_FAILED: "a condition of the request does not hold",
-    Reason.KEY_CHANGED: "the object was changed at the same time",
-    Reason.SOURCE_CHANGED: "the source was changed at the same time",
-    Reason.UPLOAD_CHANGED: "the upload was changed at the same time",
-    Reason.LAYOUT_EPOCH_OLD: "the nodes of the cluster changed at the same time: try again",
-    Reason.NOT_ENCRYPTED: "the object has to be encrypted",
-    Reason.GC_EPOCH_OLD: "the write took too long: try again",
-    Reason.EXPIRED: "the change took too long, and was not made: try again",
-    Reason.TOO_LARGE: "this is too large",
-    Reason.NO_SUCH_MEMBER: "the cluster has no node {}",
-    Reason.MEMBER_EXISTS: "the node {} is a member already",
-    Reason.NAME_TAKEN: "the name {} is taken",
-    Reason.CLOCK_WRONG: "the clocks of the machines differ too much",
-    Reason.SOFTWARE_TOO_OLD: "a node has to be upgraded first",
-    Reason.STILL_NEEDED: "{} is still needed",
-    Reason.MEMBER_VOTES: "the node {} still has a vote",
-    Reason.TOKEN_INVALID: "the join token is not valid",
-    Reason.TRANSITION_RUNNING: "copies are still moving between nodes: try again when that is done",
-    Reason.NO_TRANSITION: "no copies are moving between nodes",
-    Reason.ALREADY_INITIALISED: "the cluster exists already",
-    Reason.ACCESS_KEY_EXISTS: "this access key exists already",
-    Reason.NO_SUCH_ACCESS_KEY: "there is no access key {}",
-    Reason.NO_SUCH_USER: "there is no user {}",
-    Reason.USER_EXISTS: "there is a user {} already",
-    Reason.USER_OWNS_BUCKETS: "the user {} still owns buckets",
-    Reason.NO_SUCH_POLICY: "there is no policy {}",
-    Reason.NO_SUCH_GROUP: "there is no group {}",
-    Reason.NO_SUCH_TARGET: "there is no target {}",
-    Reason.NO_SUCH_SCHEDULE: "there is no backup schedule {}",
-    Reason.DESTINATION_UNFIT: "the destination cannot be used",
-    Reason.RIGHTS_CHANGED: "the permissions were changed at the same time: try again",
-    Reason.PUBLIC_ACCESS_BLOCKED: "public access is blocked for this bucket",
-    Reason.REPLICA_EXISTS: "this replica exists already",
-    Reason.REPLICA_SUPERSEDED: "a later version has replaced this replica",
-    Reason.REPLICA_EARLY: "the time of this replica lies in the future",
-    Reason.LOCKED: "the object is protected by a retention or a legal hold",
-    Reason.QUOTA_EXCEEDED: "this would exceed a quota",
-    Reason.NOT_IN_TRASH: "{} is not in the trash",
-    Reason.NOT_LOCKABLE: "the bucket {} does not have object lock enabled",
-    Reason.NOT_VERSIONED: "the bucket {} needs versioning for this",
-    Reason.KEYS_ROTATED: "the keys of the cluster are being changed: try again",
-    Reason.MEMBERS_CHANGED: "the nodes of the cluster changed at the same time: try again",
-    Reason.INVALID_COMMAND: "the value {} is not valid",
-    Reason.BYTES_LOST: "the content of the object is lost",
-    Reason.TOO_MANY: "there would be too many",
-    Reason.DISKS_UNFIT: "the disks do not allow this",
-    Reason.NO_SUCH_SNAPSHOT: "there is no snapshot {}",
-    Reason.HAS_SNAPSHOTS: "the bucket {} still has snapshots",
-    Reason.NO_SUCH_RESTORE: "no restore of the bucket {} was found",
-    Reason.CODING_PLAN_OLD: "the disks of the cluster changed at the same time: try again",
-    Reason.NO_SUCH_IMPORT: "there is no import",
+
+class _Outcome(NamedTuple):
+    code: Exit = Exit.FAILED
+    hint: str = ""  # empty: that of the message, if it has one
+
+
+# By the id of a message or, if that is not listed, by the reason.
+OUTCOMES: Final[dict[str, _Outcome]] = {
+    Reason.DESTINATION_UNFIT: _Outcome(Exit.REFUSED),
+    Reason.DISKS_UNFIT: _Outcome(Exit.REFUSED),
+    Reason.NOT_IN_TRASH: _Outcome(Exit.NOT_FOUND, "mys3d trash list [BUCKET]"),
+    Reason.NO_SUCH_RESTORE: _Outcome(Exit.NOT_FOUND),
+    "reason.no-such-restore-unnamed": _Outcome(),  # it has ended during the call
+    "registry.no-undo-snapshot": _Outcome(Exit.REFUSED),
+    "registry.schedule-exceeds-snapshots": _Outcome(Exit.REFUSED),
+    "registry.snapshot-exists": _Outcome(Exit.REFUSED),
+    "registry.snapshots-being-removed": _Outcome(Exit.REFUSED),
+    "registry.snapshots-reserved": _Outcome(Exit.REFUSED),
+    "registry.too-many-snapshots": _Outcome(Exit.REFUSED),
+    "reason.no-such-user": _Outcome(hint="mys3d user list"),
+    "reason.user-exists": _Outcome(hint="mys3d user list"),
+    "reason.user-owns-buckets": _Outcome(hint="mys3d bucket list"),
+    "reason.no-such-group": _Outcome(hint="mys3d group list"),
+    "reason.no-such-target": _Outcome(hint="mys3d target list"),
+    "reason.no-such-schedule": _Outcome(hint="mys3d backup schedule list"),
+    "reason.no-such-policy": _Outcome(hint="mys3d policy list"),
+    "reason.no-such-access-key": _Outcome(hint="mys3d key list"),
+    "reason.access-key-exists": _Outcome(hint="mys3d key list"),
+    "reason.no-such-bucket": _Outcome(hint="mys3d bucket list"),
+    "reason.bucket-exists": _Outcome(hint="mys3d bucket list"),
+    "reason.bucket-owned-by-you": _Outcome(hint="mys3d bucket list"),
+    "reason.no-such-snapshot": _Outcome(hint="mys3d snapshot list"),
+    "reason.has-snapshots": _Outcome(hint="mys3d snapshot list"),
+    "reason.no-such-member": _Outcome(hint="mys3d status"),
+    "reason.transition-running": _Outcome(hint="mys3d status"),
+    "reason.access-key-exists-unnamed": _Outcome(hint="mys3d key list"),
+    "reason.no-such-bucket-unnamed": _Outcome(hint="mys3d bucket list"),
 }
-# The details of these are epochs, ids and timestamps, which say nothing to an operator.
-_INTERNAL: Final = frozenset(
-    {
-        Reason.NO_SUCH_UPLOAD, Reason.NO_SUCH_BODY, Reason.UPLOAD_CHANGED, Reason.LAYOUT_EPOCH_OLD, Reason.GC_EPOCH_OLD,
-        Reason.EXPIRED, Reason.TRANSITION_RUNNING, Reason.NO_TRANSITION, Reason.LOCKED, Reason.KEYS_ROTATED,
-        Reason.MEMBERS_CHANGED,
-    }
-)  # fmt: skip
-_KEYS: Final = frozenset({Reason.NO_SUCH_KEY, Reason.NO_SUCH_VERSION})  # their details are names, even with blanks
-_HINTS: Final[dict[str, str]] = {
-    Reason.NO_SUCH_USER: "mys3d user list",
-    Reason.USER_EXISTS: "mys3d user list",
-    Reason.USER_OWNS_BUCKETS: "mys3d bucket list",
-    Reason.NO_SUCH_GROUP: "mys3d group list",
-    Reason.NO_SUCH_TARGET: "mys3d target list",
-    Reason.NO_SUCH_SCHEDULE: "mys3d backup schedule list",
-    Reason.NO_SUCH_POLICY: "mys3d policy list",
-    Reason.NO_SUCH_ACCESS_KEY: "mys3d key list",
-    Reason.ACCESS_KEY_EXISTS: "mys3d key list",
-    Reason.NO_SUCH_BUCKET: "mys3d bucket list",
-    Reason.BUCKET_EXISTS: "mys3d bucket list",
-    Reason.BUCKET_OWNED_BY_YOU: "mys3d bucket list",
-    Reason.NO_SUCH_SNAPSHOT: "mys3d snapshot list",
-    Reason.HAS_SNAPSHOTS: "mys3d snapshot list",
-    Reason.NO_SUCH_MEMBER: "mys3d status",
-    Reason.TRANSITION_RUNNING: "mys3d status",
-}
-_NODE_ID: Final = re.compile(r"^node [0-9a-f]{32}: ")
-_UNKNOWN_OUTCOME: Final = re.compile(r"outcome of operation [0-9a-f]+ is unknown")
 
 
-def refusal_words(reason: str, detail: str) -> tuple[str, str]:
-    """A sentence, and the command that helps (may be empty). A newer node may give a reason that is not known here."""
-    if " " in detail and reason not in _INTERNAL | _KEYS:
-        is_fragment = reason == Reason.TOO_MANY and detail[0].isdigit() and ":" not in detail
-        return f"{_SENTENCES[reason]}: {detail}" if is_fragment else detail, ""
-    if reason not in _SENTENCES:
-        return f"the cluster refused this ({' '.join(filter(None, (reason.replace('-', ' '), detail)))})", ""
-    sentence = _SENTENCES[reason]
-    if not detail:
-        if sentence.startswith("there is no ") and "{}" in sentence:
-            sentence = sentence.replace("there is no ", "there is no such ")
-        sentence = sentence.replace(" {}", "")
-    return sentence.format(detail or "it"), _HINTS.get(reason, "")
+def refused(reason: str, message: Message) -> Failure:
+    """The failure for a `Rejected` of a node."""
+    code, hint = OUTCOMES.get(message.id) or OUTCOMES.get(reason, _Outcome())
+    if message.is_a("general.verbatim"):
+        is_of_snapshot = reason == Reason.NAME_TAKEN and "snapshot" in str(message)
+        if is_of_snapshot or reason in (Reason.STILL_NEEDED, Reason.NO_SUCH_MEMBER, Reason.DISKS_UNFIT):
+            sentence, _, hint = str(message).partition(": ")
+            return Failure(sentence, hint, Exit.REFUSED if is_of_snapshot else code, reason=reason)
+    return Failure(message, hint, code, reason=reason)
 
 
-def unavailable_words(text: str) -> str:
-    """Why a node cannot answer, without the ids of the node and of the operation."""
-    return _UNKNOWN_OUTCOME.sub("it is not known whether the change was made", _NODE_ID.sub("", text))
+def unavailable(node: str, cause: Message) -> Failure:
+    """The failure for an `Unavailable` or an `OutcomeUnknown` of the node with this name."""
+    hint = WITHOUT_MAJORITY if cause.find(*NO_MAJORITY) else "look at: mys3d status"
+    return Failure(Message("refusals.not-now", node=node, cause=without_ids(cause)), hint, Exit.UNREACHABLE)

@@ -22,7 +22,6 @@ from mys3d.cli.failure import WITHOUT_MAJORITY, Exit, Failure, failure_of
 from mys3d.cli.loading import import_postponed, postpone_dataclass_methods, uncollected
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
 from mys3d.cli.output import echo
-from mys3d.cli.refusals import unavailable_words
 from mys3d.cli.suggestions import COMMAND, data_words, with_data
 from mys3d.cli.temporary import banner, keeping_nothing, temporary_option
 from mys3d.cli.witness import offer_single_machine_writes
@@ -350,8 +349,8 @@ async def _join(
     except Rejected as error:
         raise _refusal_of(error, config, replaces, is_rejoin) from error
     except Unavailable as error:
-        if NO_MAJORITY in str(error):
-            raise Failure(unavailable_words(str(error)), WITHOUT_MAJORITY, Exit.UNREACHABLE) from error
+        if message_of(error).find(*NO_MAJORITY):
+            raise Failure(message_of(error), WITHOUT_MAJORITY, Exit.UNREACHABLE) from error
         address = token.rpartition("@")[2]
         if message_of(error).values.get("address") != address:
             raise

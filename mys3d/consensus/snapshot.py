@@ -16,7 +16,8 @@ from mys3d import limits
 from mys3d.consensus.applier import Store
 from mys3d.consensus.raft import Raft
 from mys3d.consensus.ticker import Sync, result_of
-from mys3d.errors import SNAPSHOTS_BUSY, Damaged, Unavailable
+from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import LogIndex, NodeId
 from mys3d.ports import Clock, SnapshotFile, SnapshotOffer, Wire
 from mys3d.registry.transaction import Reader
@@ -162,7 +163,7 @@ class Snapshots:
             return
         longest = min(self._kept.values(), key=lambda kept: kept.used_at)
         if longest.reads_count or self._clock.monotonic() - longest.used_at < limits.snapshot_quiet_seconds:
-            raise Unavailable(SNAPSHOTS_BUSY)
+            raise Unavailable(Message("consensus.snapshots-busy"))
         await self._remove(longest)
 
     async def _remove(self, kept: _Kept) -> None:

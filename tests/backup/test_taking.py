@@ -11,7 +11,8 @@ from mys3d.backup.format import Secrets
 from mys3d.backup.manifests import manifests_in, rows_in
 from mys3d.backup.packs import packs_in
 from mys3d.backup.places import Folder
-from mys3d.errors import SNAPSHOTS_BUSY, Unavailable
+from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.digest import digest_of
 from mys3d.model.names import Instant, LogIndex
 from mys3d.registry import carried
@@ -101,7 +102,8 @@ async def test_a_backup_waits_for_a_node_that_has_no_room_for_another_frozen_cop
     def hold(*, freezes: bool) -> dict[str, object]:
         raise Unavailable(next(refusals))
 
-    refusals = iter([f"n1 answered 503: {SNAPSHOTS_BUSY}", "no majority"])
+    busy = Message("refusals.not-now", node="n1", cause=Message("consensus.snapshots-busy"))
+    refusals = iter([busy, "no majority"])
     monkeypatch.setattr(limits, "snapshot_rest_seconds", 0.0)
     monkeypatch.setattr(origin, "hold", hold)
     with pytest.raises(Unavailable, match="no majority"):

@@ -15,7 +15,7 @@ def sent(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     """What a node was sent; it answers with the same."""
     found: list[Any] = []
 
-    def answer(_data: Path, method: str, path: str, fields: Any) -> Any:
+    def answer(_data: Path, method: str, path: str, fields: Any, *_: object) -> Any:
         found.append((method, path, fields))
         return fields or {"health": "healthy"}
 

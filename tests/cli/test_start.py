@@ -14,7 +14,7 @@ import pytest
 from mys3d.cli.configuration import config_of
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.start import BYTES_MAX, _join, read_token
-from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.node import joining, known_directories
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
@@ -257,7 +257,12 @@ def test_a_machine_joins_with_the_token_that_is_piped_to_it(tmp_path: Path) -> N
             7,
             "`mys3d token --replace n3`, `mys3d join - --replace n3 --rejoin --data '{}'`",
         ),
-        (Unavailable(f"h:1 did not admit this node: {NO_MAJORITY} is within reach"), [], 4, "run `mys3d recover`"),
+        (
+            Unavailable("h:1 did not admit this node: no majority of the voters is within reach"),
+            [],
+            4,
+            "run `mys3d recover`",
+        ),
     ],
 )
 async def test_the_advice_of_a_refused_join_fits_what_was_typed(

@@ -11,7 +11,7 @@ from mys3d.admin.calls import Act, Depart, Remove, Status
 from mys3d.admin.members import INSIST
 from mys3d.admin.status import NodeState
 from mys3d.auth.admission import member_called
-from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable
+from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable, message_of
 from mys3d.registry import queries
 from mys3d.web.console.advice import refusal_at, reworded
 from mys3d.web.console.drawing import size
@@ -28,7 +28,7 @@ async def show_plan(visit: Visit) -> Response:
     try:
         plan = await visit.visitor.ask(Depart(act=act, node=node.id))
     except Unavailable as error:
-        if NO_MAJORITY not in str(error):
+        if not message_of(error).find(*NO_MAJORITY):
             raise
         return visit.show("recover.html", HTTPStatus.SERVICE_UNAVAILABLE)
     except Rejected as error:

@@ -32,7 +32,7 @@ from werkzeug.datastructures import MultiDict
 from werkzeug.exceptions import RequestEntityTooLarge
 
 from mys3d import limits
-from mys3d.errors import Rejected, S3Error
+from mys3d.errors import Rejected, S3Error, message_of
 from mys3d.messages import Message
 from mys3d.ports import Event
 from mys3d.registry import queries
@@ -171,17 +171,22 @@ class Visit:
         response.headers[_ANSWER] = "error"
         if isinstance(error, FieldError):
             response.headers["console-field"], response.headers["console-index"] = quote(error.field), str(error.index)
+        elif concerned := message_of(error).field:
+            response.headers["console-field"], response.headers["console-index"] = quote(concerned), "0"
         if self.is_part:
             response.headers["hx-retarget"], response.headers["hx-reswap"] = "#notice", "innerHTML"
         return response
 
     @contextmanager
     def field(self, name: str, index: int = 0) -> Iterator[None]:
-        """Show a refusal by S3 or by an admin call next to this field."""
+        """Show a refusal by S3 or by an admin call next to this field, unless it is about another one of the form."""
         try:
             yield
         except (S3Error, Rejected) as error:
             status, message = self.explain(error)
+            concerned = message_of(error).field
+            if concerned and concerned != name and concerned in self.given:
+                name, index = concerned, 0
             raise FieldError(name, message, index, status) from error
 
     def size_in(self, name: str) -> int | None:

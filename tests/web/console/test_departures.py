@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.errors import NO_MAJORITY, Unavailable
+from mys3d.errors import Unavailable
 from mys3d.model.members import Intent, MemberState
 from mys3d.registry import queries
 from tests.web.console.grids import base_grid, cluster, make_grid, nodes_count
@@ -62,7 +62,7 @@ async def test_replace_without_a_majority_names_recover(
     root: Any, cluster: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def barrier() -> None:
-        raise Unavailable(f"node 1: {NO_MAJORITY} confirmed a leader")
+        raise Unavailable("node 1: no majority of the voters confirmed a leader")
 
     monkeypatch.setattr(cluster[0].ports.registry, "barrier", barrier)
     answer = await root.get("plan?node=n2&act=replace")

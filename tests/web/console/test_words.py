@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import mys3d.web.console.pages  # noqa: F401 (it fills the table of pages)
-from mys3d.web.console import messages, words
+from mys3d.web.console import words
 from mys3d.web.console.frame import PAGES
 from mys3d.web.console.words import CATALOGUES, language_of, retold, translate
 
@@ -21,7 +21,7 @@ _PLURAL = re.compile(rf"\btn\([^,]+,\s*{_TEXT},\s*{_TEXT}")
 
 def said() -> set[str]:
     """Every text that templates and pages translate."""
-    found = set(messages.TEXTS)
+    found = set[str]()
     for path in HERE.rglob("*.html"):
         source = _COMMENT.sub("", path.read_text("utf-8"))
         texts = _CALL.findall(source) + [text for pair in _PLURAL.findall(source) for text in pair]
