@@ -15,6 +15,7 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.backoff import next_delay
 from mys3d.consensus import membership
 from mys3d.consensus.membership import Voters
 from mys3d.consensus.messages import Entry
@@ -125,7 +126,7 @@ class Applier:
                     self.raft.is_stalled = True
                     log.error("no proposals are taken here", why=str(error))
                 await trio.sleep(pause)
-                pause = min(2 * pause, stall_seconds_max)
+                pause = next_delay(pause, stall_seconds, stall_seconds_max)
                 continue
             if self.raft.is_stalled:
                 self.raft.is_stalled = False

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.auth.vault import Vault
+from mys3d.backoff import backoff_delay
 from mys3d.duties import webhook
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.posting import Refused
@@ -242,7 +243,7 @@ class Alerts:
         MESSAGES.add(1, "failed")
         if not self._failures_count:
             log.warning("alerts.failing", why=str(error))
-        pause = min(limits.alert_retry_seconds * (1 << min(self._failures_count, 10)), limits.alert_retry_seconds_max)
+        pause = backoff_delay(self._failures_count, limits.alert_retry_seconds, limits.alert_retry_seconds_max)
         asked = error.retry_seconds if isinstance(error, Refused) else 0.0
         self._send_at = trio.current_time() + max(pause, asked)
         self._failures_count += 1

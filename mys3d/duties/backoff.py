@@ -8,6 +8,7 @@ import zlib
 from typing import Final
 
 from mys3d import limits
+from mys3d.backoff import backoff_delay
 from mys3d.duties.remote_bucket import is_temporary
 from mys3d.duties.route import Blocked, Unsupported, is_covered
 from mys3d.model.names import BucketId, Instant
@@ -50,9 +51,7 @@ def after(reader: Reader, error: Exception, job: Job, at_start: int, now: Instan
     count = 1 + (job.backoff.attempts_count if job.backoff and job.backoff.circumstances == at_start else 0)
     if _is_final(error, count):
         return Backoff(count, None, at_start)
-    seconds = min(
-        limits.replication_backoff_seconds_min * 2 ** min(count - 1, 32), limits.replication_backoff_seconds_max
-    )
+    seconds = backoff_delay(count - 1, limits.replication_backoff_seconds_min, limits.replication_backoff_seconds_max)
     return Backoff(count, Instant(now + int(1000 * seconds)), at_start)
 
 

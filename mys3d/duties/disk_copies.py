@@ -15,6 +15,7 @@ from typing import Final
 import trio
 
 from mys3d import limits
+from mys3d.backoff import next_delay
 from mys3d.duties.duty import NEVER, Duty, is_witness, on_commands
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.repair import MissingCopies
@@ -138,7 +139,9 @@ class DiskCopying:
     def _retry_later(self) -> None:
         if self._retry_at == NEVER:
             self._retry_at = trio.current_time() + self._retry_seconds
-            self._retry_seconds = min(2 * self._retry_seconds, limits.disk_retry_seconds_max)
+            self._retry_seconds = next_delay(
+                self._retry_seconds, limits.disk_retry_seconds_min, limits.disk_retry_seconds_max
+            )
             self.duty.wake()
 
     def _unblock(self) -> None:

@@ -19,6 +19,7 @@ import trio
 from mys3d import limits
 from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
+from mys3d.backoff import next_delay
 from mys3d.duties.duty import NEVER, Duty, is_in_charge
 from mys3d.duties.held_events import Holds
 from mys3d.duties.posting import Webhook
@@ -238,7 +239,7 @@ class _Courier:
         return page, bool(unwanted) or holds.passed > after
 
     def _next_pause(self) -> float:
-        return min(2 * self._pause_seconds or 10 * _PACE_SECONDS, limits.event_pause_seconds_max)
+        return next_delay(self._pause_seconds, 10 * _PACE_SECONDS, limits.event_pause_seconds_max)
 
     async def _send_in_batches(self, page: Page, done: _Round) -> None:
         """In order, until the first failure.

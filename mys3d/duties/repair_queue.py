@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 import trio
 
 from mys3d import limits
+from mys3d.backoff import backoff_delay
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import Partition
@@ -75,7 +76,7 @@ class RepairQueue:
 
 def backoff_seconds(attempt: int) -> float:
     """The wait after a failure. `attempt`: how many have failed before it."""
-    return min(2.0 ** min(attempt, 16), limits.repair_backoff_max_seconds)
+    return backoff_delay(attempt, 1.0, limits.repair_backoff_max_seconds)
 
 
 def rescan_seconds(attempt: int, took_seconds: float, partitions_count: int, waiting_count: int) -> float:

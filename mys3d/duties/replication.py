@@ -21,6 +21,7 @@ from mys3d import limits
 from mys3d.auth import authors
 from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
+from mys3d.backoff import next_delay
 from mys3d.duties import backoff, probing
 from mys3d.duties.copying import Copying
 from mys3d.duties.duty import NEVER, Duty
@@ -135,8 +136,10 @@ class Replicator:
             log.info("replication.interrupted", bucket=due.bucket, why=str(_first(errors)))
         except* RowDamaged as errors:
             self._ports.registry.report_corruption(RowDamaged(str(_first(errors))))
-        longer = max(limits.replication_tick_seconds, 2 * schedule.pause_seconds)
-        schedule.pause_seconds = 0.0 if is_well else min(longer, limits.replication_pause_seconds_max)
+        longer = next_delay(
+            schedule.pause_seconds, limits.replication_tick_seconds, limits.replication_pause_seconds_max
+        )
+        schedule.pause_seconds = 0.0 if is_well else longer
         if not is_well:
             schedule.pause_seconds = max(
                 schedule.pause_seconds, schedule.failed_count / limits.replication_failures_per_second

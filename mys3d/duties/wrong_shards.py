@@ -13,6 +13,7 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.backoff import next_delay
 from mys3d.duties.duty import NEVER
 from mys3d.duties.shard_fetching import read_in_background
 from mys3d.engine.coding import encode
@@ -79,7 +80,9 @@ async def check_next_suspect(ports: Ports) -> None:
     except Unavailable as error:
         log.warning("shards.not_checked", blob=blob.digest.hex(), why=str(error))
     suspect.due_at = trio.current_time() + suspect.retry_seconds
-    suspect.retry_seconds = min(2 * suspect.retry_seconds, limits.suspect_retry_seconds_max)
+    suspect.retry_seconds = next_delay(
+        suspect.retry_seconds, limits.suspect_retry_seconds_min, limits.suspect_retry_seconds_max
+    )
 
 
 def seconds_to_next_suspect(ports: Ports) -> float:

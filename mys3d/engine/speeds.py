@@ -9,6 +9,7 @@ from typing import NamedTuple
 import trio
 
 from mys3d import limits
+from mys3d.backoff import backoff_delay
 from mys3d.ports import Bytes, ObjectPorts
 
 
@@ -64,7 +65,7 @@ async def watched_fetch(
         now, lifetime = trio.current_time(), limits.speed_lifetime_seconds
         is_sample = size >= sample_bytes_min or now - began > limits.fetch_piece_seconds
         if backlog.leave(scope, wanted_bytes, patience_seconds):
-            penalty = limits.fetch_penalty_seconds * 4 ** min(backlog.stalls_count - 1, 8)
-            pace.fetched(holder, 0, now - began, now + min(penalty, lifetime))
+            penalty = backoff_delay(backlog.stalls_count - 1, limits.fetch_penalty_seconds, lifetime, factor=4)
+            pace.fetched(holder, 0, now - began, now + penalty)
         elif is_sample and not scope.cancelled_caught:
             pace.fetched(holder, backlog.answered_bytes - answered_before, now - began, now + lifetime)

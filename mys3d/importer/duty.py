@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin import import_control
 from mys3d.api.services import Services
+from mys3d.backoff import next_delay
 from mys3d.duties.duty import Duty, is_in_charge
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.importer.job import Job
@@ -159,4 +160,4 @@ def _copied_in_walk(job: Import) -> int:
 
 
 def _longer(seconds: float) -> float:
-    return min(2 * seconds, limits.import_retry_seconds_max)
+    return next_delay(seconds, limits.import_retry_seconds, limits.import_retry_seconds_max)

@@ -9,6 +9,7 @@ from typing import TypeVar
 import trio
 
 from mys3d import limits
+from mys3d.backoff import backoff_delay
 from mys3d.errors import OutcomeUnknown, Unavailable
 
 T = TypeVar("T")
@@ -20,5 +21,5 @@ async def with_retries(step: Callable[[], Awaitable[T]]) -> T:
         try:
             return await step()
         except (Unavailable, OutcomeUnknown):
-            await trio.sleep(limits.import_backoff_seconds * 2**attempt)
+            await trio.sleep(backoff_delay(attempt, limits.import_backoff_seconds, limits.import_retry_seconds_max))
     return await step()

@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.backoff import backoff_delay
 from mys3d.model.problems import Kind, Problem, Severity
 
 Key = tuple[str, str]  # kind and subject
@@ -133,7 +134,7 @@ class Debouncer:
 
 def _quiet_seconds(alert: Alert) -> float:
     """For how long a problem has to stay away."""
-    return min(limits.alert_resolved_seconds * (1 << alert.flaps_count), limits.alert_flapping_seconds)
+    return backoff_delay(alert.flaps_count, limits.alert_resolved_seconds, limits.alert_flapping_seconds)
 
 
 def _is_recent(before: Alert, now: int) -> bool:

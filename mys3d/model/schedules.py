@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.backoff import backoff_delay
 
 DEFAULT: Final = "default"  # the name of a schedule that was given none
 MANUAL: Final = "(manual)"  # stands for the backups that were made by hand; it is not a valid name
@@ -225,4 +226,4 @@ def after_verification(schedule: Schedule, runs: Runs, attempt: Attempt) -> Runs
 
 
 def _backoff_ms(failures_count: int) -> int:
-    return 1000 * min(limits.schedule_retry_seconds << min(failures_count, 16), limits.schedule_retry_seconds_max)
+    return 1000 * int(backoff_delay(failures_count, limits.schedule_retry_seconds, limits.schedule_retry_seconds_max))

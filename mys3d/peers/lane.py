@@ -14,6 +14,7 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.backoff import backoff_delay
 from mys3d.errors import Unavailable
 from mys3d.model.names import NodeId
 from mys3d.peers import frames, messages
@@ -156,7 +157,7 @@ class Lane:
             return None
 
     async def _back_off(self, attempts: int) -> None:
-        seconds = min(limits.peer_retry_min_seconds * 2 ** min(attempts, 16), limits.peer_retry_max_seconds)
+        seconds = backoff_delay(attempts, limits.peer_retry_min_seconds, limits.peer_retry_max_seconds)
         with trio.move_on_after(seconds * self._dice.uniform(0.5, 1.0)):
             await self._nudge.wait()
             await trio.sleep(limits.peer_retry_min_seconds)  # nudges do not make a busy loop

@@ -18,6 +18,7 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.backoff import backoff_delay
 from mys3d.engine.hashing import off_loop
 from mys3d.errors import Unavailable
 from mys3d.ports import Clock, Entropy, Http, HttpAnswer, HttpRequest, Streamed
@@ -197,7 +198,7 @@ class S3Client:
 
 async def back_off(entropy: Entropy, attempt: int) -> None:
     """Wait after a failed attempt, counted from 0: exponential backoff with jitter."""
-    longest = min(limits.remote_backoff_seconds * 2**attempt, limits.remote_backoff_seconds_max)
+    longest = backoff_delay(attempt, limits.remote_backoff_seconds, limits.remote_backoff_seconds_max)
     await trio.sleep(longest * (1 + entropy.token(1)[0] / 255) / 2)
 
 

@@ -19,6 +19,7 @@ from typing import Final
 
 import trio
 
+from mys3d.backoff import next_delay
 from mys3d.cli.dev.plan import DevNode, DevPlan
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, is_alive
@@ -80,7 +81,7 @@ class DevProcess:
             delay = RESTART_FIRST_SECONDS if trio.current_time() - started > STEADY_SECONDS else delay
             self.say(f"{self.node.name} ended unexpectedly ({ending(code)}), again in {delay:g} s: {self.node.log}")
             await trio.sleep(delay)
-            delay = min(delay * 2, RESTART_MAX_SECONDS)
+            delay = next_delay(delay, RESTART_FIRST_SECONDS, RESTART_MAX_SECONDS)
 
     async def _run(self, token: str | None) -> int:
         """One process from its start to its end. Returns its exit code, negative for a signal."""

@@ -21,6 +21,7 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.backoff import next_delay
 from mys3d.config import NodeConfig
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirrored_store import MirroredStore
@@ -204,7 +205,9 @@ class Pool:
                 self._pause_seconds = limits.gateway_pause_seconds
             if now >= self._paused_until:
                 self._paused_until = now + self._pause_seconds
-                self._pause_seconds = min(2 * self._pause_seconds, limits.gateway_pause_seconds_max)
+                self._pause_seconds = next_delay(
+                    self._pause_seconds, limits.gateway_pause_seconds, limits.gateway_pause_seconds_max
+                )
             FAILURES.add(1)
             log.warning("a gateway failed, and its connections are closed", why=_why(failure))
 

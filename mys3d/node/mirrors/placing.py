@@ -15,6 +15,7 @@ import structlog
 import trio
 
 from mys3d import devices, limits
+from mys3d.backoff import next_delay
 from mys3d.blobs.identity import is_there
 from mys3d.consensus.mirrors import MirrorSet
 from mys3d.durable import sync_folder
@@ -235,11 +236,11 @@ class Placing:
         """A directory whose mirror has failed is tried again after a pause; at once if its disk was replaced."""
         now = trio.current_time()
         for path in self._keeper.troubles:
-            due, pause = self._retries.get(path, (NEVER, limits.mirror_placing_seconds / 2))
+            due, pause = self._retries.get(path, (NEVER, 0.0))
             if path not in sites:
                 self._retries.pop(path, None)
             elif due == NEVER:
-                pause = min(2 * pause, limits.mirror_again_seconds_max)
+                pause = next_delay(pause, limits.mirror_placing_seconds, limits.mirror_again_seconds_max)
                 self._retries[path] = (now + pause, pause)
                 continue
             elif due > now:
