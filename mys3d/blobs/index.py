@@ -6,7 +6,6 @@ log: after a crash the rows after the last complete position are read from the v
 """
 
 import contextlib
-import os
 import shutil
 import struct
 import threading
@@ -19,11 +18,11 @@ from rocksdict import BlockBasedOptions, Cache, Options, Rdict, WriteBatch, Writ
 
 from mys3d import limits
 from mys3d.blobs.record import Key, is_shard, record_bytes, shard_key
-from mys3d.blobs.volume import FULL, SCARCE
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
 from mys3d.model.names import Partition
+from mys3d.rocksdb_errors import Cause, cause_of
 
 FORMAT: Final = 2
 QUARANTINED: Final = 1  # flag of a row: the record is damaged, so the blob is not held; a later put rewrites it
@@ -418,9 +417,10 @@ def _is_of_rocksdb(error: Exception) -> bool:
 
 def _fault(path: Path, error: Exception, *, is_noted: bool = True) -> Unavailable:
     """Return the error for a failed call of RocksDB, and mark a broken index, so that the next open rebuilds it."""
-    if any(os.strerror(number) in str(error) for number in FULL):
+    cause = cause_of(error)
+    if cause in (Cause.DISK_FULL, Cause.QUOTA_EXCEEDED):
         return NoRoom(f"{path} has no space left: {error}")
-    if any(os.strerror(number) in str(error) for number in SCARCE):
+    if cause is Cause.TOO_MANY_FILES:
         return IndexStuck(f"{path} has to be reopened: {error}")
     with contextlib.suppress(OSError):  # without the mark the next open finds the same fault
         if is_noted and path.exists():  # otherwise its disk may be unmounted, and a missing index is rebuilt anyway

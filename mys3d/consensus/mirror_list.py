@@ -22,7 +22,7 @@ from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirror_threads import Results, Worker, in_background
 from mys3d.consensus.segments import JournalDamaged
-from mys3d.consensus.store_faults import LOCKED, SCARCE, STALLED
+from mys3d.consensus.store_faults import StoreBusy, StoreOutOfFiles
 from mys3d.errors import Unavailable
 from mys3d.registry.codec import RowDamaged
 
@@ -94,7 +94,7 @@ def is_fault_of_disk(error: Exception) -> bool:
     if isinstance(error, OSError):
         return error.errno not in _OF_THE_PROCESS
     if isinstance(error, Unavailable):
-        return not any(sign in str(error) for sign in (SCARCE, STALLED, LOCKED))
+        return not isinstance(error, (StoreBusy, StoreOutOfFiles))
     return isinstance(error, (JournalDamaged, RowDamaged))
 
 

@@ -23,7 +23,7 @@ from mys3d.consensus.generations import Checkpoint
 from mys3d.consensus.mirror_list import Mirror, MirrorList, is_fault_of_disk
 from mys3d.consensus.mirror_readers import FailoverReader, FailoverSnapshot
 from mys3d.consensus.mirror_snapshots import MirrorExport, MirrorIncoming, export_of, incoming_of
-from mys3d.consensus.store_faults import STALLED, StoreDamaged, StoreStuck
+from mys3d.consensus.store_faults import StoreDamaged, StoreStalled, StoreStuck
 from mys3d.errors import Unavailable
 from mys3d.ports import SnapshotFile
 from mys3d.registry.memory import MemoryRows
@@ -266,7 +266,9 @@ class MirroredStore:
                 except Unavailable as error:
                     errors[mirror] = error
         if errors:
-            self._mirrors.judge({mirror: error for mirror, error in errors.items() if STALLED not in str(error)})
+            self._mirrors.judge(
+                {mirror: error for mirror, error in errors.items() if not isinstance(error, StoreStalled)}
+            )
         if not takers:
             raise Unavailable(str(next(iter(errors.values()), "the mirror that was read is lost")))
         return takers

@@ -1,10 +1,9 @@
 """What the errors of RocksDB mean.        Floor: driver (pure). Called by: store, store_readers, generations.
 
-Law: there are three cases. The store is stalled, or the machine refuses something (space, permission, files):
+There are three cases. The store is stalled, or the machine refuses something (space, permission, files):
 Unavailable, nothing is lost, try again. Too many open files during a write: StoreStuck, it accepts no rows until it is
 opened again. Everything else is damage: StoreDamaged, and no row is trusted from then on.
-rocksdict 0.3.29 raises the bare class Exception for all of these, so the text decides (docs/decisions/0009); an
-exception of any other class is a fault of our own code, not of the store.
+Invariant: callers decide by the type of the error, never by its text.
 """
 
 from pathlib import Path
@@ -13,19 +12,24 @@ from typing import Final
 from rocksdict import DbClosedError
 
 from mys3d.errors import Unavailable
+from mys3d.rocksdb_errors import Cause, cause_of
 
-STALLED: Final = "Result incomplete"  # no_slowdown: "Result incomplete: Write stall"
-FULL: Final = "No space left on device"
-SCARCE: Final = "Too many open files"
-LOCKED: Final = "While lock file"
 _REFUSALS: Final = {  # what the machine refuses, and what an operator can do about it
-    "lock hold by current process": "this process has it open already",
-    LOCKED: "another process runs on it: stop that one first",
-    "Permission denied": "give this user the right to read and write it",
-    "Read-only file system": "mount its file system for writing",
-    SCARCE: "raise the limit of open files (ulimit -n) of this process",
-    "DB instance already closed": "this node is stopping",
+    Cause.ALREADY_OPEN: "this process has it open already",
+    Cause.LOCKED: "another process runs on it: stop that one first",
+    Cause.PERMISSION_DENIED: "give this user the right to read and write it",
+    Cause.READ_ONLY: "mount its file system for writing",
+    Cause.TOO_MANY_FILES: "raise the limit of open files (ulimit -n) of this process",
+    Cause.CLOSED: "this node is stopping",
 }
+
+
+class StoreBusy(Unavailable):
+    """The store cannot be used now, although its disk is sound: it is locked or stalled, or too many files are open."""
+
+
+class StoreStalled(StoreBusy):
+    """RocksDB accepts no rows until it has flushed or compacted some."""
 
 
 class StoreDamaged(Unavailable):
@@ -36,6 +40,10 @@ class StoreStuck(StoreDamaged):
     """RocksDB accepts no rows until it is opened again. None is damaged: unflushed rows are in the journal."""
 
 
+class StoreOutOfFiles(StoreStuck):
+    """A write found too many files open. The disk is sound."""
+
+
 def is_of_rocksdb(error: Exception) -> bool:
     """True when the error comes from RocksDB, and not from a misuse or a fault of our own."""
     return type(error) is Exception or isinstance(error, DbClosedError)
@@ -43,17 +51,17 @@ def is_of_rocksdb(error: Exception) -> bool:
 
 def fault_of(error: Exception, path: Path, *, is_write: bool = False) -> Unavailable:
     """Translate what RocksDB raised for the store at `path`."""
-    text = str(error).strip()
-    if is_write and SCARCE in text:
-        return StoreStuck(f"the registry in {path} has to be opened again: {text}")
-    if text.startswith(STALLED):
-        return Unavailable(f"writes to the registry in {path} are stalled: {text}")
-    if FULL in text:
+    text, cause = str(error).strip(), cause_of(error)
+    if is_write and cause is Cause.TOO_MANY_FILES:
+        return StoreOutOfFiles(f"the registry in {path} has to be opened again: {text}")
+    if cause is Cause.STALLED:
+        return StoreStalled(f"writes to the registry in {path} are stalled: {text}")
+    if cause is Cause.DISK_FULL:
         advice = "free some space: this node continues by itself"
         return Unavailable(f"the disk of the registry in {path} is full: {advice}")
-    for sign, advice in _REFUSALS.items():
-        if sign in text:
-            return Unavailable(f"the registry in {path} is not usable: {advice} ({text})")
+    if cause in _REFUSALS:
+        kind = StoreBusy if cause in (Cause.LOCKED, Cause.TOO_MANY_FILES) else Unavailable
+        return kind(f"the registry in {path} is not usable: {_REFUSALS[cause]} ({text})")
     return StoreDamaged(f"the registry in {path} is damaged: {text or type(error).__name__}")
 
 

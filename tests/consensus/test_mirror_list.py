@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from mys3d.consensus.mirror_list import MirrorList, Place, is_fault_of_disk
-from mys3d.consensus.store_faults import fault_of
+from mys3d.consensus.store_faults import again, fault_of
 from mys3d.errors import Unavailable
 from tests.consensus.mirrored import failing
 
@@ -21,6 +21,9 @@ A, B, C = (Place(Path(name, "journal"), Path(name, "registry")) for name in "abc
         *((fault_of(Exception(text), Path()), True) for text in ("Corruption", "No space left on device")),
         *((fault_of(Exception(text), Path()), False) for text in ("Result incomplete", "While lock file")),
         (fault_of(Exception("Too many open files"), Path(), is_write=True), False),
+        (fault_of(Exception("Too many open files"), Path()), False),
+        (again(fault_of(Exception("Too many open files"), Path(), is_write=True)), False),
+        (fault_of(Exception("Corruption"), Path("Result incomplete")), True),  # our own text decides nothing
         (AssertionError(), False),
     ],
 )

@@ -5,10 +5,11 @@ from pathlib import Path
 import pytest
 
 from mys3d.consensus.store import Faults, RocksStore
-from mys3d.consensus.store_faults import StoreDamaged, fault_of, is_of_rocksdb
+from mys3d.consensus.store_faults import StoreBusy, StoreDamaged, StoreStalled, fault_of, is_of_rocksdb
 from mys3d.errors import Unavailable
 
 PATH = Path("/registry")
+KINDS = {"are stalled": StoreStalled, "another process": StoreBusy, "ulimit": StoreBusy}
 
 
 @pytest.mark.parametrize(
@@ -28,7 +29,7 @@ def test_a_fault_that_passes_or_can_be_fixed_is_not_damage(text: str, shown: str
     found = fault_of(Exception(text), PATH)
     assert shown in str(found)
     assert str(PATH) in str(found)
-    assert type(found) is Unavailable
+    assert type(found) is KINDS.get(shown, Unavailable)
 
 
 @pytest.mark.parametrize(
