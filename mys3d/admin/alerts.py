@@ -18,9 +18,9 @@ from mys3d.admin.targets import mistake_in_authority
 from mys3d.auth.vault import Vault
 from mys3d.duties import webhook
 from mys3d.duties.alerts import Survey
+from mys3d.duties.duty import own_name
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
-from mys3d.duties.warnings import own_name
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.health.states import CodingState, Tolerance
 from mys3d.meters import Gauge

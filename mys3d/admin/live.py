@@ -17,7 +17,7 @@ from mys3d.admin import calls
 from mys3d.admin.calls import Filling, Fullness, ServedRequests
 from mys3d.admin.handlers import handles
 from mys3d.auth.admission import member_called
-from mys3d.duties.filling import room_bytes
+from mys3d.duties.free_space import room_bytes
 from mys3d.duties.history import History, step_seconds
 from mys3d.duties.recent import Recent
 from mys3d.errors import Unavailable

@@ -13,7 +13,7 @@ from mys3d.admin.handlers import handles
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.auth.schedules import seal
 from mys3d.auth.vault import Vault
-from mys3d.duties.warnings import own_name
+from mys3d.duties.duty import own_name
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.model.alerts import plain
 from mys3d.model.schedules import Attempt, Report, Result, Schedule, Task, first_time, is_bucket, is_url, mistake

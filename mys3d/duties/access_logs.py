@@ -19,8 +19,7 @@ from mys3d.auth import authors
 from mys3d.auth.needs import Need
 from mys3d.auth.vault import Vault
 from mys3d.duties.delivery import deliver, each, needs_to_deliver, target_now
-from mys3d.duties.duty import Duty
-from mys3d.duties.warnings import own_name
+from mys3d.duties.duty import Duty, own_name
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
 from mys3d.meters import Counter

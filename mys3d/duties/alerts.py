@@ -21,10 +21,8 @@ from mys3d import limits
 from mys3d.auth.vault import Vault
 from mys3d.backoff import backoff_delay
 from mys3d.duties import webhook
-from mys3d.duties.duty import NEVER, Duty
+from mys3d.duties.duty import NEVER, Duty, Load, Save, own_name
 from mys3d.duties.posting import Refused
-from mys3d.duties.scrub import Load, Save
-from mys3d.duties.warnings import own_name
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.alerts import Alert, Debouncer, Key, merged, owed

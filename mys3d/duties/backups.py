@@ -15,8 +15,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.auth.schedules import secret_of
 from mys3d.auth.vault import Vault
-from mys3d.duties.duty import NEVER, Duty
-from mys3d.duties.warnings import own_name
+from mys3d.duties.duty import NEVER, Duty, own_name
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model.alerts import plain
 from mys3d.model.members import Intent, Member

@@ -11,8 +11,8 @@ import structlog
 import trio
 
 from mys3d import limits
+from mys3d.duties.duty import Load, Save
 from mys3d.duties.history import History, SavedRing
-from mys3d.duties.scrub import Load, Save
 from mys3d.duties.trends import SavedTrends, Trends
 from mys3d.errors import Unavailable
 from mys3d.model.digest import digest_of

@@ -16,7 +16,7 @@ import trio
 from mys3d import limits
 from mys3d.duties.cluster_load import ClusterLoad
 from mys3d.duties.conversion_room import ConversionRoom, Demand
-from mys3d.duties.filling import room_bytes
+from mys3d.duties.free_space import room_bytes
 from mys3d.duties.shard_fetching import read_in_background
 from mys3d.engine.coding import encode
 from mys3d.engine.holdings import homes_holding, period_seconds

@@ -17,10 +17,9 @@ import trio
 from mys3d import limits
 from mys3d.backoff import next_delay
 from mys3d.duties.duty import NEVER, Duty, is_witness, on_commands
-from mys3d.duties.layouts import nodes_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
-from mys3d.engine.scheme import present_layout
+from mys3d.engine.scheme import present_layout, storing_nodes
 from mys3d.errors import Unavailable
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef, batches
@@ -327,7 +326,7 @@ class DiskCopying:
             return _ANY_TOUCH
         if self._ports.node in (queries.single_writer(view), *(each.node for each in queries.single_copies(view))):
             return None
-        for node in sorted(nodes_of([*layout.base, *layout.target]) - {self._ports.node}):
+        for node in sorted(storing_nodes(layout, plan=None) - {self._ports.node}):
             if not await self._lacks_nothing(node, index):
                 return None
         return GcEpoch(epoch - 2)  # what was pushed since may not be committed yet

@@ -20,6 +20,10 @@ from mys3d.registry.commands import Command
 
 NEVER: Final = math.inf  # the interval of a duty that only an event wakes
 
+# How a duty keeps its progress in a small file of this node.
+Load = Callable[[], Awaitable[bytes | None]]  # None: nothing was noted yet
+Save = Callable[[bytes], Awaitable[None]]  # whole or not at all; raises Unavailable
+
 log = structlog.get_logger("mys3d.duties")
 
 
@@ -110,6 +114,12 @@ class Duty:
 def on_commands(registry: Registry, kinds: Iterable[type[Command]], listener: Callable[[], None]) -> None:
     """Call `listener` after each applied batch that has a command of one of these kinds."""
     registry.subscribe(lambda _: listener(), kinds)
+
+
+def own_name(ports: Ports) -> str:
+    """What status calls this node."""
+    member = queries.member(ports.registry.view(), ports.node)
+    return ports.node if member is None else member.name
 
 
 def is_witness(ports: Ports) -> bool:

@@ -6,7 +6,6 @@ upload, a preallocated volume or a rebalance forecasts nothing. The hourly sampl
 
 import math
 from bisect import bisect_left
-from collections import Counter
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
@@ -15,13 +14,12 @@ import msgspec
 import structlog
 
 from mys3d import limits
-from mys3d.duties.duty import Duty
-from mys3d.duties.scrub import Load, Save
-from mys3d.duties.warnings import own_name, time_of
+from mys3d.duties.duty import Duty, Load, Save, own_name
+from mys3d.duties.free_space import file_systems
+from mys3d.duties.warnings import time_of
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.shards import Goal
-from mys3d.placement import usable_bytes
-from mys3d.ports import DirectoryUsage, DiskUsage, Ports
+from mys3d.ports import DirectoryUsage, Ports
 from mys3d.registry import queries
 
 _DAY: Final = 86_400
@@ -39,24 +37,6 @@ FILLING: Final = Template(
 )
 
 log = structlog.get_logger("mys3d.duties")
-
-
-def room_bytes(disk: DiskUsage) -> int:
-    """Bytes of blobs that a node can still take, with their copies. Directories on one file system share its space."""
-    rooms: Counter[str] = Counter()
-    for each in file_systems(disk):
-        rooms[each.disk or each.path] += each.room_bytes
-    allowed = [each.spare_bytes // disk.copies_count for each in disk.directories if each.spare_bytes is not None]
-    return max(0, min([usable_bytes(list(rooms.values()), disk.copies_count), *allowed]))
-
-
-def file_systems(disk: DiskUsage) -> list[DirectoryUsage]:
-    """The first directory of each. Its path names the file system: device numbers change with a reboot."""
-    if not disk.directories:
-        return [
-            DirectoryUsage("", 0, disk.size_bytes, disk.free_bytes, 0, disk.is_writable, room_bytes=disk.free_bytes)
-        ]
-    return list({each.device: each for each in reversed(disk.directories) if not each.offline}.values())
 
 
 def growth(times: Sequence[float], used: Sequence[float]) -> float | None:

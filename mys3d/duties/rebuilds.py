@@ -15,7 +15,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.cluster_settings import ClusterSettings
-from mys3d.duties.filling import room_bytes
+from mys3d.duties.free_space import room_bytes
 from mys3d.duties.layouts import gains, next_homes, nodes_of
 from mys3d.model.members import Intent, Layout, Member, MemberState
 from mys3d.model.names import Instant, NodeId

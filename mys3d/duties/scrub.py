@@ -9,7 +9,7 @@ by one node and in addition to the rate. Blobs in which a read has met a wrong s
 
 import dataclasses
 import math
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -18,7 +18,7 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.duties.duty import Duty
+from mys3d.duties.duty import Duty, Load, Save
 from mys3d.duties.wrong_shards import blob_to_check, check_next_suspect, check_shards, seconds_to_next_suspect
 from mys3d.engine.scheme import is_lacking, scheme_of
 from mys3d.engine.shard_holders import confirmed
@@ -31,9 +31,6 @@ from mys3d.model.scrub import CompleteCopies, ScrubAction, ScrubNote, ScrubRepor
 from mys3d.model.shards import ShardAt, Slot
 from mys3d.ports import Ports, Verification
 from mys3d.registry import queries
-
-Load = Callable[[], Awaitable[bytes | None]]  # None: nothing was noted yet
-Save = Callable[[bytes], Awaitable[None]]  # whole or not at all; raises Unavailable
 
 VERIFIED: Final = Counter("mys3d_scrub_read_bytes_total", "Bytes that the scrub has read and verified.")
 DAMAGED: Final = Counter("mys3d_scrub_damaged_blobs_total", "Damaged copies and shards that the scrub has found.")

@@ -10,8 +10,8 @@ import msgspec
 from mys3d import limits
 from mys3d.auth.targets import seal, secret_of
 from mys3d.auth.vault import Vault
+from mys3d.duties.duty import own_name
 from mys3d.duties.posting import authorization_of, post_to
-from mys3d.duties.warnings import own_name
 from mys3d.errors import Unavailable
 from mys3d.model.targets import ALERTS, NO_BUCKET, Kind, Target
 from mys3d.model.webhooks import Format, Message, Sender

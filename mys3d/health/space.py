@@ -13,7 +13,7 @@ from functools import lru_cache
 import msgspec
 
 from mys3d import limits, placement
-from mys3d.duties.filling import file_systems
+from mys3d.duties.free_space import file_systems
 from mys3d.health.redundancy import disk_name
 from mys3d.health.reports import Reports
 from mys3d.health.states import Space

@@ -13,7 +13,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import BackupState
 from mys3d.admin.targets import mistake_in_authority
-from mys3d.duties.warnings import own_name
+from mys3d.duties.duty import own_name
 from mys3d.errors import Reason, Rejected
 from mys3d.model.schedules import DEFAULT, is_bucket, mistake
 from mys3d.remote.errors import is_like_web_server
