@@ -1,6 +1,6 @@
 """Copies this node should hold and does not.        Floor: duties. Called by: node, and by flows through ports.Repairs.
 
-Law: repair continues while a referenced blob is missing here. Missing blobs (found by an applied commit, a failed read,
+Invariant: repair continues while a referenced blob is missing here. Missing blobs (found by a commit, a failed read or
 a scan) go into a bounded queue. If it overflows, a scan finds the rest again, so nothing is forgotten. No byte
 is fetched twice: a blob whose push is arriving is left to it, and a fetch that broke off continues where it stopped.
 A blob whose form is shards needs no copy: `shard_repair` keeps it.
@@ -48,19 +48,33 @@ class _Superseded(Exception):
 class MissingCopies:
     """The repair of one node. Implements ports.Repairs.
 
+    A blob that is not here is in `_known` until it is stored, coded or deleted. Right after its commit it is also *in
+    flight*: a write is acknowledged by a quorum, so its push to this node may still arrive, and status should not warn
+    of every upload. After a grace period it is *missing*, and is fetched. If no node that responds has it, it is also
+    *unfound*: it is retried with backoff and reported, so that its loss can be established. Commits from before this
+    start (until `_has_caught_up`) get no grace period, because their pushes have ended.
+
+    The node as a whole is `reconciling` while `_known` may be incomplete, until a scan of all its references has ended.
+    A layout change causes only that, since the old homes still have their copies. After a start, a lost disk, a
+    replaced registry or a full queue it is also `is_in_doubt`: it may lack copies that the cluster counts on. Each of
+    these events raises `_rescans_count`, so that a scan which was already running does not end either state.
+    `_overflows_count` tells full queues apart, because they lose nothing that `hold_all` has checked. When too many
+    blobs are unfound, some leave the queue (`_has_dropped`) to make room for those that can be fetched, and both states
+    last until a scan drops none.
+
     It is built from ports without repairs; the node then puts it into the ports that all flows use.
     """
 
     def __init__(self, ports: Ports) -> None:
         self.began: Final = ports.clock.monotonic()  # when this node started
-        self.reconciling = True  # True until a scan after a barrier and the last doubt has covered all partitions
+        self.reconciling = True  # True until a scan after a barrier and the last request has covered all partitions
         self.is_in_doubt = True  # True while reconciling, unless that is because partitions get other homes
         self._ports: Final = ports
         self._tasks: Final = RepairQueue(self._rank)
-        self._doubts_count = 0
-        self._overflows_count = 0  # those doubts that only a full queue has raised
+        self._rescans_count = 0
+        self._overflows_count = 0  # those rescans that only a full queue has caused
         self._has_dropped = False  # since the last scan began, unfound blobs left the queue to make room
-        self._is_level = False  # True once everything is applied that was committed before this start
+        self._has_caught_up = False  # True once everything is applied that was committed before this start
         self._known: Final[set[Digest]] = set()  # queued or being fetched
         # Of those, the ones whose push may still be on its way, and until when (trio time): the earliest first.
         self._in_flight: Final[OrderedDict[Digest, tuple[float, LogIndex]]] = OrderedDict()
@@ -130,11 +144,11 @@ class MissingCopies:
 
     def _look_again(self) -> None:
         self.reconciling = True
-        self._doubts_count += 1
+        self._rescans_count += 1
         self._reconciling.wake()
 
     def _rest_seconds(self) -> float:
-        """Until the next doubt, unless the cluster has no layout yet, or blobs had to leave the queue."""
+        """Until the next request for a scan, unless the cluster has no layout yet, or blobs had to leave the queue."""
         if self._overflows():
             return limits.repair_backoff_max_seconds
         return limits.repair_grace_seconds if self.reconciling else NEVER
@@ -151,7 +165,7 @@ class MissingCopies:
                 nursery.start_soon(self._attempt, task, throttle)
 
     async def hold_all(self, partitions: Sequence[Partition]) -> LogIndex:
-        """Wait until the blobs of `partitions` that were named at the returned log index are held, coded or deleted.
+        """Wait until the blobs of `partitions` that were referenced at the returned index are held, coded or deleted.
 
         Where homes are about to change, the blobs held here are verified too: the copies that will be deleted may be
         the only good ones. Blobs that no member holds are not waited for, and neither are those written after the
@@ -172,7 +186,7 @@ class MissingCopies:
 
     def _losses_count(self) -> int:
         """Grows whenever a blob that was held may have been lost."""
-        return self._doubts_count - self._overflows_count + self._ports.blobs.damaged_count()
+        return self._rescans_count - self._overflows_count + self._ports.blobs.damaged_count()
 
     async def _hold(self, awaited: set[BlobRef], verified: frozenset[Partition], blobs: Sequence[BlobRef]) -> None:
         """Add the missing and damaged ones of `blobs` to `awaited`, and wait if it has grown too large."""
@@ -201,7 +215,7 @@ class MissingCopies:
         for entry in entries:
             for blob in entry.effects.new_blobs:
                 # A push of what was committed before this start is not on its way any more.
-                self._note(blob, entry.index if self._is_level else None)
+                self._note(blob, entry.index if self._has_caught_up else None)
             for blob in entry.effects.converted:
                 self._note_form(blob)
             if isinstance(entry.command, (BeginLayout, ReleaseLayout)) and isinstance(entry.outcome, Applied):
@@ -239,7 +253,7 @@ class MissingCopies:
         self.request_rescan()
 
     async def _forget_given_up(self) -> None:
-        """Stop counting missing blobs that nothing names any more. Else they count until the next attempt to fetch
+        """Stop counting missing blobs that are no longer referenced. Else they count until the next attempt to fetch
         them."""
         view = self._ports.registry.view()
         for blob in list(islice(self._unfound.values(), limits.unfound_listed_max)):
@@ -363,17 +377,17 @@ class MissingCopies:
         return size
 
     async def _reconcile(self) -> None:
-        """Scan all references of this node once. A new doubt during the scan starts another one."""
-        if not self._is_level:
+        """Scan all references of this node once. A new request during the scan starts another one."""
+        if not self._has_caught_up:
             await caught_up(self._ports)
-            self._is_level = True
-        doubts_count, scheme = self._doubts_count, copy_scheme(self._ports.registry.view())
+            self._has_caught_up = True
+        rescans_count, scheme = self._rescans_count, copy_scheme(self._ports.registry.view())
         self._has_dropped = False
         if scheme is not None:
             partitions = map(Partition, range(limits.partitions_count))
             own = [partition for partition in partitions if self._ports.node in scheme.homes(partition)]
             await self._scan(sorted(own, key=self._rank), self._queue_missing)
-        self.reconciling = scheme is None or self._doubts_count != doubts_count or self._overflows()
+        self.reconciling = scheme is None or self._rescans_count != rescans_count or self._overflows()
         self.is_in_doubt = (self.is_in_doubt and self.reconciling) or self._overflows()
 
     async def _scan(
@@ -382,8 +396,8 @@ class MissingCopies:
         """Pass all blobs of `partitions` whose form is copies to `check`, in ascending runs."""
 
         async def visit(found: list[BlobRef]) -> None:
-            for stretch in _ascending(found):
-                await check(stretch)
+            for run in _ascending(found):
+                await check(run)
 
         await walk(self._ports, partitions, Form.COPIES, visit)
 
@@ -428,9 +442,9 @@ def _with_copies(blobs: Sequence[BlobRef], reader: Reader) -> list[BlobRef]:
 
 def _ascending(blobs: Sequence[BlobRef]) -> list[list[BlobRef]]:
     """Split where the digests stop ascending: a page ends one partition and begins another, in any order."""
-    stretches: list[list[BlobRef]] = []
+    runs: list[list[BlobRef]] = []
     for blob in blobs:
-        if not stretches or blob.digest < stretches[-1][-1].digest:
-            stretches.append([])
-        stretches[-1].append(blob)
-    return stretches
+        if not runs or blob.digest < runs[-1][-1].digest:
+            runs.append([])
+        runs[-1].append(blob)
+    return runs

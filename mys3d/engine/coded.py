@@ -18,7 +18,7 @@ import trio
 
 from mys3d import limits
 from mys3d.engine.coding import decode
-from mys3d.engine.shard_sources import ShardSources, Source, read_at_hand
+from mys3d.engine.shard_sources import ShardSources, Source, read_local_shard
 from mys3d.engine.speeds import Capacity, slow_bytes_per_second
 from mys3d.errors import Damaged, Unavailable
 from mys3d.meters import Counter
@@ -127,7 +127,7 @@ class CodedBlob:
         """A coded blob needs no copy."""
 
     async def read_local(self, start: int, stop: int) -> Bytes | None:
-        return await read_at_hand(self._ports, self.blob, start, stop)
+        return await read_local_shard(self._ports, self.blob, start, stop)
 
     async def read(self, start: int, stop: int, *, is_stripe: bool = False) -> Bytes:
         """Return verified bytes [start, stop). Raises Unavailable."""

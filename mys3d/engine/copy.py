@@ -10,7 +10,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.engine.budget import BufferBudget
-from mys3d.engine.get import Download, Stream, Stretch, cut_body, read_blob
+from mys3d.engine.get import BlobRange, Download, Stream, cut_body, read_blob
 from mys3d.engine.hashing import BodyHashes
 from mys3d.engine.intake import DurableBlobs, made_durable
 from mys3d.engine.put import StoredBody
@@ -51,10 +51,10 @@ async def store_range(
     refuse_without_quorum(ports)
     staging = Staging(ports)
     copying = _Copying(ports, budget, None if known is not None else BodyHashes(wanted))
-    waiting: list[Stretch] = []
+    waiting: list[BlobRange] = []
     try:
-        for stretches in cut_body(ports, body, start, stop):
-            waiting += stretches
+        for ranges in cut_body(ports, body, start, stop):
+            waiting += ranges
             while len(waiting) > limits.extent_blobs_max:  # more than requested: the last ones may be the end
                 await staging.stage(await copying.name(waiting[: limits.extent_blobs_max]))
                 waiting = waiting[limits.extent_blobs_max :]
@@ -78,22 +78,22 @@ class _Copying:
         self._budget: Final = budget
         self._hashes: Final = hashes  # None: nothing has to be hashed
 
-    async def name(self, stretches: list[Stretch]) -> DurableBlobs:
+    async def name(self, ranges: list[BlobRange]) -> DurableBlobs:
         """Return durable blobs of these bytes, and the lowest epochs under which each is."""
         pushed: list[tuple[Epoch, GcEpoch]] = []
         blobs: list[BlobRef] = []
         with closing(Download(self._ports)) as download:
-            streams = [download.read_stretch(each) if self._hashes and each.is_whole else None for each in stretches]
-            for stretch, stream in zip(stretches, streams, strict=True):
-                if stretch.is_whole and stream is None:
-                    blobs.append(stretch.blob)
+            streams = [download.read_range(each) if self._hashes and each.is_whole else None for each in ranges]
+            for blob_range, stream in zip(ranges, streams, strict=True):
+                if blob_range.is_whole and stream is None:
+                    blobs.append(blob_range.blob)
                     continue
-                await self._budget.take(stretch.blob.length)
+                await self._budget.take(blob_range.blob.length)
                 try:
-                    blobs.append(await self._copy(stretch, stream, pushed))
+                    blobs.append(await self._copy(blob_range, stream, pushed))
                 finally:
-                    self._budget.give(stretch.blob.length)
-        whole = [stretch.blob for stretch, blob in zip(stretches, blobs, strict=True) if stretch.blob == blob]
+                    self._budget.give(blob_range.blob.length)
+        whole = [blob_range.blob for blob_range, blob in zip(ranges, blobs, strict=True) if blob_range.blob == blob]
         has_plan = queries.coding_plan(self._ports.registry.view()) is not None
         large = [blob for blob in whole if has_plan and blob.length >= limits.coded_bytes_min]
         kept = await made_durable(self._ports, whole, large)
@@ -107,13 +107,13 @@ class _Copying:
         assert self._hashes is not None, "nothing was hashed"
         return self._hashes.fingerprint(), self._hashes.wanted()
 
-    async def _copy(self, stretch: Stretch, stream: Stream | None, pushed: list[tuple[Epoch, GcEpoch]]) -> BlobRef:
+    async def _copy(self, blob_range: BlobRange, stream: Stream | None, pushed: list[tuple[Epoch, GcEpoch]]) -> BlobRef:
         """Hash a whole blob from its `stream`, or store a part of one as a new blob."""
         if stream is not None and self._hashes is not None:
             async for piece in stream:
                 await self._hashes.update([piece], len(piece))
-            return stretch.blob
-        data = memoryview(await read_blob(self._ports, stretch.blob))[stretch.start : stretch.stop]
+            return blob_range.blob
+        data = memoryview(await read_blob(self._ports, blob_range.blob))[blob_range.start : blob_range.stop]
         if self._hashes is not None:
             await self._hashes.update([data], len(data))
         return await self._push(bytes(data), pushed)

@@ -1,6 +1,6 @@
 """Verified bytes of a body, from any node that holds them.        Floor: engine. Called by: objects, replicate, admin.
 
-Invariant: no unverified byte leaves here: a holder verifies the ranges it reads, and a blob that is fetched whole is
+Invariant: no unverified byte is returned: a holder verifies the ranges it reads, and a blob that is fetched whole is
 verified here again before its first byte is passed on. A stream that cannot continue raises; it is never silently
 truncated. Over a slow link a blob is passed on in ranges, so that the client gets bytes every few seconds. Blobs that
 are not here are fetched ahead (engine/read_ahead.py), and from several holders (engine/stripes.py). A blob without
@@ -60,10 +60,10 @@ def read_body(ports: ObjectPorts, body: Body, start: int, stop: int) -> Stream:
     """Yield bytes [start, stop) of `body` in pieces of 256 KiB, or up to 1 MiB while they are taken fast.
 
     Raises Unavailable when a blob has no reachable holder: before the first piece nothing was sent, later the
-    connection has to break. The names of a staged body are read an extent at a time, of parts a part at a time: a
-    download of a removed body continues until the names are reaped (`limits.reap_grace_ms` later), and then fails at
-    the next extent or part. Blobs whose names are known here are kept for as long as the download takes: see
-    `Download._keep`.
+    connection has to break. The references of a staged body are read an extent at a time, and those of a multipart body
+    a part at a time. So a download of a removed body continues until its rows are reaped (`limits.reap_grace_ms`
+    later), and then fails at the next extent or part. Blobs whose references were read are kept for as long as the
+    download takes: see `Download._keep`.
     """
     return Download(ports).read(body, start, stop)
 
@@ -75,7 +75,7 @@ async def read_blob(ports: ObjectPorts, blob: BlobRef) -> Bytes:
 
 
 @dataclass(frozen=True, slots=True)
-class Stretch:
+class BlobRange:
     """Bytes [start, stop) of one blob."""
 
     blob: BlobRef
@@ -87,19 +87,19 @@ class Stretch:
         return self.stop - self.start == self.blob.length
 
 
-def stretches(blobs: Sequence[BlobRef], start: int, stop: int) -> list[Stretch]:
+def cut_blobs(blobs: Sequence[BlobRef], start: int, stop: int) -> list[BlobRange]:
     """Cut bytes [start, stop) of `blobs` in order where they meet."""
     cut = []
     offset = 0
     for blob in blobs:
         begin, end = max(start - offset, 0), min(stop - offset, blob.length)
         if begin < end:
-            cut.append(Stretch(blob, begin, end))
+            cut.append(BlobRange(blob, begin, end))
         offset += blob.length
     return cut
 
 
-def cut_body(ports: HasRegistry, body: Body, start: int, stop: int) -> Iterator[list[Stretch]]:
+def cut_body(ports: HasRegistry, body: Body, start: int, stop: int) -> Iterator[list[BlobRange]]:
     """Cut bytes [start, stop) of any body, at most 256 blobs at a time. Rows are read as they are needed.
 
     Raises Unavailable.
@@ -111,7 +111,7 @@ def cut_body(ports: HasRegistry, body: Body, start: int, stop: int) -> Iterator[
     sequence = 0
     while max(start, 0) < stop:
         blobs = body.blobs if isinstance(body, InlineBlobs) else _row(ports, queries.extent, body.body, sequence)
-        if cut := stretches(blobs, start, stop):
+        if cut := cut_blobs(blobs, start, stop):
             yield cut
         if isinstance(body, InlineBlobs):
             return
@@ -184,7 +184,7 @@ class _Unread:
     start: int
     stop: int
     remote: BlobSource | None = None  # None: the local copy is tried first
-    is_at_hand: bool = False  # its bytes are expected in local data shards, and are read when they are needed
+    reads_locally: bool = False  # its bytes are expected in local data shards, and are read when they are needed
     ahead: tuple[ReadAhead, StripedFetch] | None = None  # None: it is not being fetched ahead
 
 
@@ -197,7 +197,7 @@ class Download:
     def __init__(self, ports: ObjectPorts) -> None:
         self.wants_more = False  # its window reaches beyond the ranges that were added
         self._ports: Final = ports
-        self._cuts: Final[deque[Iterator[list[Stretch]]]] = deque()  # whose rows were not read yet
+        self._cuts: Final[deque[Iterator[list[BlobRange]]]] = deque()  # whose rows were not read yet
         self._cut_error: Unavailable | None = None  # raised when everything before it was read
         self._unread: Final[deque[_Unread]] = deque()
         self._examined_count = 0  # the first of `_unread` that are here, or are being fetched ahead
@@ -214,8 +214,8 @@ class Download:
         """Add bytes [start, stop) of a body. See `read_body`."""
         return self._add(cut_body(self._ports, body, start, stop), max(stop - start, 0))
 
-    def read_stretch(self, stretch: Stretch) -> Stream:
-        return self._add(iter([[stretch]]), stretch.stop - stretch.start)
+    def read_range(self, blob_range: BlobRange) -> Stream:
+        return self._add(iter([[blob_range]]), blob_range.stop - blob_range.start)
 
     def close(self) -> None:
         if self._ahead is not None:
@@ -257,13 +257,13 @@ class Download:
         self._client.handed_on(len(piece))
         return piece
 
-    def _add(self, cut: Iterator[list[Stretch]], length: int) -> Stream:
+    def _add(self, cut: Iterator[list[BlobRange]], length: int) -> Stream:
         self._cuts.append(cut)
         self.wants_more = False
         self._added_bytes += length
         return _Range(self, self._added_bytes - length, self._added_bytes)
 
-    def _read_names(self) -> bool:
+    def _read_references(self) -> bool:
         """Append the next blobs to `_unread`. False: there are none, or their row cannot be read."""
         while self._cuts and self._cut_error is None:
             try:
@@ -277,7 +277,7 @@ class Download:
 
     async def _next(self, size: int) -> Bytes:
         if not self._fetched:
-            if not self._unread and not self._read_names():
+            if not self._unread and not self._read_references():
                 raise self._cut_error or Damaged(b"", found="a body whose last bytes are missing")
             unread = self._unread[0]
             is_new = unread is not self._present
@@ -311,14 +311,14 @@ class Download:
             if local is not None:
                 return [local]
             unread.remote = await source_of(self._ports, unread.blob)
-            unread.is_at_hand = self._is_at_hand(unread.remote, unread)
+            unread.reads_locally = self._reads_locally(unread.remote, unread)
             self._examined_count = 0
         source, began = unread.remote, perf_counter()
         try:
-            if unread.is_at_hand:
+            if unread.reads_locally:
                 piece = await source.reader.read_local(unread.start, stop)
                 if piece is None or self._ports.downloads.waits_for_disks:
-                    unread.is_at_hand, self._examined_count = False, 0
+                    unread.reads_locally, self._examined_count = False, 0
                 if piece is not None:
                     return [piece]
             return await self._fetch(unread, source, stop)
@@ -345,7 +345,7 @@ class Download:
         stop = unread.stop if self._may_hold(unread) else min(unread.stop, cached_stop)
         return [await source.reader.read(start, stop)]
 
-    def _is_at_hand(self, source: BlobSource, unread: _Unread) -> bool:
+    def _reads_locally(self, source: BlobSource, unread: _Unread) -> bool:
         """True when these bytes are in local data shards, and reading several disks at once would gain nothing."""
         reader, start, stop = source.reader, unread.start, unread.stop
         if reader.is_one_local_read(start, stop) and self._may_hold(unread):
@@ -378,7 +378,7 @@ class Download:
         examined = islice(self._unread, self._examined_count)
         distance = sum(map(len, self._fetched)) + sum(each.stop - each.start for each in examined)
         while distance < window and self._examined_count < limits.read_ahead_blobs_max:
-            if self._examined_count == len(self._unread) and not self._read_names():
+            if self._examined_count == len(self._unread) and not self._read_references():
                 self.wants_more = self._cut_error is None
                 return
             unread = self._unread[self._examined_count]
@@ -389,11 +389,11 @@ class Download:
             distance += unread.stop - unread.start
 
     async def _provide(self, unread: _Unread, nursery: trio.Nursery) -> bool:
-        """Fetch a blob ahead, unless its shards are at hand. False: there is no room for it."""
+        """Fetch a blob ahead, unless its shards are on this node. False: there is no room for it."""
         downloads = self._ports.downloads
         source = unread.remote or await source_of(self._ports, unread.blob)
-        unread.is_at_hand = self._is_at_hand(source, unread)
-        if unread.is_at_hand:
+        unread.reads_locally = self._reads_locally(source, unread)
+        if unread.reads_locally:
             unread.remote = source
             return True
         if not downloads.admits(unread.stop - unread.start, is_established=self._client.is_established):
@@ -409,7 +409,7 @@ class Download:
         return True
 
     async def _keep(self) -> None:
-        """Once an epoch, touch the blobs that are still to be sent and that nothing names any more.
+        """Once an epoch, touch the blobs that are still to be sent and that are no longer referenced.
 
         Garbage is deleted by the second walk that finds it (duties/gc.py), so a download that began before the body was
         removed, and checks the epoch between two blobs, is in time unless one blob takes longer than an epoch.

@@ -50,7 +50,7 @@ async def read_shard(
     return await holder_of(ports, node).read(digest, number, start, stop)
 
 
-async def read_at_hand(ports: ObjectPorts, blob: BlobRef, start: int, stop: int) -> Bytes | None:
+async def read_local_shard(ports: ObjectPorts, blob: BlobRef, start: int, stop: int) -> Bytes | None:
     """Verified bytes of a blob from `start` to `stop` or the end of that data shard, which is expected on this node.
 
     None: they did not come at once. `ShardSources` then finds out why, at a cost that is too high for every piece.

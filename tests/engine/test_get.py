@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.engine.get import read_blob, read_body, stretches
+from mys3d.engine.get import cut_blobs, read_blob, read_body
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef, InlineBlobs, PartsBody, SimpleBody, StagedBody
 from mys3d.model.digest import digest_of
@@ -40,10 +40,10 @@ async def read(grid: Grid, number: int, blobs: tuple[BlobRef, ...], start: int, 
 
 def test_a_range_is_cut_where_blobs_meet() -> None:
     blobs = tuple(BlobRef(digest_of(bytes([n])), 10) for n in range(3))
-    cut = [(blobs.index(each.blob), each.start, each.stop) for each in stretches(blobs, 5, 25)]
+    cut = [(blobs.index(each.blob), each.start, each.stop) for each in cut_blobs(blobs, 5, 25)]
     assert cut == [(0, 5, 10), (1, 0, 10), (2, 0, 5)]
-    assert stretches(blobs, 10, 10) == []
-    assert [each.start for each in stretches(blobs, 10, 11)] == [0]
+    assert cut_blobs(blobs, 10, 10) == []
+    assert [each.start for each in cut_blobs(blobs, 10, 11)] == [0]
 
 
 @pytest.mark.parametrize(

@@ -71,7 +71,7 @@ async def test_a_follower_that_stays_behind_does_not_count(grid, monkeypatch, au
 async def test_a_copy_whose_push_never_comes_is_missed_at_once(grid, autojump_clock):
     """A node excuses such a blob for a second, also after it has caught up with writes of long ago."""
     for node in grid.nodes:
-        node.missing._is_level = True
+        node.missing._has_caught_up = True
     await put(grid, "late", await grid.hold(b"late", [0]))
     status = await cluster_status(*parts(grid[2]))
     assert (status.copies.missing_blobs, status.tolerance.nodes) == (2, 0)

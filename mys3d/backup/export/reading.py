@@ -15,7 +15,7 @@ from mys3d.auth.vault import Vault
 from mys3d.backup.export import coded
 from mys3d.backup.export.inventory import Inventory, Location
 from mys3d.backup.export.sources import ReadRange
-from mys3d.engine.get import Stretch, cut_body
+from mys3d.engine.get import BlobRange, cut_body
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRef, Body
 from mys3d.model.digest import digest_of
@@ -136,18 +136,18 @@ class ObjectReader:
 class _StoredBytes:
     """A body as it is stored, blob by blob. Not a generator, so that it may be dropped half read."""
 
-    def __init__(self, reader: ObjectReader, stretches: Iterator[Stretch]) -> None:
+    def __init__(self, reader: ObjectReader, ranges: Iterator[BlobRange]) -> None:
         self._reader: Final = reader
-        self._stretches: Final = stretches
+        self._ranges: Final = ranges
 
     def __aiter__(self) -> "_StoredBytes":
         return self
 
     async def __anext__(self) -> Bytes:
-        stretch = next(self._stretches, None)
-        if stretch is None:
+        blob_range = next(self._ranges, None)
+        if blob_range is None:
             raise StopAsyncIteration
-        return memoryview(self._reader.read_blob(stretch.blob))[stretch.start : stretch.stop]
+        return memoryview(self._reader.read_blob(blob_range.blob))[blob_range.start : blob_range.stop]
 
 
 @dataclass(frozen=True, slots=True)
