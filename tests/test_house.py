@@ -15,6 +15,30 @@ LINES_MAX = 600
 FUNCTION_LINES_MAX = 60
 STORING = ("PutObject", "PutPart", "CopyObject", "RenameObject", "CreateUpload", "CompleteUpload", "UndoObject")
 DELETING = ("DeleteObject", "DeleteObjects", "MarkReplica")
+ONE_FORM = re.compile(r"Form\.(?:COPIES|SHARDS)|(?<!class )\b(?:CodedBlob|ReplicatedBlob|ShardScheme|shard_scheme)\b")
+MAY_TELL_FORMS_APART = {
+    # The rows, and the interface itself.
+    "mys3d.registry.references",
+    "mys3d.registry.forms",
+    "mys3d.engine.scheme",
+    "mys3d.engine.sources",
+    "mys3d.engine.coded",
+    # They write one form, or convert between the two.
+    "mys3d.engine.direct_shards",
+    "mys3d.duties.conversion",
+    "mys3d.duties.converter",
+    # The two repair algorithms.
+    "mys3d.duties.repair",
+    "mys3d.duties.shard_repair",
+    "mys3d.duties.shard_scan",
+    "mys3d.duties.shard_losses",
+    "mys3d.duties.wrong_shards",
+    # Garbage collection drops one form when the other is complete.
+    "mys3d.duties.candidates",
+    "mys3d.duties.surplus",
+    # An export decodes the shards that it finds, whatever the rows say.
+    "mys3d.backup.export.coded",
+}
 
 
 @dataclass
@@ -85,6 +109,12 @@ def test_every_module_has_its_door_plate() -> None:
 def test_only_the_object_layer_builds_commands_that_store_or_delete_an_object() -> None:
     outside = [module for module in modules() if module.path.parent != PACKAGE / "objects"]
     assert {str(module): module.stores for module in outside if module.stores} == {}
+
+
+def test_only_the_listed_modules_tell_copies_and_shards_apart() -> None:
+    paths = (module.path for module in modules() if ONE_FORM.search(module.path.read_text()))
+    names = {".".join(path.relative_to(ROOT).with_suffix("").parts) for path in paths}
+    assert names == MAY_TELL_FORMS_APART, "ask engine.scheme where a blob belongs, and engine.sources for its bytes"
 
 
 def pages_for(module: Path) -> list[Path]:
