@@ -56,9 +56,9 @@ NO_STATUS: Final = Template(
     "no-status",
     Kind.NO_LEADER,
     Severity.CRITICAL,
-    "{name} has no status of the cluster: {reason}.",
-    "Requests to it fail.",
-    "Start the other nodes, and check the network. If they run, read the log of {name}.",
+    "cluster_problems.no-status",
+    "cluster_problems.no-status-risk",
+    "cluster_problems.no-status-remedy",
 )
 
 
@@ -158,7 +158,7 @@ async def survey(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Survey:
     try:
         status = await cluster_status(ports, missing, scrub)
     except Unavailable as error:
-        return Survey([NO_STATUS.problem(name=own_name(ports), reason=error)])
+        return Survey([NO_STATUS.problem(name=own_name(ports), why=error)])
     return Survey(status.problems, {node.name for node in status.nodes if not node.reachable})
 
 
@@ -180,7 +180,7 @@ class ProblemMetrics:
                 problems, tolerance = status.problems, status.tolerance
                 _measure_coding(status.coding or CodingState(is_on=False))
             except Unavailable as error:
-                problems, tolerance = (NO_STATUS.problem(name=own_name(self._ports), reason=error),), Tolerance()
+                problems, tolerance = (NO_STATUS.problem(name=own_name(self._ports), why=error),), Tolerance()
             members_count = len(queries.members(self._ports.registry.view()))
             self._fresh_until = trio.current_time() + max(limits.problems_metric_seconds, members_count)
         counts = collections.Counter((each.kind, each.severity) for each in problems)

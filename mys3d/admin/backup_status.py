@@ -10,9 +10,10 @@ from typing import Final
 
 from mys3d.admin.calls import ActiveRun, BackupState, EndedRun, ScheduleCondition
 from mys3d.duties.warnings import time_of
+from mys3d.messages import Remedy
 from mys3d.meters import Gauge
 from mys3d.model.names import NodeId
-from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
 from mys3d.model.schedules import MANUAL, Attempt, Result, Runs, Schedule, is_alive, is_overdue, next_backup_at
 from mys3d.ports import Ports
 from mys3d.registry import queries, schedules
@@ -28,58 +29,67 @@ VERIFIED_AT: Final = Gauge(
     "mys3d_backup_verified_timestamp_seconds", "When the last verification ended, if it passed; else 0.", "schedule"
 )
 
-_UNSAVED: Final = "Changes since the last complete backup are not saved there."
 FAILS: Final = Template(
     "backup-fails",
     Kind.BACKUP_FAILS,
     Severity.WARNING,
-    "The backup {subject} to {destination} failed on {runner}: {reason}",
-    _UNSAVED,
-    "Remove the cause. The backup is retried by itself, or at once with `mys3d backup schedule run {subject}`.",
+    "job_problems.backup-fails",
+    "job_problems.backup-fails-risk",
+    "job_problems.backup-fails-remedy",
+    (Remedy("backup-schedule-run", {"name": ValueOf("subject")}),),
 )
 INCOMPLETE: Final = Template(
     "backup-incomplete",
     Kind.BACKUP_FAILS,
     Severity.WARNING,
-    "The last backup {subject} to {destination} is incomplete: {reason}",
-    "Some objects cannot be restored from it, and older backups are not removed.",
-    "Repair or give up the objects that have no good copy. Then run `mys3d backup schedule run {subject}`.",
+    "job_problems.backup-incomplete",
+    "job_problems.backup-incomplete-risk",
+    "job_problems.backup-incomplete-remedy",
+    (Remedy("backup-schedule-run", {"name": ValueOf("subject")}),),
 )
 UNVERIFIED: Final = Template(
     "backup-unverified",
     Kind.BACKUP_UNVERIFIED,
     Severity.WARNING,
-    "The backup {subject} in {destination} did not pass its verification: {reason}",
-    "A restore from it may be incomplete.",
-    "Check the destination. Then `mys3d backup schedule run {subject}` replaces damaged files, and "
-    "`mys3d backup schedule run {subject} --verify` verifies the new backup.",
+    "job_problems.backup-unverified",
+    "job_problems.backup-unverified-risk",
+    "job_problems.backup-unverified-remedy",
+    (
+        Remedy("backup-schedule-run", {"name": ValueOf("subject")}),
+        Remedy("backup-schedule-run", {"name": ValueOf("subject"), "verify": True}),
+    ),
 )
 OVERDUE: Final = Template(
     "backup-overdue",
     Kind.BACKUP_OVERDUE,
     Severity.WARNING,
-    "The backup {subject} to {destination} was due at {time} and has not been made.",
-    _UNSAVED,
-    "It starts by itself when the cluster accepts writes, and a node that is not busy with another run can reach the "
-    "destination. A directory needs its own node.",
+    "job_problems.backup-overdue",
+    "job_problems.backup-fails-risk",
+    "job_problems.backup-overdue-remedy",
 )
 NODE_REMOVED: Final = Template(
     "backup-node-removed",
     Kind.BACKUP_OVERDUE,
     Severity.WARNING,
-    "The backup {subject} cannot run: the node that had the directory {destination} is not a member any more.",
-    _UNSAVED,
-    "Mount the directory on the machine of a member, and run `mys3d backup schedule resume {subject}` there. "
-    "`mys3d backup schedule remove {subject}` gives it up.",
+    "job_problems.backup-node-removed",
+    "job_problems.backup-fails-risk",
+    "job_problems.backup-node-removed-remedy",
+    (
+        Remedy("backup-schedule-resume", {"name": ValueOf("subject")}),
+        Remedy("backup-schedule-remove", {"name": ValueOf("subject")}),
+    ),
 )
 RESTORED: Final = Template(
     "backup-restored",
     Kind.BACKUP_OVERDUE,
     Severity.WARNING,
-    "The backup {subject} to {destination} is paused, because this cluster was restored, recovered or copied.",
-    "This cluster is not backed up there.",
-    "If this cluster replaces the original, run `mys3d backup schedule resume {subject}`, for a directory on the "
-    "machine that has it. Otherwise run `mys3d backup schedule remove {subject}`.",
+    "job_problems.backup-restored",
+    "job_problems.backup-restored-risk",
+    "job_problems.backup-restored-remedy",
+    (
+        Remedy("backup-schedule-resume", {"name": ValueOf("subject")}),
+        Remedy("backup-schedule-remove", {"name": ValueOf("subject")}),
+    ),
 )
 
 

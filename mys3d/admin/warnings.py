@@ -16,13 +16,14 @@ from mys3d.duties.watchlist import FINDERS, of_backlogs, of_dropped_events, of_e
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import Ports
 
+# It takes the kind of the warnings that it stands for.
 MORE: Final = Template(
     "more-of-a-kind",
-    Kind.EVENTS_FAIL,  # or any other
+    Kind.EVENTS_FAIL,
     Severity.WARNING,
-    "There are more warnings of the kind {kind} than are shown.",
+    "service_problems.more-of-a-kind",
     "",
-    "The others appear as these are resolved.",
+    "service_problems.more-of-a-kind-remedy",
 )
 
 

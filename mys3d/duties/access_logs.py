@@ -46,9 +46,9 @@ LOGS_FAIL: Final = Template(
     "access-logs-fail",
     Kind.ACCESS_LOGS_FAIL,
     Severity.WARNING,
-    "The access log of {subject} cannot be written to {destination}: {reason}",
-    "Requests to this bucket are missing from its log.",
-    "Correct the destination bucket or the permission, or turn logging off. It is tried again every five minutes.",
+    "service_problems.access-logs-fail",
+    "service_problems.access-logs-fail-risk",
+    "service_problems.access-logs-fail-remedy",
 )
 
 log = structlog.get_logger("mys3d.duties")

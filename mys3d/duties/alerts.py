@@ -24,6 +24,7 @@ from mys3d.duties import webhook
 from mys3d.duties.duty import NEVER, Duty, Load, Save, own_name
 from mys3d.duties.posting import Refused
 from mys3d.errors import Unavailable
+from mys3d.messages import Remedy
 from mys3d.meters import Counter
 from mys3d.model.alerts import Alert, Debouncer, Key, merged, owed
 from mys3d.model.names import NodeId
@@ -43,10 +44,10 @@ WEBHOOK_FAILS: Final = Template(
     "webhook-fails",
     Kind.WEBHOOK_FAILS,
     Severity.WARNING,
-    "{node} cannot send problems to the webhook: {reason}",
-    "Nobody is notified of problems. The messages are kept and tried again.",
-    "Repair the webhook; `mys3d alerts test` tries it. `mys3d alerts set` replaces it, and `mys3d alerts remove` "
-    "removes it.",
+    "service_problems.webhook-fails",
+    "service_problems.webhook-fails-risk",
+    "service_problems.webhook-fails-remedy",
+    (Remedy("alerts-test", {}), Remedy("alerts-remove", {})),
 )
 
 log = structlog.get_logger("mys3d.duties")

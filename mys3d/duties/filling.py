@@ -17,6 +17,7 @@ from mys3d import limits
 from mys3d.duties.duty import Duty, Load, Save, own_name
 from mys3d.duties.free_space import file_systems
 from mys3d.duties.warnings import time_of
+from mys3d.messages import Remedy
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.shards import Goal
 from mys3d.ports import DirectoryUsage, Ports
@@ -31,9 +32,10 @@ FILLING: Final = Template(
     "disk-filling",
     Kind.DISK_FILLING,
     Severity.WARNING,
-    "The disk of {path} on {node} will be full around {day} if it keeps filling as in the last days.",
-    "A full disk takes no new copies.",
-    "Add a disk or a node, or delete data. `mys3d usage` shows what each bucket holds.",
+    "storage_problems.disk-filling",
+    "storage_problems.disk-filling-risk",
+    "storage_problems.disk-filling-remedy",
+    (Remedy("usage-buckets", {}),),
 )
 
 log = structlog.get_logger("mys3d.duties")

@@ -13,8 +13,9 @@ from mys3d import limits
 from mys3d.auth.vault import Vault
 from mys3d.duties.duty import Duty, is_in_charge
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Remedy
 from mys3d.model.names import UserId
-from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
 from mys3d.model.restores import Blocker, Restore, State
 from mys3d.objects.restore import restore_page
 from mys3d.ports import Ports
@@ -22,43 +23,50 @@ from mys3d.registry import buckets, restores, users
 from mys3d.registry.commands import BeginRestore, ResumeRestore
 from mys3d.registry.transaction import Reader
 
-_RISK: Final = "The bucket may be only partly restored."
-_CANCEL: Final = "`mys3d snapshot restore-cancel {subject}` cancels it."
 BUCKET_QUOTA: Final = Template(
     "restore-bucket-quota",
     Kind.RESTORE_BLOCKED,
     Severity.WARNING,
-    "The restore of {subject} from the snapshot {snapshot} would exceed the quota of the bucket.",
-    _RISK,
-    "Raise the quota, or lift it with `mys3d quota {subject} --size none --objects none`, and the restore continues. "
-    + _CANCEL,
+    "job_problems.restore-bucket-quota",
+    "job_problems.restore-bucket-quota-risk",
+    "job_problems.restore-bucket-quota-remedy",
+    (
+        Remedy("quota-set", {"bucket": ValueOf("subject")}),
+        Remedy("snapshot-restore-cancel", {"bucket": ValueOf("subject")}),
+    ),
 )
 USER_QUOTA: Final = Template(
     "restore-user-quota",
     Kind.RESTORE_BLOCKED,
     Severity.WARNING,
-    "The restore of {subject} from the snapshot {snapshot} would exceed the quota of the user {user}.",
-    _RISK,
-    "Raise the quota, or lift it with `mys3d quota --user {user} --size none --objects none`, and the restore "
-    "continues. " + _CANCEL,
+    "job_problems.restore-user-quota",
+    "job_problems.restore-bucket-quota-risk",
+    "job_problems.restore-user-quota-remedy",
+    (Remedy("quota-set", {"user": ValueOf("user")}), Remedy("snapshot-restore-cancel", {"bucket": ValueOf("subject")})),
 )
 BLOCKED: Final = Template(
     "restore-blocked",
     Kind.RESTORE_BLOCKED,
     Severity.WARNING,
-    "The restore of {subject} from the snapshot {snapshot} is blocked at the key {key}: {reason}",
-    _RISK,
-    "Correct the cause, and the restore continues. `mys3d snapshot restore-resume {subject} --skip-blocked` continues "
-    "it without the blocked objects. " + _CANCEL,
+    "job_problems.restore-blocked",
+    "job_problems.restore-bucket-quota-risk",
+    "job_problems.restore-blocked-remedy",
+    (
+        Remedy("snapshot-restore-resume", {"bucket": ValueOf("subject"), "skip_blocked": True}),
+        Remedy("snapshot-restore-cancel", {"bucket": ValueOf("subject")}),
+    ),
 )
 PAUSED: Final = Template(
     "restore-paused",
     Kind.RESTORE_BLOCKED,
     Severity.WARNING,
-    "The restore of {subject} from the snapshot {snapshot} is paused, because it began before this cluster was "
-    "recovered or restored from a backup.",
-    _RISK,
-    "`mys3d snapshot restore-resume {subject}` continues it. " + _CANCEL,
+    "job_problems.restore-paused",
+    "job_problems.restore-bucket-quota-risk",
+    "job_problems.restore-paused-remedy",
+    (
+        Remedy("snapshot-restore-resume", {"bucket": ValueOf("subject")}),
+        Remedy("snapshot-restore-cancel", {"bucket": ValueOf("subject")}),
+    ),
 )
 
 

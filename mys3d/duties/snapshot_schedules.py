@@ -23,10 +23,9 @@ SCHEDULE_FAILS: Final = Template(
     "snapshot-schedule-fails",
     Kind.SNAPSHOT_FAILS,
     Severity.WARNING,
-    "The schedule of {subject} cannot take its snapshot: {reason}",
-    "The bucket has no recent snapshot. Its older ones are kept.",
-    "It is retried every minute. Wait if deleted snapshots are still being removed. Otherwise delete a snapshot of "
-    "this bucket.",
+    "job_problems.snapshot-schedule-fails",
+    "job_problems.snapshot-schedule-fails-risk",
+    "job_problems.snapshot-schedule-fails-remedy",
 )
 _CHANGES: Final = (SetSnapshotSchedule, UndoBucket)  # after which a bucket may have a new schedule
 

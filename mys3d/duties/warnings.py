@@ -23,76 +23,69 @@ from mys3d.s3.dates import iso_date
 
 EXPIRY: Final = Gauge("mys3d_certificate_expiry_timestamp_seconds", "When the certificate of a port expires.", "port")
 
-_RENEW: Final = "Replace the file and its key with renewed ones. The node loads them without a restart."
 CERTIFICATE_EXPIRES: Final = Template(
     "certificate-expires",
     Kind.CERTIFICATE_EXPIRES,
     Severity.WARNING,
-    "The certificate {path} of {node} expires at {time}.",
-    "From then on, clients refuse to connect to this node.",
-    _RENEW,
+    "service_problems.certificate-expires",
+    "service_problems.certificate-expires-risk",
+    "service_problems.certificate-expires-remedy",
 )
 CERTIFICATE_EXPIRED: Final = Template(
     "certificate-expired",
     Kind.CERTIFICATE_EXPIRES,
     Severity.WARNING,
-    "The certificate {path} of {node} expired at {time}.",
-    "Clients refuse to connect to this node.",
-    _RENEW,
+    "service_problems.certificate-expired",
+    "service_problems.certificate-expired-risk",
+    "service_problems.certificate-expires-remedy",
 )
 CERTIFICATE_UNUSABLE: Final = Template(
     "certificate-unusable",
     Kind.CERTIFICATE_UNUSABLE,
     Severity.WARNING,
-    "{node} cannot load its certificate {path}: {reason}",
-    "It serves the previous certificate for now, but would not start again.",
-    "Put a certificate and its matching key in place. The node loads them without a restart.",
+    "service_problems.certificate-unusable",
+    "service_problems.certificate-unusable-risk",
+    "service_problems.certificate-unusable-remedy",
 )
-_NO_KEYS: Final = "Requests to this node for objects with SSE-S3 or SSE-KMS fail."
 KEY_SERVER_FAILS: Final = Template(
     "key-server-fails",
     Kind.KEY_SERVER_FAILS,
     Severity.WARNING,
-    "{node} gets no key from the key server: {reason}",
-    _NO_KEYS,
-    "Start or unseal the key server, and check its default key. If the kms settings are wrong, correct them and "
-    "restart the node.",
+    "service_problems.key-server-fails",
+    "service_problems.key-server-fails-risk",
+    "service_problems.key-server-fails-remedy",
 )
 LOGIN_REFUSED: Final = Template(
     "key-server-login-refused",
     Kind.KEY_SERVER_FAILS,
     Severity.WARNING,
-    "The key server refuses the role id or secret id of {node}: {reason}",
-    _NO_KEYS,
-    "Check kms.url, give this node a valid kms.role_id and kms.secret_id, and restart it. New settings are tried at "
-    "once.",
+    "service_problems.key-server-login-refused",
+    "service_problems.key-server-fails-risk",
+    "service_problems.key-server-login-refused-remedy",
 )
 ROLE_LOCKED: Final = Template(
     "key-server-role-locked",
     Kind.KEY_SERVER_FAILS,
     Severity.WARNING,
-    "The key server denies the login of {node}, as Vault does when failed logins have locked the role: {reason}",
-    _NO_KEYS,
-    "Correct or stop every client that uses this role with a wrong secret id. The lock ends after 15 minutes by "
-    "default. To end it now, look up the mount accessor with 'vault read sys/locked-users' and run "
-    "'vault write -f sys/locked-users/ACCESSOR/unlock/ROLE_ID'. If no lock is listed, check that AppRole is enabled "
-    "in kms.namespace.",
+    "service_problems.key-server-role-locked",
+    "service_problems.key-server-fails-risk",
+    "service_problems.key-server-role-locked-remedy",
 )
 ADDRESS_REFUSED: Final = Template(
     "key-server-address-refused",
     Kind.KEY_SERVER_FAILS,
     Severity.WARNING,
-    "The key server accepts no login from the address of {node}: {reason}",
-    _NO_KEYS,
-    "Add the address to secret_id_bound_cidrs of the role, or give this node a secret id for its network.",
+    "service_problems.key-server-address-refused",
+    "service_problems.key-server-fails-risk",
+    "service_problems.key-server-address-refused-remedy",
 )
 LOGIN_POSTPONED: Final = Template(
     "key-server-login-postponed",
     Kind.KEY_SERVER_FAILS,
     Severity.WARNING,
-    "{node} postpones its login to the key server: {reason}",
-    _NO_KEYS,
-    "Give one of the refused nodes a valid kms.secret_id and restart it. Its login resets the count of failures.",
+    "service_problems.key-server-login-postponed",
+    "service_problems.key-server-fails-risk",
+    "service_problems.key-server-login-postponed-remedy",
 )
 _OF_LOGINS: Final[Mapping[type[Unavailable], Template]] = {
     LoginRefused: LOGIN_REFUSED,
@@ -100,25 +93,21 @@ _OF_LOGINS: Final[Mapping[type[Unavailable], Template]] = {
     AddressRefused: ADDRESS_REFUSED,
     LoginPostponed: LOGIN_POSTPONED,
 }
-_REACH_PROVIDER: Final = (
-    "Start the provider, or correct the network, certificate or permission that keeps this node from reading its keys. "
-    "The node retries by itself."
-)
 PROVIDER_KEYS_STALE: Final = Template(
     "identity-provider-keys-stale",
     Kind.IDENTITY_PROVIDER_FAILS,
     Severity.WARNING,
-    "{node} cannot refresh the keys of the OpenID provider {issuer}: {reason}",
-    "It uses the cached keys until {time}. Tokens that are signed with newer keys are not accepted.",
-    _REACH_PROVIDER,
+    "service_problems.identity-provider-keys-stale",
+    "service_problems.identity-provider-keys-stale-risk",
+    "service_problems.identity-provider-keys-stale-remedy",
 )
 PROVIDER_KEYS_MISSING: Final = Template(
     "identity-provider-keys-missing",
     Kind.IDENTITY_PROVIDER_FAILS,
     Severity.WARNING,
-    "{node} cannot read the keys of the OpenID provider {issuer}: {reason}",
-    "This node accepts no token of that provider.",
-    _REACH_PROVIDER,
+    "service_problems.identity-provider-keys-missing",
+    "service_problems.identity-provider-keys-missing-risk",
+    "service_problems.identity-provider-keys-stale-remedy",
 )
 
 

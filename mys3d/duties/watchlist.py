@@ -18,11 +18,12 @@ from mys3d.duties.duty import Duty
 from mys3d.duties.inventories import INVENTORIES, RUNS
 from mys3d.duties.snapshot_schedules import schedule_warnings
 from mys3d.duties.warnings import time_of
+from mys3d.messages import Remedy
 from mys3d.model import targets as forms
 from mys3d.model.access import Credential
 from mys3d.model.changes import Stream
 from mys3d.model.names import AccessKey, BucketId, Instant, UserId
-from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
 from mys3d.ports import AppliedEntry, Ports
 from mys3d.registry import buckets, dropped_events, members, outbox, queries, replication, targets
 from mys3d.registry.buckets import PutDocument
@@ -35,96 +36,102 @@ EVENTS_FAIL: Final = Template(
     "events-fail",
     Kind.EVENTS_FAIL,
     Severity.WARNING,
-    "Events cannot be delivered to the target {subject} ({count} waiting): {reason}",
-    "Waiting events take space in the metadata until they are delivered.",
-    "Correct the cause, and delivery resumes. `mys3d target test {subject}` tries the "
-    "target. `mys3d target remove {subject}` removes it and discards the events.",
+    "service_problems.events-fail",
+    "service_problems.events-fail-risk",
+    "service_problems.events-fail-remedy",
+    (Remedy("target-test", {"name": ValueOf("subject")}), Remedy("target-remove", {"name": ValueOf("subject")})),
 )
 EVENTS_BACKLOG: Final = Template(
     "events-backlog",
     Kind.EVENTS_BACKLOG,
     Severity.WARNING,
-    "Events waiting for the target {subject}: {count}. The limit is {limit}.",
-    "At the limit, the oldest event is dropped for each new one.",
-    "Repair the target, or make it faster. If the metadata disk has room, raise the limit with "
-    "`mys3d settings event_backlog_max={higher}`.",
+    "service_problems.events-backlog",
+    "service_problems.events-backlog-risk",
+    "service_problems.events-backlog-remedy",
+    (Remedy("settings", {"event_backlog_max": ValueOf("higher", int)}),),
 )
 EVENTS_BACKLOG_BEFORE_UPGRADE: Final = Template(
     "events-backlog-before-upgrade",
     Kind.EVENTS_BACKLOG,
     Severity.WARNING,
-    "Events waiting for the target {subject}: {count}. A limit of {limit} applies once all nodes are upgraded.",
-    "At the limit, the oldest event is dropped for each new one.",
-    "Repair the target, and let it catch up before you upgrade the last node. The limit can be raised only afterwards.",
+    "service_problems.events-backlog-before-upgrade",
+    "service_problems.events-backlog-risk",
+    "service_problems.events-backlog-before-upgrade-remedy",
 )
 EVENTS_DROPPED: Final = Template(
     "events-dropped",
     Kind.EVENTS_DROPPED,
     Severity.WARNING,
-    "Events for the target {subject} were dropped: {count}, of changes from {first} to {last}. Its backlog was full "
-    "for {overflow} of them, and it refused {refused}.",
-    "Its consumers have missed these changes.",
-    "Repair the target, and let its consumers list the buckets to catch up. Then clear this warning with "
-    "`mys3d target acknowledge {subject}`.",
-)
-_RESUME: Final = (
-    "Correct the cause, and replication resumes. `mys3d replicate status {bucket}` shows the "
-    "details. `mys3d replicate remove {bucket} --name {target}` ends this replication."
+    "service_problems.events-dropped",
+    "service_problems.events-dropped-risk",
+    "service_problems.events-dropped-remedy",
+    (Remedy("target-acknowledge", {"name": ValueOf("subject")}),),
 )
 REPLICATION_STOPPED: Final = Template(
     "replication-stopped",
     Kind.REPLICATION_FAILS,
     Severity.WARNING,
-    "Replication of {bucket} to {target} has stopped: {reason}",
-    "The other site lacks the changes since then.",
-    _RESUME,
+    "service_problems.replication-stopped",
+    "service_problems.replication-stopped-risk",
+    "service_problems.replication-stopped-remedy",
+    (
+        Remedy("replication-status", {"bucket": ValueOf("bucket")}),
+        Remedy("replication-remove", {"bucket": ValueOf("bucket"), "name": ValueOf("target")}),
+    ),
 )
 REPLICAS_FAIL: Final = Template(
     "replicas-fail",
     Kind.REPLICATION_FAILS,
     Severity.WARNING,
-    "Replication of {bucket} to {target} fails for {count} of its versions: {reason}",
-    "The other site lacks these versions, or some of their properties.",
-    "`mys3d replicate status {bucket}` shows each reason. After correcting the cause, retry with "
-    "`mys3d replicate retry {bucket} --name {target}`. `mys3d replicate remove {bucket} --name {target}` ends this "
-    "replication.",
+    "service_problems.replicas-fail",
+    "service_problems.replicas-fail-risk",
+    "service_problems.replicas-fail-remedy",
+    (
+        Remedy("replication-status", {"bucket": ValueOf("bucket")}),
+        Remedy("replication-retry", {"bucket": ValueOf("bucket"), "name": ValueOf("target")}),
+        Remedy("replication-remove", {"bucket": ValueOf("bucket"), "name": ValueOf("target")}),
+    ),
 )
 REPLICATION_LAGS: Final = Template(
     "replication-lags",
     Kind.REPLICATION_FAILS,
     Severity.WARNING,
-    "Replication of {bucket} to {target} is more than an hour behind. Changes that wait: {count}.",
-    "The other site lacks these changes.",
-    "Wait if a large bucket is being copied for the first time. Otherwise the target or the connection to it is too "
-    "slow. `mys3d replicate status {bucket}` shows the progress.",
+    "service_problems.replication-lags",
+    "service_problems.replication-lags-risk",
+    "service_problems.replication-lags-remedy",
+    (Remedy("replication-status", {"bucket": ValueOf("bucket")}),),
 )
 INVENTORY_FAILS: Final = Template(
     "inventory-fails",
     Kind.INVENTORY_FAILS,
     Severity.WARNING,
-    "The inventory {name} of {bucket} cannot be delivered to {destination}: {reason}",
-    "No new inventory report is written.",
-    "Correct the destination bucket or the permission, or delete the inventory configuration. It is retried hourly.",
-)
-_KEEP_OR_DELETE: Final = (
-    "Extend it with `mys3d key change {subject} --expires 90d`. If its clients have another key, or are to lose "
-    "access, delete it with `mys3d key delete {subject}`."
+    "service_problems.inventory-fails",
+    "service_problems.inventory-fails-risk",
+    "service_problems.inventory-fails-remedy",
 )
 KEY_EXPIRES: Final = Template(
     "access-key-expires",
     Kind.ACCESS_KEY_EXPIRES,
     Severity.WARNING,
-    "The access key {subject} of {user} is in use and expires at {time}.",
-    "From then on, its requests are refused.",
-    _KEEP_OR_DELETE,
+    "service_problems.access-key-expires",
+    "service_problems.access-key-expires-risk",
+    "service_problems.access-key-expires-remedy",
+    (
+        Remedy("key-change", {"access_key": ValueOf("subject"), "expires_seconds": 90 * 86400}),
+        Remedy("key-delete", {"access_key": ValueOf("subject")}),
+    ),
 )
 KEY_EXPIRED: Final = Template(
     "access-key-expired",
     Kind.ACCESS_KEY_EXPIRES,
     Severity.WARNING,
-    "The access key {subject} of {user} was in use and expired at {time}.",
-    "Its requests are refused.",
-    _KEEP_OR_DELETE,
+    "service_problems.access-key-expired",
+    "service_problems.access-key-expired-risk",
+    "service_problems.access-key-expires-remedy",
+    (
+        Remedy("key-change", {"access_key": ValueOf("subject"), "expires_seconds": 90 * 86400}),
+        Remedy("key-delete", {"access_key": ValueOf("subject")}),
+    ),
 )
 
 

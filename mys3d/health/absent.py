@@ -11,83 +11,108 @@ from mys3d.auth.admission import name_or_id
 from mys3d.duties.membership import holds_nothing
 from mys3d.duties.rebuilds import Rebuild, Stage
 from mys3d.health.reports import Reports
+from mys3d.messages import Remedy
 from mys3d.messages.units import size, span
 from mys3d.model.members import Intent, Member, MemberState
-from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
 
-_START: Final = "Start it, or check its network."
-_JOIN: Final = (
-    "If it is lost for good, run `mys3d token --replace {word}`, and `mys3d join - --replace {word}` on a new machine."
+_JOIN: Final = Remedy("token", {"replace": ValueOf("word")})
+_REPLACE: Final = Remedy("depart", {"act": "replace", "node": ValueOf("word")})
+_REMOVE: Final = Remedy("remove", {"node": ValueOf("word")})
+
+
+def _down(name: str, risk: str, remedy: str, *calls: Remedy, severity: Severity = Severity.DEGRADED) -> Template:
+    return Template(f"node-down-{name}", Kind.NODE_DOWN, severity, "cluster_problems.node-down", risk, remedy, calls)
+
+
+SILENT: Final = _down("silent", "", "cluster_problems.start-remedy")
+LOST: Final = _down("lost", "", "cluster_problems.start-or-join-remedy", _JOIN)
+REMOVED: Final = _down(
+    "removed", "cluster_problems.node-down-removed-risk", "cluster_problems.node-down-removed-remedy"
 )
-_REPLACE: Final = "If it is lost for good, run `mys3d replace {word}`."
-_NOT_REBUILT: Final = "Its copies are not rebuilt, because "
-
-
-def _down(name: str, risk: str, *remedies: str, severity: Severity = Severity.DEGRADED) -> Template:
-    return Template(
-        f"node-down-{name}", Kind.NODE_DOWN, severity, "{subject} does not answer.", risk, " ".join(remedies)
-    )
-
-
-SILENT: Final = _down("silent", "", _START)
-LOST: Final = _down("lost", "", _START, _JOIN)
-REMOVED: Final = _down("removed", "It is being removed.", "Wait until the other nodes have its copies.")
-EMPTY: Final = _down("empty", "It holds nothing.", _START, "If it is not needed, run `mys3d remove {word}`.")
+EMPTY: Final = _down(
+    "empty", "cluster_problems.node-down-empty-risk", "cluster_problems.start-or-remove-remedy", _REMOVE
+)
 JOINING: Final = _down(
     "joining",
-    "It was admitted, and has not finished joining.",
-    _START,
-    "If it is not needed, run `mys3d remove {word}`.",
+    "cluster_problems.node-down-joining-risk",
+    "cluster_problems.start-or-remove-remedy",
+    _REMOVE,
     severity=Severity.WARNING,
 )
 PAUSED: Final = _down(
     "maintenance",
-    _NOT_REBUILT + "it is in maintenance.",
-    "When the work is done, start it and run `mys3d maintenance off {word}`.",
+    "cluster_problems.node-down-maintenance-risk",
+    "cluster_problems.node-down-maintenance-remedy",
+    Remedy("depart", {"act": "stay", "node": ValueOf("word")}),
 )
 WITNESS: Final = _down(
-    "witness",
-    "It is the witness: until it returns, reads and writes stop if one of the two machines fails.",
-    _START,
-    _JOIN,
+    "witness", "cluster_problems.node-down-witness-risk", "cluster_problems.start-or-join-remedy", _JOIN
 )
-SPARE_WITNESS: Final = _down("spare-witness", "It is a witness, and the cluster no longer needs one.", EMPTY.remedy)
+SPARE_WITNESS: Final = _down(
+    "spare-witness", "cluster_problems.node-down-spare-witness-risk", "cluster_problems.start-or-remove-remedy", _REMOVE
+)
 SOLE_HOLDER: Final = _down(
     "sole-holder",
-    "Some writes are on no other machine.",
-    _START,
-    "If it is lost for good, accept the loss of those writes with `mys3d remove {word} --force --force`.",
+    "cluster_problems.node-down-sole-holder-risk",
+    "cluster_problems.node-down-sole-holder-remedy",
+    Remedy("remove", {"node": ValueOf("word"), "force": 2}),
 )
 FORMER: Final = _down(
     "former",
-    "It has not returned since the recovery, and objects may need the shards on its disks.",
-    "Run `mys3d token` here, and `mys3d join - --rejoin --data DIR` on that machine.",
-    "If its disks are lost for good, run `mys3d replace {word}`.",
+    "cluster_problems.node-down-former-risk",
+    "cluster_problems.node-down-former-remedy",
+    Remedy("token", {}),
+    _REPLACE,
 )
 _BY_STAGE: Final = {
-    Stage.WAITING: _down("waiting", "The other nodes begin to rebuild its copies in {wait}.", _START, _REPLACE),
-    Stage.DUE: _down("due", "The other nodes are about to rebuild its copies.", _START, _REPLACE),
-    Stage.RUNNING: _down("rebuilding", "The other nodes are rebuilding its copies.", _START, _REPLACE),
-    Stage.DONE: _down("rebuilt", "The other nodes have rebuilt its copies.", _START, _REPLACE),
-    Stage.TOO_FEW: _down("too-few", _NOT_REBUILT + "that needs three other nodes.", _START, _JOIN),
-    Stage.SWITCHED_OFF: _down("switched-off", _NOT_REBUILT + "rebuild_after_ms is 0.", _START, _REPLACE),
-    Stage.OLD_SOFTWARE: _down("old-software", _NOT_REBUILT + "the software of {nodes} is too old.", _START, _REPLACE),
-    Stage.TOO_MANY_AWAY: _down(
-        "many-away", _NOT_REBUILT + "so many nodes are away ({nodes}) that a network fault is likely.", _START, _JOIN
+    Stage.WAITING: _down(
+        "waiting", "cluster_problems.node-down-waiting-risk", "cluster_problems.start-or-replace-remedy", _REPLACE
     ),
-    Stage.ZONE_AWAY: _down("zone-away", _NOT_REBUILT + "its whole zone is away ({nodes}).", _START, _JOIN),
-    Stage.TAKER_AWAY: _down("taker-away", _NOT_REBUILT + "{nodes} would have to take some.", _START, _JOIN),
+    Stage.DUE: _down(
+        "due", "cluster_problems.node-down-due-risk", "cluster_problems.start-or-replace-remedy", _REPLACE
+    ),
+    Stage.RUNNING: _down(
+        "rebuilding", "cluster_problems.node-down-rebuilding-risk", "cluster_problems.start-or-replace-remedy", _REPLACE
+    ),
+    Stage.DONE: _down(
+        "rebuilt", "cluster_problems.node-down-rebuilt-risk", "cluster_problems.start-or-replace-remedy", _REPLACE
+    ),
+    Stage.TOO_FEW: _down(
+        "too-few", "cluster_problems.node-down-too-few-risk", "cluster_problems.start-or-join-remedy", _JOIN
+    ),
+    Stage.SWITCHED_OFF: _down(
+        "switched-off",
+        "cluster_problems.node-down-switched-off-risk",
+        "cluster_problems.start-or-replace-remedy",
+        _REPLACE,
+    ),
+    Stage.OLD_SOFTWARE: _down(
+        "old-software",
+        "cluster_problems.node-down-old-software-risk",
+        "cluster_problems.start-or-replace-remedy",
+        _REPLACE,
+    ),
+    Stage.TOO_MANY_AWAY: _down(
+        "many-away", "cluster_problems.node-down-many-away-risk", "cluster_problems.start-or-join-remedy", _JOIN
+    ),
+    Stage.ZONE_AWAY: _down(
+        "zone-away", "cluster_problems.node-down-zone-away-risk", "cluster_problems.start-or-join-remedy", _JOIN
+    ),
+    Stage.TAKER_AWAY: _down(
+        "taker-away", "cluster_problems.node-down-taker-away-risk", "cluster_problems.start-or-join-remedy", _JOIN
+    ),
     Stage.NO_ROOM: _down(
-        "no-room", _NOT_REBUILT + "there is too little room on {nodes}.", _START, "Or delete objects there.", _JOIN
+        "no-room", "cluster_problems.node-down-no-room-risk", "cluster_problems.node-down-no-room-remedy", _JOIN
     ),
 }
 RETURNED_FULL: Final = Template(
     "returned-full",
     Kind.DISK_FULL,
     Severity.WARNING,
-    "{subject} is back, and needs {lacking} more room for its share of the copies.",
-    "Until then the other nodes keep them.",
-    "Free space on its disks, or add a disk.",
+    "cluster_problems.returned-full",
+    "cluster_problems.returned-full-risk",
+    "cluster_problems.returned-full-remedy",
 )
 
 

@@ -11,6 +11,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.health.reports import Reports
+from mys3d.messages import Message
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
@@ -18,133 +19,113 @@ from mys3d.model.shards import Goal, ShardPlace
 from mys3d.ports.shards import NO_ROOM, REBALANCING, ROOM_COMING, SILENT
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
-_FEWER: Final = "Their objects survive fewer failures."
 
 UNREADABLE: Final = Template(
     "shards-unreadable",
     Kind.SHARDS_UNREADABLE,
     _CRITICAL,
-    "About {percent} % of the erasure-coded blobs have fewer than eight shards within reach.",
-    "Their objects cannot be read.",
-    "Start the nodes and mount the disks that have the other shards: {places}. Do not erase them.",
+    "storage_problems.shards-unreadable",
+    "cluster_problems.blobs-unfound-risk",
+    "storage_problems.shards-unreadable-remedy",
 )
 COMING: Final = Template(
     "shards-coming",
     Kind.SHARDS_MISSING,
     _DEGRADED,
-    "Missing shards: {count} ({size}).",
-    _FEWER,
-    "Wait while they are rebuilt on {nodes}.",
+    "storage_problems.shards-coming",
+    "storage_problems.shards-coming-risk",
+    "storage_problems.shards-coming-remedy",
 )
 BLOCKED: Final = replace(
     COMING,
     name="shards-blocked",
-    text="Missing shards that {subject} cannot rebuild: {count} ({size}).",
-    remedy="The last attempt failed: {why}. It is retried. Bring back or replace the nodes and disks that the other "
-    "problems name.",
+    text="storage_problems.shards-blocked",
+    remedy="storage_problems.shards-blocked-remedy",
 )
-BLOCKED_FULL: Final = replace(
-    BLOCKED,
-    name="shards-blocked-full",
-    remedy="The last attempt failed: {why}. It is retried. Add a disk, or delete objects.",
-)
+BLOCKED_FULL: Final = replace(BLOCKED, name="shards-blocked-full", remedy="storage_problems.shards-blocked-full-remedy")
 BLOCKED_RETRIED: Final = replace(
-    BLOCKED,
-    name="shards-blocked-retried",
-    remedy="The last attempt failed: {why}. It is retried. If this lasts, look at the log of {subject}.",
+    BLOCKED, name="shards-blocked-retried", remedy="storage_problems.shards-blocked-retried-remedy"
 )
-REBUILDING: Final = replace(COMING, name="shards-rebuilding", text="About {count} shards were on {places}.")
+REBUILDING: Final = replace(COMING, name="shards-rebuilding", text="storage_problems.shards-rebuilding")
 WRONG: Final = Template(
     "shards-wrong",
     Kind.SHARDS_WRONG,
     _DEGRADED,
-    "Blobs in which {subject} has found a wrong shard that is not quarantined yet: {count}.",
-    "Other nodes may serve wrong bytes of their objects.",
-    "It is retried. If this lasts, make sure that these nodes run, are upgraded, and have no full or failed disk: "
-    "{nodes}.",
+    "storage_problems.shards-wrong",
+    "storage_problems.shards-wrong-risk",
+    "storage_problems.shards-wrong-remedy",
 )
 UNDECODABLE: Final = replace(
     WRONG,
     name="shards-undecodable",
     kind=Kind.SHARDS_UNDECODABLE,
-    text="Blobs that {subject} cannot decode, because too many of their shards are wrong: {count}.",
-    risk="Their objects cannot be read there, and other nodes may serve wrong bytes of them.",
-    remedy="Bring back all nodes and disks. If this lasts, delete the objects that cannot be read, and restore them "
-    "after the garbage collection.",
+    text="storage_problems.shards-undecodable",
+    risk="storage_problems.shards-undecodable-risk",
+    remedy="storage_problems.shards-undecodable-remedy",
 )
 AWAY: Final = Template(
     "shards-away",
     Kind.SHARDS_AWAY,
     _DEGRADED,
-    "About {count} shards are out of reach, on {places}.",
-    _FEWER,
-    "Start the node. If it is lost for good, replace it, and the shards are rebuilt.",
+    "storage_problems.shards-away",
+    "storage_problems.shards-coming-risk",
+    "storage_problems.shards-away-remedy",
 )
-DISK_AWAY: Final = replace(
-    AWAY,
-    name="shards-away-disk",
-    remedy="Mount the disk. If it is lost for good, replace it, and the shards are rebuilt.",
-)
-AWAY_NO_PLAN: Final = replace(
-    AWAY,
-    name="shards-away-no-plan",
-    remedy="Start the node, if that is possible. The shards cannot be rebuilt elsewhere now, because {why}.",
-)
+DISK_AWAY: Final = replace(AWAY, name="shards-away-disk", remedy="storage_problems.shards-away-disk-remedy")
+AWAY_NO_PLAN: Final = replace(AWAY, name="shards-away-no-plan", remedy="storage_problems.shards-away-no-plan-remedy")
 DISK_AWAY_NO_PLAN: Final = replace(
-    AWAY,
-    name="shards-away-disk-no-plan",
-    remedy="Mount the disk, if that is possible. The shards cannot be rebuilt elsewhere now, because {why}.",
+    AWAY, name="shards-away-disk-no-plan", remedy="storage_problems.shards-away-disk-no-plan-remedy"
 )
 UNCHECKED: Final = Template(
     "shards-unchecked",
     Kind.SHARDS_UNCHECKED,
     _DEGRADED,
-    "{subject} is checking whether it has all its shards.",
+    "storage_problems.shards-unchecked",
     "",
-    "Wait. A node does this after a start, and after a change of disks or nodes.",
+    "storage_problems.shards-unchecked-remedy",
 )
 UNMET: Final = Template(
     "survive-unmet",
     Kind.SURVIVE_UNMET,
     _DEGRADED,
-    "The shards are not spread widely enough for survive {survive}.",
-    "Fewer failures are survived than the setting promises.",
-    "Add a disk or a node, or lower the setting. Directories on one disk count as one.",
+    "storage_problems.survive-unmet",
+    "storage_problems.too-few-disks-risk",
+    "storage_problems.survive-unmet-remedy",
 )
-UNMET_MOVING: Final = replace(UNMET, name="survive-unmet-moving", remedy="Wait until the shards are rebalanced.")
+UNMET_MOVING: Final = replace(UNMET, name="survive-unmet-moving", remedy="storage_problems.survive-unmet-moving-remedy")
 UNMET_CONVERTING: Final = replace(
-    UNMET, name="survive-unmet-converting", remedy="Wait until the data is converted back to copies."
+    UNMET, name="survive-unmet-converting", remedy="storage_problems.survive-unmet-converting-remedy"
 )
-_RESUMES: Final = "It continues by itself. Bring back or replace the nodes and disks that the other problems name."
-_NEEDS_ROOM: Final = "It continues when there is room. Add a disk, or delete objects."
-_RETRIED: Final = "It is retried. If this lasts, look at the log of {subject}."
 MOVE_BLOCKED: Final = Template(
     "shard-moves-blocked",
     Kind.CODING_BLOCKED,
     _WARNING,
-    "Shards cannot be moved to {subject}: {why}.",
-    "The rebalance waits.",
-    _RESUMES,
+    "storage_problems.shard-moves-blocked",
+    "storage_problems.shard-moves-blocked-risk",
+    "storage_problems.shard-moves-blocked-remedy",
 )
 CONVERSION_BLOCKED: Final = replace(
-    MOVE_BLOCKED,
-    name="conversion-blocked",
-    text="The conversion between copies and shards waits on {subject}: {why}.",
-    risk="",
+    MOVE_BLOCKED, name="conversion-blocked", text="storage_problems.conversion-blocked", risk=""
 )
-MOVE_FULL: Final = replace(MOVE_BLOCKED, name="shard-moves-full", remedy=_NEEDS_ROOM)
-MOVE_RETRIED: Final = replace(MOVE_BLOCKED, name="shard-moves-retried", remedy=_RETRIED)
-CONVERSION_FULL: Final = replace(CONVERSION_BLOCKED, name="conversion-full", remedy=_NEEDS_ROOM)
-CONVERSION_RETRIED: Final = replace(CONVERSION_BLOCKED, name="conversion-retried", remedy=_RETRIED)
+MOVE_FULL: Final = replace(MOVE_BLOCKED, name="shard-moves-full", remedy="storage_problems.shard-moves-full-remedy")
+MOVE_RETRIED: Final = replace(
+    MOVE_BLOCKED, name="shard-moves-retried", remedy="storage_problems.shard-moves-retried-remedy"
+)
+CONVERSION_FULL: Final = replace(
+    CONVERSION_BLOCKED, name="conversion-full", remedy="storage_problems.shard-moves-full-remedy"
+)
+CONVERSION_RETRIED: Final = replace(
+    CONVERSION_BLOCKED, name="conversion-retried", remedy="storage_problems.shard-moves-retried-remedy"
+)
 CONVERSION_IN_STEPS: Final = replace(
-    CONVERSION_BLOCKED, name="conversion-in-steps", remedy="Wait. It continues after the next garbage collections."
+    CONVERSION_BLOCKED, name="conversion-in-steps", remedy="storage_problems.conversion-in-steps-remedy"
 )
 PLAN_BLOCKED: Final = replace(
     MOVE_BLOCKED,
     name="shard-plan-blocked",
-    text="The shards are not spread as well as the disks allow.",
+    text="storage_problems.shard-plan-blocked",
     risk="",
-    remedy="The rebalance waits, because {why}.",
+    remedy="storage_problems.shard-plan-blocked-remedy",
 )
 
 
@@ -251,8 +232,10 @@ def _named(reports: Reports, places: Iterable[ShardPlace]) -> str:
         if answer is not None:
             offline = [each for each in answer.disk.directories if each.offline]
             paths = [each.path for each in offline if each.id == place.directory]
-            paths = paths or [each.path for each in offline if not each.id] or ["(a removed disk)"]
-            names.update(f"{name}:{path}" for path in paths)
+            paths = paths or [each.path for each in offline if not each.id]
+            names.update(
+                [f"{name}:{path}" for path in paths] or [str(Message("storage_problems.removed-disk", node=name))]
+            )
         else:
             names.add(name)
     return ", ".join(sorted(names))

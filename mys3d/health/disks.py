@@ -4,7 +4,6 @@ Called by: problems, status, disk_changes.
 Law: the next step of a disk is the remedy of its problem, so all surfaces give the same one.
 """
 
-import re
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import PurePath
@@ -16,95 +15,91 @@ from mys3d import limits
 from mys3d.health.redundancy import disk_name, staying_disks
 from mys3d.health.reports import Reports
 from mys3d.health.states import DiskState, Metadata, State
+from mys3d.messages import Remedy
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
-from mys3d.model.problems import Kind, Problem, Severity, Template, by_urgency
+from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf, by_urgency
 from mys3d.ports import DirectoryUsage, Mirror, NodeStatus
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
-_DISK_COMMAND: Final = re.compile(r"(`\w+ disk [^`]*)`")
-_ADD_NODE: Final = "add a node: run `mys3d token`, and `mys3d join -` on the new machine."
-_FULL_RISK: Final = "It takes no new blobs. Reads and deletes continue."
 DISK_FULL: Final = Template(
     "disk-full",
     Kind.DISK_FULL,
     _DEGRADED,
-    "{subject} is full: the remaining space ({free}) is kept in reserve.",
-    _FULL_RISK,
-    f"Delete objects and their snapshots and run `mys3d reclaim`, or {_ADD_NODE}",
+    "storage_problems.disk-full",
+    "storage_problems.disk-full-risk",
+    "storage_problems.disk-full-remedy",
+    (Remedy("reclaim", {}), Remedy("token", {})),
 )
 AT_CAPACITY: Final = Template(
     "at-capacity",
     Kind.DISK_FULL,
     _DEGRADED,
-    "{subject} holds as much as its configured capacity allows.",
-    _FULL_RISK,
-    f"Raise node.capacity, delete objects and their snapshots and run `mys3d reclaim`, or {_ADD_NODE}",
+    "storage_problems.at-capacity",
+    "storage_problems.disk-full-risk",
+    "storage_problems.at-capacity-remedy",
+    (Remedy("reclaim", {}), Remedy("token", {})),
 )
 # With fewer than three nodes, one more takes nothing off the others.
 DISK_FULL_OF_FEW: Final = replace(
     DISK_FULL,
     name="disk-full-of-few",
-    remedy="Delete objects and their snapshots and run `mys3d reclaim`, or give it more space.",
+    remedy="storage_problems.disk-full-of-few-remedy",
+    calls=(Remedy("reclaim", {}),),
 )
 AT_CAPACITY_OF_FEW: Final = replace(
     AT_CAPACITY,
     name="at-capacity-of-few",
-    remedy="Raise node.capacity, or delete objects and their snapshots and run `mys3d reclaim`.",
+    remedy="storage_problems.at-capacity-of-few-remedy",
+    calls=(Remedy("reclaim", {}),),
 )
-_REPLACE: Final = (
-    "If the disk is only unmounted, mount it. If it has failed, mount a new one in its place. In either case, "
-    "run `mys3d disk replace {path}` on {node}."
-)
-_OR_REMOVE: Final = " To continue without it, run `mys3d disk remove {path}` there."
 OFFLINE: Final = Template(
     "disk-offline",
     Kind.DISK_OFFLINE,
     _DEGRADED,
-    "{subject} is out of service: {why}.",
-    "What it held is copied again to other disks, as far as they have room.",
-    _REPLACE + _OR_REMOVE,
+    "storage_problems.disk-offline",
+    "storage_problems.disk-offline-risk",
+    "storage_problems.disk-offline-remedy",
+    (Remedy("disk-replace", {"path": ValueOf("path")}), Remedy("disk-remove", {"path": ValueOf("path")})),
 )
 OFFLINE_ONLY_COPY: Final = replace(
-    OFFLINE, name="disk-offline-only-copy", risk="Objects that have no copy on another disk cannot be read."
+    OFFLINE, name="disk-offline-only-copy", risk="storage_problems.disk-offline-only-copy-risk"
 )
 OFFLINE_NEEDED: Final = replace(
-    OFFLINE, name="disk-offline-needed", risk="Too few disks remain to restore what it held.", remedy=_REPLACE
+    OFFLINE,
+    name="disk-offline-needed",
+    risk="storage_problems.disk-offline-needed-risk",
+    remedy="storage_problems.disk-offline-needed-remedy",
+    calls=(Remedy("disk-replace", {"path": ValueOf("path")}),),
 )
 OFFLINE_UNTIL_RESTART: Final = replace(
-    OFFLINE, name="disk-offline-until-restart", remedy="Mount, repair or replace the disk, and restart {node}."
+    OFFLINE, name="disk-offline-until-restart", remedy="storage_problems.disk-offline-until-restart-remedy", calls=()
 )
 MIRROR_FAILED: Final = Template(
     "mirror-failed",
     Kind.DISK_OFFLINE,
     _DEGRADED,
-    "The metadata on {subject} is out of service: {why}.",
+    "storage_problems.mirror-failed",
     "",
-    "Check the disk and its free space, and restart {node}.",
+    "storage_problems.mirror-failed-remedy",
 )
 DAMAGES: Final = Template(
     "disk-damages",
     Kind.DISK_ERRORS,
     _WARNING,
-    "Damaged blobs in {subject} since the node started: {count}.",
-    "The disk may be failing.",
-    "Check the disk. `mys3d scrub start` verifies all copies now. A restart of {node} resets the count.",
+    "storage_problems.disk-damages",
+    "storage_problems.disk-damages-risk",
+    "storage_problems.disk-damages-remedy",
+    (Remedy("scrub", {"action": "start"}),),
 )
 UNREADABLE_VOLUMES: Final = Template(
     "unreadable-volumes",
     Kind.DISK_ERRORS,
     _WARNING,
-    "Volumes in {subject} that cannot be read: {count}.",
-    "Their blobs count as missing.",
-    "The files are kept for a rescue, and the log of {node} names them. Check the disk.",
+    "storage_problems.unreadable-volumes",
+    "storage_problems.unreadable-volumes-risk",
+    "storage_problems.unreadable-volumes-remedy",
 )
-
-
-def elsewhere(template: Template) -> Template:
-    """The same problem of another node than the one that is asked: its commands need the directory of that node."""
-    return replace(
-        template, name=f"{template.name}-elsewhere", remedy=_DISK_COMMAND.sub(r"\1 --data {data}`", template.remedy)
-    )
 
 
 def data_of(answer: NodeStatus) -> str:
@@ -112,7 +107,15 @@ def data_of(answer: NodeStatus) -> str:
     return next((each.path for each in answer.mirrors.each if each.is_current), "DIR")
 
 
-ELSEWHERE: Final = {each: elsewhere(each) for each in (OFFLINE, OFFLINE_NEEDED, OFFLINE_ONLY_COPY)}
+# The same problems of another node than the one that is asked. Calls about disks reach only that one.
+ELSEWHERE: Final = {
+    each: replace(each, name=f"{each.name}-elsewhere", remedy=remedy, calls=())
+    for each, remedy in (
+        (OFFLINE, "storage_problems.disk-offline-elsewhere-remedy"),
+        (OFFLINE_NEEDED, "storage_problems.disk-offline-needed-elsewhere-remedy"),
+        (OFFLINE_ONLY_COPY, "storage_problems.disk-offline-elsewhere-remedy"),
+    )
+}
 
 
 def disk_states(reports: Reports, node: NodeId) -> tuple[DiskState, ...]:

@@ -18,23 +18,18 @@ UNKNOWN_DRIVES: Final = Template(
     "unknown-drives",
     Kind.DRIVES_UNKNOWN,
     Severity.WARNING,
-    "The drives below these directories of {subject} are unknown: {paths}.",
-    "If they share a drive with another directory, its failure takes several copies at once.",
-    "Declare the drives of all directories in node.drives, or as MYS3D_DRIVES=PATH=NAME,PATH=NAME, and restart the "
-    "node. Directories with a name in common then count as one disk, so add a disk first if too few would remain.",
+    "storage_problems.unknown-drives",
+    "storage_problems.unknown-drives-risk",
+    "storage_problems.unknown-drives-remedy",
 )
-UNDECLARED_DRIVES: Final = replace(
-    UNKNOWN_DRIVES,
-    name="undeclared-drives",
-    text="Drives are declared for some directories of {subject}, but not for these: {paths}.",
-)
+UNDECLARED_DRIVES: Final = replace(UNKNOWN_DRIVES, name="undeclared-drives", text="storage_problems.undeclared-drives")
 SHARED_DRIVE: Final = Template(
     "shared-drive",
     Kind.DRIVE_SHARED,
     Severity.WARNING,
-    "These directories of {subject} share an NVMe drive, but get copies like separate disks: {paths}.",
-    "The failure of that drive takes several copies at once.",
-    UNKNOWN_DRIVES.remedy,
+    "storage_problems.shared-drive",
+    "storage_problems.shared-drive-risk",
+    "storage_problems.unknown-drives-remedy",
 )
 
 

@@ -7,6 +7,7 @@ from collections.abc import Collection
 from typing import Final
 
 from mys3d import limits
+from mys3d.messages import Remedy
 from mys3d.model.imports import Import, Phase
 from mys3d.model.names import Instant, NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
@@ -14,68 +15,68 @@ from mys3d.ports import Ports
 from mys3d.registry import imports, members
 from mys3d.registry.transaction import Reader
 
-_INCOMPLETE: Final = "Objects of the source may be missing here."
-_BLOCKED_TEXT: Final = "The import from {subject} cannot continue: {reason}"
 STORE_BLOCKED: Final = Template(
     "import-blocked",
     Kind.IMPORT_BLOCKED,
     Severity.WARNING,
-    _BLOCKED_TEXT,
-    _INCOMPLETE,
-    "It continues by itself once the source answers and this cluster has room. If the source no longer accepts the "
-    "keys, run `mys3d import cancel`, and repeat the import with valid ones. What was copied is kept.",
+    "job_problems.import-blocked",
+    "job_problems.import-blocked-risk",
+    "job_problems.import-blocked-remedy",
+    (Remedy("import-cancel", {}),),
 )
 VOLUME_BLOCKED: Final = Template(
     "import-volume-blocked",
     Kind.IMPORT_BLOCKED,
     Severity.WARNING,
-    _BLOCKED_TEXT,
-    _INCOMPLETE,
-    "It continues by itself once {node} can read the volume and this cluster has room. `mys3d import cancel` cancels "
-    "it. What was copied is kept.",
+    "job_problems.import-blocked",
+    "job_problems.import-blocked-risk",
+    "job_problems.import-volume-blocked-remedy",
+    (Remedy("import-cancel", {}),),
 )
 NODE_DOWN: Final = Template(
     "import-node-down",
     Kind.IMPORT_BLOCKED,
     Severity.WARNING,
-    "The import from {subject} cannot continue, because {node}, which reads that volume, is down.",
-    _INCOMPLETE,
-    "Start that node, and the import continues. Otherwise run `mys3d import cancel`, and repeat the import on a node "
-    "that has the volume. What was copied is kept.",
+    "job_problems.import-node-down",
+    "job_problems.import-blocked-risk",
+    "job_problems.import-node-down-remedy",
+    (Remedy("import-cancel", {}),),
 )
 NODE_REMOVED: Final = Template(
     "import-node-removed",
     Kind.IMPORT_BLOCKED,
     Severity.WARNING,
-    "The import from {subject} cannot continue, because the node that read that volume is no longer a member.",
-    _INCOMPLETE,
-    "Run `mys3d import cancel`, and repeat the import on a node that has the volume. What was copied is kept.",
+    "job_problems.import-node-removed",
+    "job_problems.import-blocked-risk",
+    "job_problems.import-node-removed-remedy",
+    (Remedy("import-cancel", {}),),
 )
 UNCONFIRMED: Final = Template(
     "import-unconfirmed",
     Kind.IMPORT_UNCONFIRMED,
     Severity.WARNING,
-    "The import from {subject} was planned, and nobody has confirmed it.",
-    "Nothing is copied, and the cluster still holds the keys that it was given for the source.",
-    "`mys3d import confirm` shows the plan and starts it. `mys3d import cancel` discards the plan and the keys.",
+    "job_problems.import-unconfirmed",
+    "job_problems.import-unconfirmed-risk",
+    "job_problems.import-unconfirmed-remedy",
+    (Remedy("import-cancel", {}),),
 )
 DIFFERS: Final = Template(
     "import-differs",
     Kind.IMPORT_DIFFERS,
     Severity.WARNING,
-    "The last comparison with {subject} found differences: {count}.",
-    "Some objects, settings or users of the source are missing or different here.",
-    "`mys3d import status` lists them. Correct their causes and repeat the import, or accept them with "
-    "`mys3d import finish`.",
+    "job_problems.import-differs",
+    "job_problems.import-differs-risk",
+    "job_problems.import-differs-remedy",
+    (Remedy("import-status", {}), Remedy("import-finish", {})),
 )
 PAUSED: Final = Template(
     "lifecycle-paused",
     Kind.LIFECYCLE_PAUSED,
     Severity.WARNING,
-    "An import has paused the lifecycle rules of some buckets: {count}, such as {bucket}.",
-    "Nothing expires in them.",
-    "They resume when an import of these buckets ends without differences. `mys3d import finish` resumes them now, "
-    "and ends the migration: a later import no longer updates what was imported before.",
+    "job_problems.lifecycle-paused",
+    "job_problems.lifecycle-paused-risk",
+    "job_problems.lifecycle-paused-remedy",
+    (Remedy("import-finish", {}),),
 )
 
 

@@ -26,252 +26,229 @@ from mys3d.health.reports import Reports, follows
 from mys3d.health.tolerance import obstacles
 from mys3d.health.troubles import Trouble
 from mys3d.health.two_machines import witness_problems
+from mys3d.messages import Remedy
 from mys3d.model.members import MemberState
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import NodeStatus
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
-_NO_REQUESTS: Final = "Reads and writes fail."
-# A former member cannot tell: the recovered cluster does not talk to it.
-_RECOVERED: Final = " If another node was recovered already, let this one join it with --rejoin instead."
 
+# The remedies also cover a recovery that was made already, because a former member cannot tell.
 NO_MAJORITY: Final = Template(
     "no-majority",
     Kind.NO_MAJORITY,
     _CRITICAL,
-    "Voters that can vote: {up} of {count}. A majority needs {needed}.",
-    _NO_REQUESTS,
-    "Start the other nodes, or repair the network. If they are lost for good, stop the nodes that still run, and run "
-    "`mys3d recover` on {best}." + _RECOVERED,
+    "cluster_problems.no-majority",
+    "cluster_problems.no-majority-risk",
+    "cluster_problems.no-majority-remedy",
 )
 # The directory of the node that is asked may not be that of the other one.
 NO_MAJORITY_ELSEWHERE: Final = replace(
-    NO_MAJORITY,
-    name="no-majority-elsewhere",
-    remedy="Start the other nodes, or repair the network. If they are lost for good, stop the nodes that still run, "
-    "and run `mys3d recover --data DIR` on {best}." + _RECOVERED,
+    NO_MAJORITY, name="no-majority-elsewhere", remedy="cluster_problems.no-majority-elsewhere-remedy"
 )
 # The log index of a node without its journal may count writes that diverged from those of the cluster.
-_UNDECIDED: Final = (
-    "run `mys3d recover --data DIR` on one of them. Status cannot tell which, because these nodes lost their journals: "
-    "{reset}. Avoid a node that was started with --accept-data-loss, even if its last change is later. Among the "
-    "others, choose the one for which --dry-run shows the latest change."
-)
-_ALL_RUN: Final = "All voters run, but too few have kept their journals. Stop all nodes, and "
 NO_MAJORITY_UNDECIDED: Final = replace(
-    NO_MAJORITY,
-    name="no-majority-undecided",
-    remedy="Start {nodes}, or repair the network. If that is impossible, stop the nodes that still run, and "
-    f"{_UNDECIDED}{_RECOVERED}",
+    NO_MAJORITY, name="no-majority-undecided", remedy="cluster_problems.no-majority-undecided-remedy"
 )
-JOURNALS_LOST: Final = replace(
-    NO_MAJORITY, name="journals-lost", remedy=_ALL_RUN + "run `mys3d recover --data DIR` on {best}."
-)
-JOURNALS_LOST_UNDECIDED: Final = replace(NO_MAJORITY, name="journals-lost-undecided", remedy=_ALL_RUN + _UNDECIDED)
-_KEEP_DISKS: Final = (
-    f"{_NO_REQUESTS} Erasure-coded data also needs the disks of the other nodes, even after a recovery: do not erase "
-    "them."
+JOURNALS_LOST: Final = replace(NO_MAJORITY, name="journals-lost", remedy="cluster_problems.journals-lost-remedy")
+JOURNALS_LOST_UNDECIDED: Final = replace(
+    NO_MAJORITY, name="journals-lost-undecided", remedy="cluster_problems.journals-lost-undecided-remedy"
 )
 _WITH_SHARDS: Final = {
-    each: replace(each, name=f"{each.name}-coded", risk=_KEEP_DISKS)
+    each: replace(each, name=f"{each.name}-coded", risk="cluster_problems.no-majority-coded-risk")
     for each in (NO_MAJORITY, NO_MAJORITY_ELSEWHERE, NO_MAJORITY_UNDECIDED, JOURNALS_LOST, JOURNALS_LOST_UNDECIDED)
 }
 NO_LEADER: Final = Template(
     "no-leader",
     Kind.NO_LEADER,
     _CRITICAL,
-    "No leader is known.",
-    _NO_REQUESTS,
-    "An election takes seconds. If this lasts, check the links between the nodes and the disks of their registries.",
+    "cluster_problems.no-leader",
+    "cluster_problems.no-majority-risk",
+    "cluster_problems.no-leader-remedy",
 )
 LEADER_STALLED: Final = Template(
     "leader-stalled",
     Kind.LEADER_STALLED,
     _CRITICAL,
-    "The leader, {subject}, cannot write its metadata.",
-    "Writes fail.",
-    "Free space on the disk with its metadata.",
+    "cluster_problems.leader-stalled",
+    "cluster_problems.leader-stalled-risk",
+    "cluster_problems.leader-stalled-remedy",
 )
 NO_WRITE_QUORUM: Final = Template(
     "no-write-quorum",
     Kind.NO_WRITE_QUORUM,
     _CRITICAL,
-    "Nodes that are up and have room: {up}. A write needs {needed}.",
-    "Uploads fail. Reads and deletes continue.",
-    "Start the nodes or free the disks that the other problems name.",
+    "cluster_problems.no-write-quorum",
+    "cluster_problems.no-write-quorum-risk",
+    "cluster_problems.no-write-quorum-remedy",
 )
 WRITES_NEED_BOTH: Final = replace(
     NO_WRITE_QUORUM,
     name="writes-need-both",
-    text="Each write needs both machines, and {nodes} is down.",
-    remedy="Start {nodes}. To accept writes on one machine meanwhile, run `mys3d settings single_machine_writes=on`: "
-    "they are lost if that machine is lost before the other one returns.",
+    text="cluster_problems.writes-need-both",
+    remedy="cluster_problems.writes-need-both-remedy",
+    calls=(Remedy("settings", {"single_machine_writes": "on"}),),
 )
 NO_ROOM_FOR_COPIES: Final = replace(
     NO_WRITE_QUORUM,
     name="no-room-for-copies",
-    text="Too few disks have room for the copies of an upload.",
-    remedy="Free the disks that the other problems name, or add a disk.",
+    text="cluster_problems.no-room-for-copies",
+    remedy="cluster_problems.no-room-for-copies-remedy",
 )
 LINK_DOWN: Final = Template(
     "link-down",
     Kind.LINK_DOWN,
     _DEGRADED,
-    "{one} and {other} are both running, and do not reach each other.",
-    "While one of them leads, requests fail at the other.",
-    "Check the network and the firewall between {one_address} and {other_address}, in both directions.",
+    "cluster_problems.link-down",
+    "cluster_problems.link-down-risk",
+    "cluster_problems.link-down-remedy",
 )
 CLOCK_SKEW: Final = Template(
     "clock-skew",
     Kind.CLOCK_SKEW,
     _DEGRADED,
-    "The clock of {subject} differs from that of {other} by {seconds} s.",
-    "Writes fail at a node whose clock is more than 2 s off that of the leader.",
-    "Synchronise the clocks of all nodes by NTP, for example with timedatectl set-ntp true.",
+    "cluster_problems.clock-skew",
+    "cluster_problems.clock-skew-risk",
+    "cluster_problems.clock-skew-remedy",
 )
-_BEHIND_RISK: Final = "Requests fail there, and neither its vote nor its copies can be relied on."
 NOT_FOLLOWING: Final = Template(
     "not-following",
     Kind.NODE_BEHIND,
     _DEGRADED,
-    "{subject} does not hear the leader.",
-    _BEHIND_RISK,
-    "If this lasts, check its link to the leader, {leader}.",
+    "cluster_problems.not-following",
+    "cluster_problems.not-following-risk",
+    "cluster_problems.not-following-remedy",
 )
 LAGGING: Final = Template(
     "lagging",
     Kind.NODE_BEHIND,
     _DEGRADED,
-    "{subject} lags behind the leader.",
-    _BEHIND_RISK,
-    "A node that was away catches up by itself. If its lag does not shrink, check its disk and its network.",
+    "cluster_problems.lagging",
+    "cluster_problems.not-following-risk",
+    "cluster_problems.lagging-remedy",
 )
 LEADER_LAGGING: Final = replace(
     LAGGING,
     name="leader-lagging",
-    text="The leader, {subject}, does not serve requests in time.",
-    remedy="If this lasts, check its load and the disk with its metadata.",
+    text="cluster_problems.leader-lagging",
+    remedy="cluster_problems.leader-lagging-remedy",
 )
 STALLED: Final = Template(
     "stalled",
     Kind.NODE_BEHIND,
     _DEGRADED,
-    "{subject} cannot write its metadata.",
-    _BEHIND_RISK,
-    "Free space on the disk with its metadata.",
+    "cluster_problems.stalled",
+    "cluster_problems.not-following-risk",
+    "cluster_problems.leader-stalled-remedy",
 )
 DIFFERS: Final = Template(
     "registry-differs",
     Kind.REGISTRY_DIFFERS,
     _DEGRADED,
-    "The metadata of {subject} differs from that of the others.",
-    "Its answers may be wrong.",
-    "It rebuilds its metadata by itself if most nodes agree. If this lasts, run `mys3d doctor` on each node.",
+    "cluster_problems.registry-differs",
+    "cluster_problems.registry-differs-risk",
+    "cluster_problems.registry-differs-remedy",
+    (Remedy("doctor", {}),),
 )
 UNFOUND: Final = Template(
     "blobs-unfound",
     Kind.BLOBS_UNREADABLE,
     _CRITICAL,
-    "Blobs without a good copy on any running node: {count}.",
-    "Their objects cannot be read.",
-    "`mys3d lost` lists the objects, and the nodes that may still hold them.",
+    "cluster_problems.blobs-unfound",
+    "cluster_problems.blobs-unfound-risk",
+    "cluster_problems.blobs-unfound-remedy",
+    (Remedy("lost", {}),),
 )
 ALL_HOMES_DOWN: Final = Template(
     "all-homes-down",
     Kind.BLOBS_UNREADABLE,
     _CRITICAL,
-    "All nodes that hold {percent} % of the blobs are down.",
-    "Their objects cannot be read.",
-    "Start {nodes}.",
+    "cluster_problems.all-homes-down",
+    "cluster_problems.blobs-unfound-risk",
+    "cluster_problems.all-homes-down-remedy",
 )
 ALL_HOMES_DOWN_CODED: Final = replace(
-    ALL_HOMES_DOWN,
-    name="all-homes-down-coded",
-    text="All nodes that hold {percent} % of the blobs that are not erasure-coded are down.",
+    ALL_HOMES_DOWN, name="all-homes-down-coded", text="cluster_problems.all-homes-down-coded"
 )
 
 
 def _under_replicated(name: str, remedy: str) -> Template:
-    text = "Blobs with too few copies: {count}. Each should have {copies}."
-    return Template(name, Kind.UNDER_REPLICATED, _DEGRADED, text, "They survive fewer failures.", remedy)
+    text, risk = "cluster_problems.under-replicated", "cluster_problems.under-replicated-risk"
+    return Template(name, Kind.UNDER_REPLICATED, _DEGRADED, text, risk, remedy)
 
 
-COPIES_AWAY: Final = _under_replicated("copies-away", "The missing copies are on {nodes}.")
-COPIES_BLOCKED: Final = _under_replicated("copies-blocked", "Repair continues when there is room on {nodes}.")
-COPIES_COMING: Final = _under_replicated("copies-coming", "Wait while repair fetches them to {nodes}.")
+COPIES_AWAY: Final = _under_replicated("copies-away", "cluster_problems.copies-away-remedy")
+COPIES_BLOCKED: Final = _under_replicated("copies-blocked", "cluster_problems.copies-blocked-remedy")
+COPIES_COMING: Final = _under_replicated("copies-coming", "cluster_problems.copies-coming-remedy")
 UNCHECKED: Final = Template(
     "copies-unchecked",
     Kind.COPIES_UNCHECKED,
     _DEGRADED,
-    "{subject} is checking whether it has all its copies.",
+    "cluster_problems.copies-unchecked",
     "",
-    "Wait. A node does this after a start, and after it has lost a copy.",
+    "cluster_problems.copies-unchecked-remedy",
 )
 DUTY_FAILS: Final = Template(
-    "duty-fails",
-    Kind.DUTY_FAILS,
-    _WARNING,
-    "The background task {duty} fails on {node}: {why}.",
-    "",
-    "It is retried. If this lasts, read the log of {node}.",
+    "duty-fails", Kind.DUTY_FAILS, _WARNING, "cluster_problems.duty-fails", "", "cluster_problems.duty-fails-remedy"
 )
-_ZONE_TEXT: Final = "The cluster would not survive the loss of the zone {subject}."
 FEW_ZONES: Final = Template(
     "few-zones",
     Kind.ZONE_RISK,
     _WARNING,
-    _ZONE_TEXT,
-    "With two zones, no placement of the votes survives the loss of either.",
-    "Add a node in a third zone: run `mys3d token`, and `mys3d join - --zone ZONE` on the new machine.",
+    "cluster_problems.few-zones",
+    "cluster_problems.few-zones-risk",
+    "cluster_problems.few-zones-remedy",
+    (Remedy("token", {}),),
 )
 ZONE_VOTES: Final = Template(
     "zone-votes",
     Kind.ZONE_RISK,
     _WARNING,
-    _ZONE_TEXT,
-    "It has {votes} of the {count} votes.",
-    "The votes are spread within minutes once all nodes are up and upgraded.",
+    "cluster_problems.few-zones",
+    "cluster_problems.zone-votes-risk",
+    "cluster_problems.zone-votes-remedy",
 )
 ZONE_QUORUM: Final = Template(
     "zone-quorum",
     Kind.ZONE_RISK,
     _WARNING,
-    _ZONE_TEXT,
-    "Too few nodes would remain: a write needs {needed}.",
-    "Add a node in another zone: run `mys3d token`, and `mys3d join - --zone ZONE` on the new machine.",
+    "cluster_problems.few-zones",
+    "cluster_problems.zone-quorum-risk",
+    "cluster_problems.zone-quorum-remedy",
+    (Remedy("token", {}),),
 )
 ZONE_SHARDS: Final = Template(
     "zone-shards",
     Kind.ZONE_RISK,
     _WARNING,
-    _ZONE_TEXT,
-    "Erasure-coded objects have too many of their shards in it.",
-    "Shards are spread over zones once three zones have nodes that store objects.",
+    "cluster_problems.few-zones",
+    "cluster_problems.zone-shards-risk",
+    "cluster_problems.zone-shards-remedy",
 )
 SHARED_MACHINE: Final = Template(
     "shared-machine",
     Kind.MACHINE_RISK,
     _WARNING,
-    "The cluster would not survive the loss of the machine {subject}.",
-    "These nodes run on it: {nodes}.",
-    "Move nodes from it to other machines.",
+    "cluster_problems.shared-machine",
+    "cluster_problems.shared-machine-risk",
+    "cluster_problems.shared-machine-remedy",
 )
 UPGRADE: Final = Template(
     "upgrade-incomplete",
     Kind.UPGRADE_INCOMPLETE,
     _WARNING,
-    "Still to be upgraded: {nodes}.",
-    "Newer features are refused until then.",
-    "Upgrade and restart one node at a time.",
+    "cluster_problems.upgrade-incomplete",
+    "cluster_problems.upgrade-incomplete-risk",
+    "cluster_problems.upgrade-incomplete-remedy",
 )
 NAME_SHARED: Final = Template(
     "name-shared",
     Kind.NAME_SHARED,
     _WARNING,
-    "Several nodes are called {subject}.",
-    "Commands need their ids.",
-    "Restart one of them with --name NAME.",
+    "cluster_problems.name-shared",
+    "cluster_problems.name-shared-risk",
+    "cluster_problems.name-shared-remedy",
 )
 
 # What the health checks, which anyone may ask, say of each kind.

@@ -10,89 +10,87 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.duties.layouts import nodes_of
-from mys3d.health.disks import data_of, elsewhere
+from mys3d.health.disks import data_of
 from mys3d.health.redundancy import mirrored_count, staying_disks
 from mys3d.health.reports import Reports
 from mys3d.health.space import capacities_of, excess_on_disks
+from mys3d.messages import Remedy
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
-from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
 from mys3d.placement import copies_per_node, default_survive
 from mys3d.ports import NodeStatus
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
-_FEWER: Final = "Fewer failures are survived than the setting promises."
 
 UNPROTECTED: Final = Template(
     "unprotected",
     Kind.UNPROTECTED,
     _WARNING,
-    "{subject} has {count} disks, and keeps only one copy of everything.",
-    "The loss of any disk loses data, and the loss of the one with the metadata loses all of it.",
-    "Run `mys3d survive {survive}`. It shows the cost in space and time, and then asks.",
+    "storage_problems.unprotected",
+    "storage_problems.unprotected-risk",
+    "storage_problems.unprotected-remedy",
+    (Remedy("survive", {"failures": ValueOf("survive", int)}),),
 )
 UNPROTECTED_FULL: Final = replace(
-    UNPROTECTED,
-    name="unprotected-full",
-    remedy="A second copy does not fit. Delete {lacking} of objects or add a disk with `mys3d disk add PATH`, and then "
-    "run `mys3d survive 1`.",
+    UNPROTECTED, name="unprotected-full", remedy="storage_problems.unprotected-full-remedy", calls=()
 )
 ONE_DISK: Final = Template(
     "one-disk",
     Kind.UNPROTECTED,
     _WARNING,
-    "The {count} directories of {subject} are on one disk.",
-    "They fail together, so they cannot protect each other.",
-    "Add another disk with `mys3d disk add PATH`, and then run `mys3d survive 1`.",
+    "storage_problems.one-disk",
+    "storage_problems.one-disk-risk",
+    "storage_problems.one-disk-remedy",
 )
 FEW_DISKS: Final = Template(
     "too-few-disks",
     Kind.TOO_FEW_DISKS,
     _DEGRADED,
-    "survive {survive} needs {needed} separate disks on {subject}, which has {count}.",
-    _FEWER,
-    "Add a disk with `mys3d disk add PATH` on {subject}, or lower the setting with `mys3d survive {lower}`.",
+    "storage_problems.too-few-disks",
+    "storage_problems.too-few-disks-risk",
+    "storage_problems.too-few-disks-remedy",
+    (Remedy("survive", {"failures": ValueOf("lower", int)}),),
 )
-FEW_DISKS_ELSEWHERE: Final = elsewhere(FEW_DISKS)
+FEW_DISKS_ELSEWHERE: Final = replace(
+    FEW_DISKS, name="too-few-disks-elsewhere", remedy="storage_problems.too-few-disks-elsewhere-remedy"
+)
 COPYING: Final = Template(
     "disk-copies-coming",
     Kind.DISK_COPIES_MISSING,
     _DEGRADED,
-    "Blobs on too few disks of {subject}: {count}. Each should be on {copies}.",
-    _FEWER,
-    "Wait while the rest ({size}) is copied.",
+    "storage_problems.disk-copies-coming",
+    "storage_problems.too-few-disks-risk",
+    "storage_problems.disk-copies-coming-remedy",
 )
-_MAKE_ROOM: Final = "Copying has stopped: {why}. It continues when there is room: delete objects, or add a disk."
-COPYING_BLOCKED: Final = replace(COPYING, name="disk-copies-blocked", remedy=_MAKE_ROOM)
+COPYING_BLOCKED: Final = replace(
+    COPYING, name="disk-copies-blocked", remedy="storage_problems.disk-copies-blocked-remedy"
+)
 MOVING_BLOCKED: Final = Template(
     "disk-moves-blocked",
     Kind.DISK_FULL,
     _WARNING,
-    "Still to be moved between the disks of {subject}: {size}.",
+    "storage_problems.disk-moves-blocked",
     "",
-    _MAKE_ROOM,
+    "storage_problems.disk-copies-blocked-remedy",
 )
 COMPARING: Final = Template(
     "disks-unchecked",
     Kind.COPIES_UNCHECKED,
     _DEGRADED,
-    "{subject} is checking whether each blob is on {copies} of its disks.",
+    "storage_problems.disks-unchecked",
     "",
-    "Wait. A node does this after a start, and after its disks or the setting survive have changed.",
+    "storage_problems.disks-unchecked-remedy",
 )
 MIRRORING: Final = Template(
     "mirrors-coming",
     Kind.MIRRORS_MISSING,
     _DEGRADED,
-    "The metadata of {subject} is on {count} of the {needed} disks that should have it.",
-    _FEWER,
-    "Wait while it is copied to {paths}.",
+    "storage_problems.mirrors-coming",
+    "storage_problems.too-few-disks-risk",
+    "storage_problems.mirrors-coming-remedy",
 )
-MIRRORING_BLOCKED: Final = replace(
-    MIRRORING,
-    name="mirrors-blocked",
-    remedy="It is copied as soon as a disk takes it. If this lasts, free space, and read the log of {subject}.",
-)
+MIRRORING_BLOCKED: Final = replace(MIRRORING, name="mirrors-blocked", remedy="storage_problems.mirrors-blocked-remedy")
 
 
 def protection_problems(reports: Reports, node: NodeId) -> Iterator[Problem]:

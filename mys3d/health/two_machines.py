@@ -11,8 +11,9 @@ from typing import Final
 from mys3d.auth.admission import name_or_id
 from mys3d.duties.layouts import nodes_of
 from mys3d.health.reports import Reports
+from mys3d.messages import Remedy
 from mys3d.messages.units import size
-from mys3d.model.problems import Kind, Problem, Severity, Template
+from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
 from mys3d.registry.members import WITNESSES
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
@@ -21,38 +22,40 @@ NO_WITNESS: Final = Template(
     "no-witness",
     Kind.NO_WITNESS,
     _WARNING,
-    "The cluster has two machines and no witness.",
-    "Reads and writes stop while either machine is down.",
-    "Add a third machine that votes and stores no objects: run `mys3d token`, and `mys3d join - --witness` on it.",
+    "cluster_problems.no-witness",
+    "cluster_problems.no-witness-risk",
+    "cluster_problems.no-witness-remedy",
+    (Remedy("token", {}),),
 )
 WITNESS_UNNEEDED: Final = Template(
     "witness-unneeded",
     Kind.WITNESS_UNNEEDED,
     _WARNING,
-    "The witness {subject} has no vote, because a witness helps only beside exactly two machines.",
-    "It still holds all metadata and the keys.",
-    "Stop it, and then run `mys3d remove {word}` on another node.",
+    "cluster_problems.witness-unneeded",
+    "cluster_problems.witness-unneeded-risk",
+    "cluster_problems.witness-unneeded-remedy",
+    (Remedy("remove", {"node": ValueOf("word")}),),
 )
 SINGLE_COPIES: Final = Template(
     "single-copies",
     Kind.SINGLE_MACHINE_WRITES,
     _DEGRADED,
-    "Blobs that are only on {subject}, which acknowledged them alone: {count} ({size}).",
-    "They are lost if that machine is lost.",
-    "Start {others}, which then fetches them.",
+    "cluster_problems.single-copies",
+    "cluster_problems.single-copies-risk",
+    "cluster_problems.single-copies-remedy",
 )
 SINGLE_COPIES_COMING: Final = replace(
-    SINGLE_COPIES, name="single-copies-coming", remedy="Wait while {others} fetches them."
+    SINGLE_COPIES, name="single-copies-coming", remedy="cluster_problems.single-copies-coming-remedy"
 )
 SINGLE_COPIES_BLOCKED: Final = replace(
-    SINGLE_COPIES, name="single-copies-blocked", remedy="They are fetched when there is room on {others}."
+    SINGLE_COPIES, name="single-copies-blocked", remedy="cluster_problems.single-copies-blocked-remedy"
 )
 SINGLE_COPIES_AWAY: Final = replace(
     SINGLE_COPIES,
     name="single-copies-away",
     severity=_CRITICAL,
-    risk="Their objects cannot be read.",
-    remedy="Start {subject}.",
+    risk="cluster_problems.blobs-unfound-risk",
+    remedy="cluster_problems.single-copies-away-remedy",
 )
 
 

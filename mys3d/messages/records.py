@@ -137,10 +137,13 @@ def placeholders(template: str) -> set[str]:
 
 def fill(template: str, values: Mapping[str, Value], style: Style = PLAIN) -> str:
     """Raises KeyError for a missing value."""
-    return "".join(
-        text if name is None else text + _formatted(values[name], spec or "", style)
-        for text, name, spec, _ in Formatter().parse(template)
-    )
+    pieces, has_full_stop = [], False
+    for text, name, spec, _ in Formatter().parse(template):
+        value = "" if name is None else values[name]
+        pieces += [text.removeprefix(".") if has_full_stop else text, _formatted(value, spec or "", style)]
+        # A front end may word an inner message as a whole sentence, which needs no second full stop.
+        has_full_stop = style is not PLAIN and isinstance(value, Message) and pieces[-1].endswith(".")
+    return "".join(pieces)
 
 
 def _formatted(value: Value, spec: str, style: Style) -> str:

@@ -1,20 +1,26 @@
-"""The record of something that needs a person.        Floor: model (pure). Called by: duties, admin, web, node.
+"""The record of something that needs an operator.
 
-Law: `status`, the console, metrics and notifications render these records and decide nothing themselves. A problem is
-made from a `Template`, which is declared where the problem is found. Its commands work, as printed, in the state in
-which it is shown.
+Invariant: `status`, the console, metrics and alerts render these records and decide nothing themselves. A problem is
+made from a `Template`, which is declared where the problem is found. Its remedies work in the state in which it is
+shown.
+
+Problems travel between nodes of different releases, and alerts keep them in a file. So their fields are plain text,
+and their messages and remedies are derived from the name of the template and its values.
 """
 
 import enum
-import shlex
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
 from mys3d import limits
+from mys3d.messages import Message, Remedy, Value, verbatim
+from mys3d.messages.adapter import recognize
+from mys3d.messages.catalogue import entry_of
+from mys3d.messages.records import VERBATIM, fill, placeholders
 
 
 class Severity(enum.StrEnum):
@@ -89,6 +95,14 @@ class Kind(enum.StrEnum):
     WEBHOOK_FAILS = "webhook-fails"
 
 
+class Explanation(NamedTuple):
+    """The three sentences of a problem as records."""
+
+    text: Message
+    risk: Message
+    remedy: Message
+
+
 class Problem(msgspec.Struct, frozen=True):
     """Two records are the same problem when `kind` and `subject` are equal."""
 
@@ -100,11 +114,37 @@ class Problem(msgspec.Struct, frozen=True):
     remedy: str  # what to do
     commands: tuple[str, ...] = ()  # those that the remedy names, in its order
     since: int = 0  # milliseconds since 1970; 0: not known
-    template: str = ""  # with `values`, for translations
+    template: str = ""  # its name
     values: dict[str, str] = {}
 
     def as_warning(self) -> "Problem":
         return msgspec.structs.replace(self, severity=Severity.WARNING)
+
+    @property
+    def explanation(self) -> Explanation:
+        """A problem of other software, whose template differs from ours, is explained in its own words."""
+        sentences, template = (self.text, self.risk, self.remedy), TEMPLATES.get(self.template)
+        if template is None or not template.accepts(self.values) or template.sentences(self.values) != sentences:
+            return Explanation(*map(verbatim, sentences))
+        return template.explanation({name: _recognized(name, text) for name, text in self.values.items()})
+
+    @property
+    def cause(self) -> Message:
+        """The failure that it quotes, without a full stop. Empty: it quotes none."""
+        return _cause(self.values.get("reason") or self.values.get("why", ""))
+
+    @property
+    def remedies(self) -> tuple[Remedy, ...]:
+        """The calls that its remedy names, in its order, apart from those that need more input or another node."""
+        template = TEMPLATES.get(self.template)
+        return template.remedies(self.values) if template is not None and template.accepts(self.values) else ()
+
+
+class ValueOf(NamedTuple):
+    """Stands for a value of the problem in the fields of a template's call."""
+
+    name: str
+    kind: type[str] | type[int] = str
 
 
 TEMPLATES: Final[dict[str, "Template"]] = {}
@@ -112,8 +152,10 @@ TEMPLATES: Final[dict[str, "Template"]] = {}
 
 @dataclass(frozen=True, slots=True)
 class Template:
-    """The sentences of a problem in one state, with names of values in braces. The remedy has its commands in
-    backticks."""
+    """A problem in one state. `text`, `risk` and `remedy` are ids in the catalogue; empty: there is no such sentence.
+
+    The values `reason` and `why` quote a failure. `reason` ends the text, so it gets a full stop.
+    """
 
     name: str
     kind: Kind
@@ -121,6 +163,7 @@ class Template:
     text: str
     risk: str
     remedy: str
+    calls: tuple[Remedy, ...] = field(default=(), hash=False)
 
     def __post_init__(self) -> None:
         assert TEMPLATES.setdefault(self.name, self) == self, f"two templates are called {self.name}"
@@ -129,21 +172,55 @@ class Template:
         """Fill in the values. `subject` is one of them."""
         words = {name: str(value)[: limits.problem_value_length_max] for name, value in values.items()}
         words["subject"] = subject
-        if self.text.endswith("{reason}") and not words["reason"].endswith((".", "?")):
-            words["reason"] += "."  # the risk is printed after it, on the same line
-        text, risk, remedy = (filled(each, words) for each in (self.text, self.risk, self.remedy))
-        commands = tuple(_command(each, words) for each in self.remedy.split("`")[1::2])
+        if "reason" in words and words["reason"][-1:] not in (".", "?"):
+            words["reason"] += "."
+        text, risk, remedy = self.sentences(words)
+        commands = tuple(fill(each, words) for each in _wording(self.remedy).split("`")[1::2])
         return Problem(self.kind, self.severity, subject, text, risk, remedy, commands, since, self.name, words)
 
+    @property
+    def value_names(self) -> set[str]:
+        return placeholders("".join(map(_wording, (self.text, self.risk, self.remedy))))
 
-def filled(sentence: str, values: dict[str, str]) -> str:
-    """Replace the names in braces. Inside backticks, values are quoted for a shell."""
-    pieces = sentence.split("`")
-    return "`".join(_command(each, values) if n % 2 else each.format_map(values) for n, each in enumerate(pieces))
+    def accepts(self, values: Mapping[str, str]) -> bool:
+        return self.value_names <= values.keys()
+
+    def explanation(self, values: Mapping[str, Value]) -> Explanation:
+        return Explanation(
+            *(Message(each, **values) if each else verbatim("") for each in (self.text, self.risk, self.remedy))
+        )
+
+    def sentences(self, values: Mapping[str, str]) -> tuple[str, ...]:
+        return tuple(map(str, self.explanation(values)))
+
+    def remedies(self, values: Mapping[str, str]) -> tuple[Remedy, ...]:
+        def resolve(value: object) -> object:
+            return value.kind(values[value.name]) if isinstance(value, ValueOf) else value
+
+        return tuple(
+            Remedy(call, {name: resolve(each) for name, each in fields.items()}) for call, fields in self.calls
+        )
 
 
-def _command(command: str, values: dict[str, str]) -> str:
-    return command.format_map({name: shlex.quote(value) for name, value in values.items()})
+def _wording(message_id: str) -> str:
+    entry = entry_of(message_id)
+    return "" if entry is None else entry.line
+
+
+def _recognized(name: str, text: str) -> Value:
+    """Only these values can contain sentences of ours. The others are names and numbers."""
+    if name == "places":
+        return tuple(map(recognize, text.split(", ")))
+    if name not in ("reason", "why"):
+        return text
+    return Message("cluster_problems.full-stop", clause=_cause(text)) if text[-1:] == "." else _cause(text)
+
+
+def _cause(text: str) -> Message:
+    """A full stop may have been added to the original sentence, or taken from it."""
+    clause = text.removesuffix(".")
+    known = (each for each in map(recognize, (clause, f"{clause}.")) if not each.is_a(VERBATIM))
+    return next(known, verbatim(clause)).received_as(clause)
 
 
 def by_urgency(problems: list[Problem]) -> tuple[Problem, ...]:

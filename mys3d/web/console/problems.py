@@ -1,16 +1,16 @@
-"""The problems of a status in the reader's language, each with the button that helps.        Floor: web (pure).
+"""The problems of a status in the reader's language, each with the button that helps.
 
-Called by: overview.
-Law: a button does what a command of the remedy does, so it is offered only where that works.
+Invariant: a button leads to a call among the remedies of its problem, so it is offered only where that works.
 """
 
-import shlex
 from dataclasses import dataclass
 from urllib.parse import urlencode
 
 from mys3d.admin.status import ClusterStatus
-from mys3d.model.problems import TEMPLATES, Kind, Problem, Severity, filled
-from mys3d.web.console.words import sentence_in, translate
+from mys3d.messages import Remedy
+from mys3d.model.problems import Kind, Problem, Severity
+from mys3d.web.console.drawing import say
+from mys3d.web.console.words import translate
 
 _ADD = ("nodes?open=add", "Add a node")
 _TARGETS = ("targets", "Open event targets")
@@ -76,30 +76,18 @@ def notices_of(status: ClusterStatus, language: str) -> list[Notice]:
 
 
 def _notice(problem: Problem, language: str) -> Notice:
-    """A problem from other software, whose template differs from ours, stays English."""
-    sentences = [problem.text, problem.risk, problem.remedy]
-    template = TEMPLATES.get(problem.template)
-    if template is not None:
-        english = [template.text, template.risk, template.remedy]
-        try:
-            if [filled(each, problem.values) for each in english] == sentences:
-                sentences = [filled(sentence_in(language, each), problem.values) for each in english]
-        except KeyError:  # it has other values too
-            pass
-    text, risk, remedy = sentences
+    text, risk, remedy = (say(language, each) for each in problem.explanation)
     is_critical = problem.severity is Severity.CRITICAL
     return Notice(f"{text} {risk}".rstrip(), remedy, *_button(problem), is_critical, problem.since, is_problem=True)
 
 
 def _button(problem: Problem) -> tuple[str, str]:
-    for command in problem.commands:
-        match shlex.split(command):
-            case ["mys3d", "replace", node]:
+    for remedy in problem.remedies:
+        match remedy:
+            case Remedy("depart", {"act": "replace", "node": node}):
                 return f"plan?{urlencode({'node': node, 'act': 'replace'})}", "Replace it"
-            case ["mys3d", "token"] if problem.kind == Kind.NO_WITNESS:
-                return "nodes?open=witness", "Add a witness"
-            case ["mys3d", "token"]:
-                return _ADD
-            case ["mys3d", "token", "--replace", _]:
+            case Remedy("token", {"replace": _}):
                 return _NODES
+            case Remedy("token"):
+                return ("nodes?open=witness", "Add a witness") if problem.kind == Kind.NO_WITNESS else _ADD
     return _PAGES.get(problem.kind, _NODES if "node" in problem.values else ("", ""))

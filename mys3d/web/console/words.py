@@ -52,11 +52,6 @@ def language_of(chosen: str, accepted: str) -> str:
     return ENGLISH
 
 
-def sentence_in(language: str, sentence: str) -> str:
-    """A sentence of a problem's template, with its names in braces."""
-    return _SENTENCES.get(sentence, sentence) if language == FRENCH else sentence
-
-
 def retold(language: str, sentence: str) -> str:
     """What a node says of itself, in the language of the reader. Clauses that no catalogue has stay English."""
     if language != FRENCH:

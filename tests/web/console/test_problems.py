@@ -9,11 +9,14 @@ from typing import get_args
 import msgspec
 
 import mys3d.duties
+from mys3d.admin.calls import CALLS
 from mys3d.health import absent, disks, two_machines
 from mys3d.health.states import CodingState, Idle, MoveProgress
+from mys3d.messages import Message
+from mys3d.messages.catalogue import entry_of
 from mys3d.model.problems import TEMPLATES
 from mys3d.web.console.problems import notices_of
-from mys3d.web.console.words import sentence_in
+from tests.messages.nonsense import nonsense
 
 
 def notices(*found, nodes_count=3, progress=None, language="en", job=None, coding=None):
@@ -65,14 +68,49 @@ def test_a_problem_of_other_software_is_shown_as_it_came():
         assert notice.text == "n3 does not answer."
 
 
-def test_every_template_has_a_translation_with_the_same_values_and_commands():
+def all_templates():
+    importlib.import_module("mys3d.admin.services")
     for module in pkgutil.iter_modules(mys3d.duties.__path__, "mys3d.duties."):
         importlib.import_module(module.name)
-    for template in TEMPLATES.values():
-        for english in filter(None, (template.text, template.risk, template.remedy)):
-            french = sentence_in("fr", english)
-            assert french != english
-            assert sorted(re.findall(r"`.*?`|{\w*}", french)) == sorted(re.findall(r"`.*?`|{\w*}", english))
+    return list(TEMPLATES.values())
+
+
+def examples():
+    cause = Message("general.unknown-outcome", operation="ab")
+    return [
+        each.problem(
+            **{
+                name: cause if name in ("reason", "why") else "1000" if name == "higher" else "1"
+                for name in each.value_names
+            }
+        )
+        for each in all_templates()
+    ]
+
+
+def test_every_template_has_a_translation_with_the_same_values_and_commands():
+    for template in all_templates():
+        for entry in map(entry_of, filter(None, (template.text, template.risk, template.remedy))):
+            assert entry.fr not in ("", entry.en)
+            assert sorted(re.findall(r"`.*?`|{.*?}", entry.fr)) == sorted(re.findall(r"`.*?`|{.*?}", entry.en))
+
+
+def test_buttons_and_french_do_not_depend_on_the_english_words():
+    expected = notices(*examples(), language="fr")
+    with nonsense():
+        assert notices(*examples(), language="fr") == expected
+
+
+def test_the_cause_of_a_problem_is_translated_too():
+    for notice in notices(*(each for each in examples() if str(each.cause)), language="fr"):
+        assert "rechargez la page." in notice.text + notice.remedy
+        assert ".." not in notice.text + notice.remedy
+
+
+def test_every_remedy_is_a_valid_call():
+    for problem in examples():
+        requests = [msgspec.convert(fields, CALLS[call].record) for call, fields in problem.remedies]
+        assert len(requests) == len(TEMPLATES[problem.template].calls) <= len(problem.commands)
 
 
 def test_erasure_coding_without_effect_is_a_note():
