@@ -11,9 +11,10 @@ import msgspec
 
 from mys3d import limits
 from mys3d.duties.layouts import begin, nodes_of
-from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.errors import OutcomeUnknown, Rejected, Unavailable, message_of
 from mys3d.health.reports import Reports
 from mys3d.health.space import capacity_bytes, staying_of
+from mys3d.messages import Message
 from mys3d.ports import DiskUsage, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, UpdateMember
@@ -55,7 +56,7 @@ def layout_for(reports: Reports, own_bytes: int, partition: tuple[float, float])
     return begin(reports.layout, planned) if partition[1] * limits.partitions_count <= room_bytes else None
 
 
-async def announce_capacity(ports: Ports, reports: Reports, own_bytes: int) -> tuple[str, ...]:
+async def announce_capacity(ports: Ports, reports: Reports, own_bytes: int) -> tuple[Message, ...]:
     """Returns what could not be done, for the operator: the disks have changed all the same."""
     member = queries.member(ports.registry.view(), ports.node)
     if member is None or member.capacity_bytes == own_bytes:
@@ -63,11 +64,11 @@ async def announce_capacity(ports: Ports, reports: Reports, own_bytes: int) -> t
     try:
         await ports.registry.propose(UpdateMember(ports.node, capacity_bytes=own_bytes))
     except (Rejected, Unavailable, OutcomeUnknown) as error:
-        return (f"the other nodes learn the new capacity at this node's next start ({error})",)
+        return (Message("disks.capacity-not-announced", cause=message_of(error)),)
     try:
         change = layout_for(reports, own_bytes, await ports.registry.scan(queries.average_copies))
         if change is not None:
             await ports.registry.propose(change)
     except (Rejected, Unavailable, OutcomeUnknown) as error:
-        return (f"partitions may follow the new capacity only when a node joins or leaves ({error})",)
+        return (Message("disks.not-rebalanced", cause=message_of(error)),)
     return ()

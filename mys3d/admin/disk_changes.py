@@ -1,34 +1,34 @@
 """Listing, adding, replacing and removing disks.        Floor: admin. Called by: the calls.
 
-Law: a dry run writes nothing. Only root may pass a server path, even in a dry run. A disk can be identified by its
-mount point, its blob directory, or a symlink to either. The driver decides what is safe, and the duties move
+Invariant: a dry run writes nothing. Only root may pass a server path, even in a dry run. A disk can be identified by
+its mount point, its blob directory, or a symlink to either. The driver decides what is safe, and the duties move
 copies and mirrors afterwards. A majority is needed only to tell the other nodes of the new capacity.
 """
 
 import hashlib
 import os
-import shlex
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path, PurePath
-from typing import Final
+from typing import NamedTuple
 
 import msgspec
 import trio
 
 from mys3d import devices, limits
 from mys3d.admin import calls
+from mys3d.admin.calls import DiskList, NodeDisks, StoragePlan
 from mys3d.admin.capacity import Configured, announce_capacity, capacity_of, layout_for
 from mys3d.admin.handlers import handles
-from mys3d.admin.plans import Plan, Progress, Stored, in_words, plan_of, progress_of, setup_of
+from mys3d.admin.plans import Stored, describe_tolerance, plan_of, progress_of, refusals_about, setup_of
 from mys3d.admin.replanning import (
     computed,
     has_coding,
     notes_on_shards,
-    obstacle_to_shrinking,
     replanned,
+    shrinking_refusal,
     stored_now,
     written_bytes,
 )
@@ -36,43 +36,38 @@ from mys3d.admin.survive import advice_on_disks
 from mys3d.duties.layouts import gains_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
 from mys3d.health.disks import disk_states
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports, collect_reports, tolerance_of
 from mys3d.health.space import capacities_of
-from mys3d.health.states import DiskState
+from mys3d.messages import Message, Remedy
 from mys3d.model.authors import Author
 from mys3d.model.shards import DirectoryId
 from mys3d.ports import DirectoryUsage, Ports, last_shards
-from mys3d.ports.disks import NewDisk
+from mys3d.ports.disks import NewDisk, refusal_for
 
 UseData = Callable[[bool], Awaitable[None]]  # begin or stop keeping the metadata in the data directory
-_FORCE: Final = "check where the disk is mounted; --force uses it all the same"
-
-
-class NodeDisks(msgspec.Struct, frozen=True):
-    name: str
-    reachable: bool
-    disks: tuple[DiskState, ...]
-
-
-class DiskList(msgspec.Struct, frozen=True):
-    nodes: tuple[NodeDisks, ...]
-    survives: str  # what the cluster survives now, in words
-    progress: Progress  # of the node that answers
 
 
 @dataclass(frozen=True, slots=True)
 class _Change:
     """One change of this node's disks."""
 
-    action: str
+    action: Message
     begin: Callable[[], Awaitable[None]]
     added: Sequence[DirectoryUsage] = ()  # as they will be reported
     removed: DirectoryUsage | None = None
-    notes: Sequence[str] = ()
+    notes: Sequence[Message] = ()
     is_back: bool = False  # `removed` is out of service, and `added` is the same directory
+
+
+class _Addition(NamedTuple):
+    """One of the disks that a request adds."""
+
+    begin: Callable[[], Awaitable[None]]
+    usage: DirectoryUsage  # as it will be reported
+    notes: Sequence[Message]
 
 
 @handles(calls.ListDisks)
@@ -82,7 +77,7 @@ async def list_disks(ports: Ports, missing: MissingCopies, scrub: Scrub) -> Disk
     nodes = (
         NodeDisks(each.name, each.id in reports.answers, disk_states(reports, each.id)) for each in reports.members
     )
-    return DiskList(tuple(nodes), in_words(tolerance_of(reports)), progress_of(reports, [ports.node]))
+    return DiskList(tuple(nodes), describe_tolerance(tolerance_of(reports)), progress_of(reports, [ports.node]))
 
 
 @handles(calls.AddDisks)
@@ -93,26 +88,27 @@ async def add_disks(
     configured: Configured,
     request: calls.AddDisks,
     caller: Author | None = None,
-) -> Plan:
+) -> StoragePlan:
     """Raises Rejected DISKS_UNFIT, Unavailable; S3Error AccessDenied for a visitor other than root."""
-    _refuse_caller(caller, *request.paths)
+    _check_paths(caller, "paths", *request.paths)
     if not request.paths:
-        raise Rejected(Reason.DISKS_UNFIT, "no disk is named: mys3d disk add PATH")
+        raise _unfit(Message("disks.no-path"))
     reports = await collect_reports(ports, missing, scrub)
     if any(member.id == ports.node and member.is_witness for member in reports.members):
-        raise Rejected(Reason.DISKS_UNFIT, "a witness stores no objects: type this on a machine that does")
-    changes: list[_Change] = []
-    for path in request.paths:
-        changes.append(await _addition(ports, reports, path, request.force))
-        _refuse_twins(changes, request.force)
+        raise _unfit(Message("disks.witness"))
+    additions: list[_Addition] = []
+    with refusals_about("paths"):
+        for path in request.paths:
+            additions.append(await _addition(ports, reports, path, request.force))
+            _refuse_twins(additions, request.force)
 
     async def begin() -> None:
-        for change in changes:
-            await change.begin()
+        for addition in additions:
+            await addition.begin()
 
-    added = [each for change in changes for each in change.added]
-    action = f"{reports.named([ports.node])} gets {', '.join(each.path for each in added)}, and rebalances its disks"
-    notes = [note for change in changes for note in change.notes]
+    added = [addition.usage for addition in additions]
+    action = Message("disks.adding", node=reports.named([ports.node]), paths=tuple(each.path for each in added))
+    notes = [note for addition in additions for note in addition.notes]
     return await _carry_out(ports, reports, configured, _Change(action, begin, added, notes=notes), request.dry_run)
 
 
@@ -125,20 +121,22 @@ async def replace_disk(
     use_data_directory: UseData,
     request: calls.ReplaceDisk,
     caller: Author | None = None,
-) -> Plan:
+) -> StoragePlan:
     """Raises as `add_disks`."""
-    _refuse_caller(caller, request.path, request.new_path or request.path)
+    _check_paths(caller, "path", request.path)
+    _check_paths(caller, "new_path", request.new_path or request.path)
     reports = await collect_reports(ports, missing, scrub)
     old = await _known(reports, configured, request.path)
-    if old is None:
-        is_same = not request.new_path or await _leads_to(request.new_path, [PurePath(configured.data)])
-        change = _return_of_data(reports, configured.data, use_data_directory, is_same=is_same)
-        await _refuse_system_disk(configured.data, request.force)
-    else:
-        change = await _replacement(ports, reports, old, request.new_path or old.path, request.force)
-        change = _with_last_shards(reports, change, request.accept_data_loss)
-        change = _with_failed_data(reports, configured.data, use_data_directory, change)
-    return await _carry_out(ports, reports, configured, change, request.dry_run)
+    with refusals_about("new_path"):
+        if old is None:
+            is_same = not request.new_path or await _leads_to(request.new_path, [PurePath(configured.data)])
+            change = _return_of_data(reports, configured.data, use_data_directory, is_same=is_same)
+            await _refuse_system_disk(configured.data, request.force)
+        else:
+            change = await _replacement(ports, reports, old, request.new_path or old.path, request.force)
+            change = _with_last_shards(reports, change, request.accept_data_loss)
+            change = _with_failed_data(reports, configured.data, use_data_directory, change)
+        return await _carry_out(ports, reports, configured, change, request.dry_run)
 
 
 @handles(calls.RemoveDisk)
@@ -150,68 +148,71 @@ async def remove_disk(
     use_data_directory: UseData,
     request: calls.RemoveDisk,
     caller: Author | None = None,
-) -> Plan:
+) -> StoragePlan:
     """Raises as `add_disks`."""
-    _refuse_caller(caller, request.path)
+    _check_paths(caller, "path", request.path)
     reports = await collect_reports(ports, missing, scrub)
     old = await _known(reports, configured, request.path)
-    if old is None:
-        change = _removal_of_data(reports, configured.data, use_data_directory)
-    else:
-        change = _with_last_shards(reports, _removal(ports, reports, old), request.accept_data_loss)
-        change = _with_failed_data(reports, configured.data, use_data_directory, change)
-    return await _carry_out(ports, reports, configured, change, request.dry_run)
+    with refusals_about("path"):
+        if old is None:
+            change = _removal_of_data(reports, configured.data, use_data_directory)
+        else:
+            change = _with_last_shards(reports, _removal(ports, reports, old), request.accept_data_loss)
+            change = _with_failed_data(reports, configured.data, use_data_directory, change)
+        return await _carry_out(ports, reports, configured, change, request.dry_run)
 
 
-def _refuse_caller(caller: Author | None, *paths: str) -> None:
+def _check_paths(caller: Author | None, field: str, *paths: str) -> None:
     if caller is not None and not caller.is_root:
-        raise S3Error("AccessDenied", "Only root may name paths of the server. Use: mys3d disk --help")
+        raise S3Error("AccessDenied", Message("disks.root-only"))
     for path in paths:
         if not PurePath(path).is_absolute() or "\0" in path or len(path) > limits.disk_path_chars_max:
-            found = repr(path[: limits.audit_text_chars_max].replace(": ", ":"))
-            raise Rejected(Reason.DISKS_UNFIT, f"expected an absolute path, found {found}: name where it is mounted")
+            # Older command lines take what follows the first ": " for the hint.
+            shown = path[: limits.audit_text_chars_max].replace(": ", ":")
+            raise _unfit(Message("disks.bad-path", path=shown).about(field))
 
 
-async def _addition(ports: Ports, reports: Reports, path: str, insists: bool) -> _Change:
+async def _addition(ports: Ports, reports: Reports, path: str, insists: bool) -> _Addition:
     known = await _directory_at(reports, path)
     if known is not None and known.offline:
-        found = f"{known.path} is a disk of this node that is out of service"
-        raise Rejected(Reason.DISKS_UNFIT, f"{found}: mys3d disk replace {shlex.quote(known.path)}")
+        raise _unfit(
+            Message("disks.has-failed", path=known.path).with_remedy(Remedy("disk-replace", {"path": known.path}))
+        )
     if known is not None and not known.is_leaving:
-        raise Rejected(Reason.DISKS_UNFIT, f"{known.path} is a disk of this node already: mys3d disk list")
+        raise _unfit(Message("disks.already-added", path=known.path))
     if known is not None:
         staying = replace(known, is_leaving=False)
-        return _Change("", partial(ports.disks.cancel_removal, known.path), [staying], notes=[f"{known.path} stays"])
-    with _in_words():
+        note = Message("disks.removal-cancelled", path=known.path)
+        return _Addition(partial(ports.disks.cancel_removal, known.path), staying, [note])
+    with _driver_refusals():
         new = await ports.disks.inspect(path)
     begin = partial(ports.disks.add, path, insists=insists)
-    return _Change("", begin, [_usage_of(new)], notes=_doubts(new, insists))
+    return _Addition(begin, _usage_of(new), _doubts(new, insists))
 
 
-def _refuse_twins(changes: Sequence[_Change], insists: bool) -> None:
+def _refuse_twins(additions: Sequence[_Addition], insists: bool) -> None:
     """The driver compares a new disk only with those that it has."""
-    *earlier, last = (change.added[0] for change in changes)
+    *earlier, last = (addition.usage for addition in additions)
     for other in earlier:
         if other.path == last.path:
-            raise Rejected(Reason.DISKS_UNFIT, f"{last.path} is named twice: name each disk once")
+            raise _unfit(Message("disks.given-twice", path=last.path))
         if other.disk == last.disk and not insists:
-            raise Rejected(Reason.DISKS_UNFIT, f"{other.path} and {last.path} are on the same disk: {_FORCE}")
+            raise _unfit(refusal_for(Message("disks.both-on-one-disk", path=last.path, other=other.path)))
 
 
 async def _replacement(ports: Ports, reports: Reports, old: DirectoryUsage, new_path: str, insists: bool) -> _Change:
     is_same = await _leads_to(new_path, _names_of(old.path))
     if is_same and not old.offline:
-        advice = f"mount the new disk elsewhere, and name that too: mys3d disk replace {shlex.quote(old.path)} NEW"
-        raise Rejected(Reason.DISKS_UNFIT, f"{old.path} is in service: {advice}")
+        raise _unfit(Message("disks.in-service", path=old.path))
     path = old.path if is_same else new_path
-    with _in_words():
+    with _driver_refusals():
         new = await ports.disks.inspect(path, replaced=old.path)
     if is_same:
-        action = f"the disk that is at {old.path} now is taken into service, and gets its copies"
+        action = Message("disks.replacing-in-place", path=old.path)
     elif old.offline:
-        action = f"{new.path} takes the place of {old.path}, which has failed, and gets its copies"
+        action = Message("disks.replacing-failed", old=old.path, new=new.path)
     else:
-        action = f"{new.path} is added, and everything is moved off {old.path}; then that may be unmounted"
+        action = Message("disks.replacing", old=old.path, new=new.path)
     begin = partial(ports.disks.replace, old.path, path, insists=insists)
     given_up = _only_copies(reports, old) if old.offline and not new.is_back else ()
     added = replace(_usage_of(new), id=old.id) if new.is_back and old.id else _usage_of(new)
@@ -219,13 +220,13 @@ async def _replacement(ports: Ports, reports: Reports, old: DirectoryUsage, new_
 
 
 def _removal(ports: Ports, reports: Reports, old: DirectoryUsage) -> _Change:
-    with _in_words():
+    with _driver_refusals():
         ports.disks.check_removal(old.path)
     if old.offline:
-        action, notes = f"{old.path} has failed, and is forgotten", list(_only_copies(reports, old))
+        action, notes = Message("disks.forgetting", path=old.path), list(_only_copies(reports, old))
     else:
-        action = f"everything is moved off {old.path}; then it may be unmounted"
-        notes = [f"until it is empty, `mys3d disk add {shlex.quote(old.path)}` takes this back"]
+        action = Message("disks.removing", path=old.path)
+        notes = [Message("disks.may-cancel", path=old.path)]
     return _Change(action, partial(ports.disks.remove, old.path), removed=old, notes=notes)
 
 
@@ -245,22 +246,18 @@ def _with_last_shards(reports: Reports, change: _Change, accepts_loss: bool) -> 
     if not share:
         return change
     percent = last_shards.as_percent(share)
-    found = f"without {old.path}, up to {percent} % of the erasure-coded data has fewer than eight shards"
     if not accepts_loss:
-        advice = "first bring back the disks and nodes that are down; if they are lost, add --accept-data-loss"
-        raise Rejected(Reason.DISKS_UNFIT, f"{found}: {advice}")
-    return replace(change, notes=[*change.notes, f"{found}, and stays unreadable; `mys3d lost` lists the objects"])
+        raise _unfit(Message("disks.has-last-shards", path=old.path, percent=percent))
+    return replace(change, notes=[*change.notes, Message("disks.loses-shards", path=old.path, percent=percent)])
 
 
 def _return_of_data(reports: Reports, data: str, use_data: UseData, *, is_same: bool) -> _Change:
     """Of a data directory without blobs."""
     if not is_same:
-        advice = f"mount the new disk there, or give it up with `mys3d disk remove {shlex.quote(data)}`"
-        raise Rejected(Reason.DISKS_UNFIT, f"the data directory {data} cannot get another path: {advice}")
+        raise _unfit(Message("disks.data-keeps-path", path=data))
     if data in _current_mirrors(reports):
-        advice = f"to change its disk, first move the metadata away with `mys3d disk remove {shlex.quote(data)}`"
-        raise Rejected(Reason.DISKS_UNFIT, f"{data} is in service: {advice}")
-    return _Change(f"the metadata is mirrored to {data} again", partial(use_data, True))
+        raise _unfit(Message("disks.data-in-service", path=data).with_remedy(Remedy("disk-remove", {"path": data})))
+    return _Change(Message("disks.mirroring-again", path=data), partial(use_data, True))
 
 
 async def _refuse_system_disk(data: str, insists: bool) -> None:
@@ -271,9 +268,9 @@ async def _refuse_system_disk(data: str, insists: bool) -> None:
 
     try:
         if not insists and await trio.to_thread.run_sync(is_on_it, abandon_on_cancel=True):
-            raise Rejected(Reason.DISKS_UNFIT, f"{data} is on the system disk: {_FORCE}")
+            raise _unfit(refusal_for(Message("disks.system-disk", path=data)))
     except OSError as error:
-        raise Unavailable(f"{data} cannot be used: {error}") from error
+        raise Unavailable(Message("blobs.unusable", path=data, cause=message_of(error))) from error
 
 
 def _removal_of_data(reports: Reports, data: str, use_data: UseData) -> _Change:
@@ -281,9 +278,8 @@ def _removal_of_data(reports: Reports, data: str, use_data: UseData) -> _Change:
     answer = reports.answers[reports.node]
     needed_count = min(reports.mirrors_count, len(_current_mirrors(reports)))
     if data in _current_mirrors(reports) and len(staying_disks(answer)) < needed_count:
-        found = f"the metadata is kept on {needed_count} disks, and {len(staying_disks(answer))} would be left"
-        raise Rejected(Reason.DISKS_UNFIT, f"{found}: add one first with `mys3d disk add PATH`")
-    return _Change(f"the metadata moves from {data} to the other disks", partial(use_data, False))
+        raise _unfit(Message("disks.too-few-for-mirrors", count=needed_count, left=len(staying_disks(answer))))
+    return _Change(Message("disks.moving-metadata", path=data), partial(use_data, False))
 
 
 def _with_failed_data(reports: Reports, data: str, use_data: UseData, change: _Change) -> _Change:
@@ -308,9 +304,9 @@ def _current_mirrors(reports: Reports) -> set[str]:
     return {each.path for each in reports.answers[reports.node].mirrors.each if each.is_current}
 
 
-def _doubts(new: NewDisk, insists: bool) -> list[str]:
+def _doubts(new: NewDisk, insists: bool) -> list[Message]:
     if new.doubts and not insists:
-        raise Rejected(Reason.DISKS_UNFIT, f"{'; '.join(new.doubts).replace(': ', ', ')}: {_FORCE}")
+        raise _unfit(refusal_for(*new.doubts))
     return list(new.doubts)
 
 
@@ -320,23 +316,25 @@ def _usage_of(new: NewDisk) -> DirectoryUsage:
     return replace(usage, id=DirectoryId(hashlib.sha256(os.fsencode(new.path)).hexdigest()[:32]))
 
 
-def _only_copies(reports: Reports, old: DirectoryUsage) -> Iterator[str]:
+def _only_copies(reports: Reports, old: DirectoryUsage) -> Iterator[Message]:
     if reports.answers[reports.node].unfound or (reports.machines_count == 1 and not reports.settings.survive):
-        yield f"objects that have their only copy on {old.path} stay unreadable; `mys3d lost` lists them"
+        yield Message("disks.loses-only-copies", path=old.path)
 
 
-async def _carry_out(ports: Ports, reports: Reports, configured: Configured, change: _Change, dry_run: bool) -> Plan:
+async def _carry_out(
+    ports: Ports, reports: Reports, configured: Configured, change: _Change, dry_run: bool
+) -> StoragePlan:
     stored = await stored_now(ports, reports, has_shards=has_coding(reports))
     plan = await computed(partial(_plan, reports, configured, change, stored), has_shards=has_coding(reports))
     if dry_run:
         return plan
-    with _in_words():
+    with _driver_refusals():
         await change.begin()
-    untold = await announce_capacity(ports, reports, capacity_of(ports.blobs.usage(), configured))
-    return msgspec.structs.replace(plan, notes=(*plan.notes, *untold), is_begun=True)
+    warnings = await announce_capacity(ports, reports, capacity_of(ports.blobs.usage(), configured))
+    return msgspec.structs.replace(plan, notes=(*plan.notes, *warnings), is_begun=True)
 
 
-def _plan(reports: Reports, configured: Configured, change: _Change, stored: Stored) -> Plan:
+def _plan(reports: Reports, configured: Configured, change: _Change, stored: Stored) -> StoragePlan:
     """Raises Rejected DISKS_UNFIT: the shards cannot do without a disk that works."""
     node, usage = reports.node, reports.answers[reports.node].disk
     paths = {each.path for each in (*change.added, change.removed) if each is not None}
@@ -346,8 +344,8 @@ def _plan(reports: Reports, configured: Configured, change: _Change, stored: Sto
     after = before.with_disks(node, disks) if node in before.machines else before
     after = replanned(reports, after, {node: planned}) if paths else before
     emptied = change.removed if change.removed is not None and not change.removed.offline else None
-    if emptied is not None and (obstacle := obstacle_to_shrinking(reports, after, stored, emptied.path)):
-        raise Rejected(Reason.DISKS_UNFIT, obstacle)
+    if emptied is not None and (refusal := shrinking_refusal(reports, after, stored, emptied.path)):
+        raise _unfit(refusal)
     partition = (  # of blobs that have copies
         stored.blobs_count / limits.partitions_count,
         (stored.bytes_count - stored.coded_bytes) / limits.partitions_count,
@@ -362,10 +360,10 @@ def _plan(reports: Reports, configured: Configured, change: _Change, stored: Sto
     copied_bytes += written_bytes(reports, after, stored) if paths else 0
     notes = [*change.notes, *notes_on_shards(before, after, stored), *advice_on_disks(reports, after)]
     if change.removed is not None and _is_last_in(configured.data, change.removed, planned.directories):
-        notes.append(f"if the command that starts the node names only {configured.data}, name a remaining disk there")
+        notes.append(Message("disks.change-start-command", path=configured.data))
     if (layout := layout_for(reports, capacity_of(planned, configured), partition)) is not None:
         copied_bytes += int(partition[1] * sum(gains_of(reports.layout, layout).values()))
-        notes.append("partitions move between the nodes, so that their shares follow the new capacity")
+        notes.append(Message("disks.partitions-move"))
     return plan_of(change.action, before, after, stored, copied_bytes, notes)
 
 
@@ -373,8 +371,7 @@ async def _known(reports: Reports, configured: Configured, path: str) -> Directo
     """The directory for blobs that a path names. None: the data directory, with no blobs in it. Raises Rejected."""
     directory = await _directory_at(reports, path)
     if directory is None and not await _leads_to(path, [PurePath(configured.data)]):
-        found = f"{path} is not a disk of {reports.named([reports.node])}"
-        raise Rejected(Reason.DISKS_UNFIT, f"{found}: type this on the machine that has it; see `mys3d disk list`")
+        raise _unfit(Message("disks.unknown", path=path, node=reports.named([reports.node])))
     return directory
 
 
@@ -407,11 +404,13 @@ async def _leads_to(path: str, names: Sequence[PurePath]) -> bool:
 
 
 @contextmanager
-def _in_words() -> Iterator[None]:
-    """Give the refusals of the driver the reason that commands print as they are."""
+def _driver_refusals() -> Iterator[None]:
+    """Give the refusals of the driver the reason that all other refusals of these calls have."""
     try:
         yield
     except Rejected as error:
-        detail = f"{error.detail.replace(': ', ', ')}: {_FORCE}"
-        is_doubt = error.reason is Reason.PRECONDITION_FAILED
-        raise Rejected(Reason.DISKS_UNFIT, detail if is_doubt else error.detail) from error
+        raise _unfit(message_of(error)) from error
+
+
+def _unfit(refusal: Message) -> Rejected:
+    return Rejected(Reason.DISKS_UNFIT, refusal)

@@ -1,7 +1,7 @@
 """What a machine that joins or leaves does to the protection.        Floor: admin (pure).
 
-Called by: cluster (tokens), greeting, members. Law: no step lowers the number of failures that are survived, with or
-without a pause, unless a sentence has said so before. tests/admin/test_growth.py compares them with the model.
+Called by: cluster (tokens), greeting, members. Invariant: no step lowers the number of failures that are survived, with
+or without a pause, unless a note has said so before. tests/admin/test_growth.py compares them with the model.
 """
 
 from collections.abc import Iterator
@@ -9,46 +9,28 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from mys3d import limits
-from mys3d.admin.plans import Stored, in_words, lowered, setup_of
-from mys3d.admin.replanning import notes_on_shards, obstacle_to_shrinking, replanned, written_bytes
+from mys3d.admin.plans import Stored, describe_tolerance, lowered, setup_of
+from mys3d.admin.replanning import notes_on_shards, replanned, shrinking_refusal, written_bytes
 from mys3d.admin.survive import advice_on_disks, how_to_add
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.errors import Reason, Rejected
 from mys3d.health.reports import Reports
+from mys3d.messages import Message
 from mys3d.messages.units import size
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
 from mys3d.registry import queries
 from mys3d.registry.transaction import Reader
 
-BOTH_NEEDED: Final = (
-    "With two machines, reads and writes stop while either is down, until a witness or a third machine has joined."
-)
-WRITES_NEED_BOTH: Final = (
-    "With two machines and a witness, writes stop while either is down, unless single_machine_writes is on."
-)
-SMALLER_DECIDES: Final = "Each machine holds every object, so the smallest one limits the usable space."
-ONE_COPY_EACH: Final = (
-    "With survive 1 each of two machines keeps one copy. If the new one has a single disk, it is down when that fails."
-)
-TWO_COPIES_EACH: Final = (
-    "With survive 2 each of two machines keeps two copies, and requests continue without one disk instead of two. "
-    "If the new one has a single disk, it is down when that fails, and its loss together with the other machine "
-    "loses data."
-)
-THREE_MACHINES: Final = (
-    "From three storage machines on, each keeps one copy of an object and of the metadata, whatever survive says. "
-    "A write is acknowledged when two have it, and requests continue without one machine or one disk."
-)
-FEWER_COPIES: Final = "The four copies of survive 2 then become three: two disks may be lost at once instead of three."
-THREE_CODING: Final = (
-    "From three storage machines on, a write is acknowledged when two have it, and requests continue without one "
-    "machine or one disk."
-)
-SHARDS_MOVE: Final = (
-    "With erasure coding, shards move to the new machine. Among two or three machines, surviving the loss of one "
-    "takes more parity than on a single machine, so the usable space may grow little, or even shrink."
-)
+BOTH_NEEDED: Final = Message("plans.both-needed")
+WRITES_NEED_BOTH: Final = Message("plans.writes-need-both")
+SMALLER_DECIDES: Final = Message("plans.smaller-decides")
+ONE_COPY_EACH: Final = Message("plans.one-copy-each")
+TWO_COPIES_EACH: Final = Message("plans.two-copies-each")
+THREE_MACHINES: Final = Message("plans.three-machines")
+FEWER_COPIES: Final = Message("plans.fewer-copies")
+THREE_CODING: Final = Message("plans.three-coding")
+SHARDS_MOVE: Final = Message("plans.shards-move")
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,11 +38,11 @@ class Shrinking:
     """What a member's departure means for those that stay."""
 
     copied_bytes: int = 0  # between their own disks, and of shards
-    lowers: tuple[str, ...] = ()
-    notes: tuple[str, ...] = ()
+    lowers: tuple[Message, ...] = ()
+    notes: tuple[Message, ...] = ()
 
 
-def joining_notes(view: Reader, newcomer: NodeId | None = None) -> tuple[str, ...]:
+def joining_notes(view: Reader, newcomer: NodeId | None = None) -> tuple[Message, ...]:
     """For a machine that is about to store objects. `newcomer`: it has joined already."""
     others = [each for each in queries.members(view) if each.id != newcomer and each.is_staying()]
     machines_count = sum(not each.is_witness for each in others)
@@ -72,7 +54,7 @@ def joining_notes(view: Reader, newcomer: NodeId | None = None) -> tuple[str, ..
     return (*(THREE_CODING if note == THREE_MACHINES else note for note in kept), SHARDS_MOVE)
 
 
-def before_joining(machines_count: int, survive: int, *, has_witness: bool = False) -> tuple[str, ...]:
+def before_joining(machines_count: int, survive: int, *, has_witness: bool = False) -> tuple[Message, ...]:
     """What to know before one more machine joins so many that store objects."""
     if machines_count >= limits.replicas_max:
         return ()
@@ -96,23 +78,29 @@ def shrinking(reports: Reports, member: Member, stored: Stored, *, is_lost: bool
     if not machines or after == before or (not has_shards and (is_lost or len(machines) >= limits.replicas_max)):
         return Shrinking()
     after, copies_bytes = replanned(reports, after), stored.bytes_count - stored.coded_bytes
-    if not is_lost and (obstacle := obstacle_to_shrinking(reports, after, stored, member.name)):
-        raise Rejected(Reason.STILL_NEEDED, obstacle)
+    if not is_lost and (refusal := shrinking_refusal(reports, after, stored, member.name)):
+        raise Rejected(Reason.STILL_NEEDED, refusal)
     further = {node: after.copies_on(node) - before.copies_on(node) for node in machines}
     for node, count in further.items():
         if count > 0 and not is_lost and (lacking_bytes := after.lacking_bytes(node, copies_bytes)):
-            name, survive = reports.names[node], reports.settings.survive
-            found = f"with survive {survive}, {name} would keep {after.copies_on(node)} copies, which do not fit"
-            advice = f"delete {size(lacking_bytes)}, {how_to_add(reports, node, 1)}"
-            raise Rejected(Reason.STILL_NEEDED, f"{found}: {advice}, or choose `mys3d survive {survive - 1}`")
+            survive = reports.settings.survive
+            refusal = Message(
+                "survive.no-room-after-departure",
+                survive=survive,
+                node=reports.names[node],
+                count=after.copies_on(node),
+                excess=lacking_bytes,
+                steps=(how_to_add(reports, node, 1), Message("survive.choose-lower", survive=survive - 1)),
+            )
+            raise Rejected(Reason.STILL_NEEDED, refusal)
 
-    def notes() -> Iterator[str]:
-        yield f"afterwards the cluster survives {in_words(after.tolerance)}"
+    def notes() -> Iterator[Message]:
+        yield Message("plans.then-survives", survived=describe_tolerance(after.tolerance))
         if size(after.usable_bytes) != size(before.usable_bytes):
-            yield f"the usable space is then {size(after.usable_bytes)} instead of {size(before.usable_bytes)}"
+            yield Message("plans.then-usable", before=before.usable_bytes, after=after.usable_bytes)
         yield from notes_on_shards(before, after, stored)
         for node in (node for node in machines if after.copies_on(node) > 1 and not after.table):
-            yield f"{reports.names[node]} then keeps every object on {after.copies_on(node)} disks"
+            yield Message("plans.then-copies", node=reports.names[node], count=after.copies_on(node))
         yield from advice_on_disks(reports, after)
 
     copied_bytes = copies_bytes * sum(max(0, count) for count in further.values())

@@ -1,20 +1,22 @@
 """What a change of disks, machines or `survive` costs and protects, and how far it is.        Floor: admin (pure).
 
-Called by: survive, disk_changes, growth. Law: a plan compares two setups by the one model of failures
+Called by: survive, disk_changes, growth. Invariant: a plan compares two setups by the one model of failures
 (health/tolerance.py), and names every figure that becomes lower. Work is done only when the nodes report so.
 """
 
 import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from typing import Final
 
 import msgspec
 
 from mys3d import limits
+from mys3d.admin.calls import StoragePlan, StorageProgress
 from mys3d.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
 from mys3d.duties.layouts import nodes_of
+from mys3d.errors import Rejected, message_of
 from mys3d.health.coding_progress import coding_obstacles, coding_work, shard_bytes_left
 from mys3d.health.drives import may_share_drives
 from mys3d.health.redundancy import staying_disks
@@ -22,22 +24,12 @@ from mys3d.health.reports import Reports
 from mys3d.health.space import capacities_of, capacity_bytes, excess_on_disks, rooms_of
 from mys3d.health.states import Tolerance
 from mys3d.health.tolerance import planned_tolerance
-from mys3d.messages.units import counted, size
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.names import NodeId
 from mys3d.model.shards import FailureDomains, Goal, ShardTable
 from mys3d.placement import copies_per_node, replicas_count
 from mys3d.ports import Mirror, NodeStatus
-
-_ASSUMED_DRIVES: Final = (
-    "these figures assume separate drives, but some directories may share one; declare the drives in node.drives"
-)
-_FIGURES: Final = {
-    "disks_without_loss": "disks that may fail without loss of data",
-    "nodes_without_loss": "machines that may fail without loss of data",
-    "disks": "disks that may fail while requests continue",
-    "nodes_for_reads": "machines that may be down while reads continue",
-    "nodes": "machines that may be down while writes continue",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,59 +166,6 @@ class Setup:
         return replace(self, settings=msgspec.structs.replace(self.settings, survive=survive))
 
 
-class Storage(msgspec.Struct, frozen=True):
-    """How objects above 512 KiB are stored, and what follows from that."""
-
-    code: str  # data and parity shards, such as 8+4; empty: they are copies
-    copies_count: int  # of objects that are not coded
-    survives: str
-    repair_seconds_least: int  # of one full disk, on idle solid-state disks; 0: it cannot be repaired
-    repair_seconds_most: int  # on busy hard disks
-    loss_chance: float | None  # in a year, by failures of disks and machines; None: not known, as something has failed
-    blob_loss_chance: float | None  # the same, including the loss of single blobs to unreadable sectors
-    kept_code: str = ""  # of the objects that stay coded although `code` is empty
-
-
-class Comparison(msgspec.Struct, frozen=True):
-    """The part of a plan that concerns erasure coding."""
-
-    before: Storage
-    after: Storage
-    large_bytes: int  # of the stored objects: what is large enough to be coded
-    usable_small_bytes: int  # afterwards, if all objects were too small for that
-    room_bytes: int  # on all disks together, while objects exist both as copies and as shards
-
-
-class Plan(msgspec.Struct, frozen=True):
-    """What is planned, or was begun. Bytes are estimates."""
-
-    action: str  # in words
-    usable_before_bytes: int  # of objects, those that are stored included
-    usable_after_bytes: int
-    stored_bytes: int
-    copied_bytes: int
-    seconds_least: int  # on idle solid-state disks
-    seconds_most: int  # on busy hard disks
-    tolerance: Tolerance  # when it is done
-    survives: str  # the same in words
-    lowers: tuple[str, ...] = ()  # what is survived less than before
-    notes: tuple[str, ...] = ()
-    is_begun: bool = False
-    coding: Comparison | None = None  # None: the change does not concern erasure coding
-
-    @property
-    def survives_fewer_disks(self) -> bool:
-        return any(each.startswith(_FIGURES["disks_without_loss"]) for each in self.lowers)
-
-
-class Progress(msgspec.Struct, frozen=True):
-    """What remains until the disks hold what they should. All is done when it names nothing."""
-
-    left_bytes: int = 0
-    waits_for: tuple[str, ...] = ()  # work that goes on by itself
-    obstacles: tuple[str, ...] = ()  # what needs a person
-
-
 def setup_of(reports: Reports) -> Setup:
     """A machine that does not answer counts as one disk of the capacity that it has announced."""
     homes = nodes_of(reports.layout.target or reports.layout.base)
@@ -254,11 +193,13 @@ def stored_of(partition: tuple[float, float], partitions_count: int = limits.par
     return Stored(partition[0] * partitions_count, round(partition[1] * partitions_count))
 
 
-def plan_of(action: str, before: Setup, after: Setup, stored: Stored, copied_bytes: int, notes: Iterable[str]) -> Plan:
+def plan_of(
+    action: Message, before: Setup, after: Setup, stored: Stored, copied_bytes: int, notes: Iterable[Message]
+) -> StoragePlan:
     least, most = seconds_for(copied_bytes, stored)
     if any(map(may_share_drives, after.machines.values())):
-        notes = (*notes, _ASSUMED_DRIVES)
-    return Plan(
+        notes = (*notes, Message("plans.assumes-drives"))
+    return StoragePlan(
         action=action,
         usable_before_bytes=before.usable_bytes,
         usable_after_bytes=after.usable_bytes,
@@ -267,10 +208,20 @@ def plan_of(action: str, before: Setup, after: Setup, stored: Stored, copied_byt
         seconds_least=least,
         seconds_most=most,
         tolerance=after.remaining or after.tolerance,
-        survives=in_words(after.remaining or after.tolerance),
+        survives=describe_tolerance(after.remaining or after.tolerance),
         lowers=lowered(before.tolerance, after.tolerance),
         notes=tuple(notes),
     )
+
+
+@contextmanager
+def refusals_about(field: str) -> Iterator[None]:
+    """Attribute the refusals of a plan to this field of the request, unless they have a field of their own."""
+    try:
+        yield
+    except Rejected as error:
+        refusal = message_of(error)
+        raise Rejected(error.reason, refusal.about(refusal.field or field)) from error
 
 
 def seconds_for(copied_bytes: int, stored: Stored) -> tuple[int, int]:
@@ -281,89 +232,104 @@ def seconds_for(copied_bytes: int, stored: Stored) -> tuple[int, int]:
     return int(least), int(most)
 
 
-def in_words(tolerance: Tolerance) -> str:
+def describe_tolerance(tolerance: Tolerance) -> Message:
     """What may be lost without loss of data, and whether requests continue."""
-    disks, nodes = tolerance.disks_without_loss, tolerance.nodes_without_loss
+    if not tolerance.disks_without_loss:
+        nodes = tolerance.nodes_without_loss
+        return Message("plans.survives-nodes-only", nodes=nodes) if nodes else Message("plans.survives-nothing")
+    loss, disks, nodes = _survived_loss(tolerance), tolerance.disks, tolerance.nodes
+    if (disks, nodes) == (tolerance.disks_without_loss, tolerance.nodes_without_loss):
+        return Message("plans.requests-continue", loss=loss)
+    reads_continue = tolerance.nodes_for_reads > nodes
     if not disks and not nodes:
-        return "no failure: the loss of one disk may lose data"
-    if not disks:
-        return f"the loss of any {counted(nodes, 'node')}, but they share a disk; the loss of one disk may lose data"
-    lost = [f"any {counted(disks, 'disk')}"] + [f"any {counted(nodes, 'machine')}"] * bool(nodes)
-    if nodes and tolerance.failures_without_loss > nodes:
-        lost[-1] = f"a machine and {counted(tolerance.failures_without_loss - 1, 'disk')}"
-    first = f"the loss of {', or of '.join(lost)}"
-    if (tolerance.disks, tolerance.nodes) == (disks, nodes):
-        return f"{first}, and requests continue"
-    served = [
-        counted(count, noun) for count, noun in ((tolerance.disks, "disk"), (tolerance.nodes, "machine")) if count
-    ]
-    reads = ", and reads without 1 machine" if tolerance.nodes_for_reads > tolerance.nodes else ""
-    if not served:
-        return f"{first}, but {'writes' if reads else 'requests'} may then stop"
-    return f"{first}; requests continue without {' or '.join(served)}{reads}"
+        return Message("plans.writes-stop" if reads_continue else "plans.requests-stop", loss=loss)
+    if disks and nodes:
+        survived = Message("plans.continues-without-either", loss=loss, disks=disks, nodes=nodes)
+    elif disks:
+        survived = Message("plans.continues-without-disks", loss=loss, disks=disks)
+    else:
+        survived = Message("plans.continues-without-nodes", loss=loss, nodes=nodes)
+    return Message("plans.reads-continue", survived=survived) if reads_continue else survived
 
 
-def lowered(before: Tolerance, after: Tolerance) -> tuple[str, ...]:
-    figures = [(words, getattr(before, name), getattr(after, name)) for name, words in _FIGURES.items()]
-    found = [f"{words}: {new} instead of {old}" for words, old, new in figures if new < old]
-    if not found and after.failures_without_loss < before.failures_without_loss:
-        return ("the loss of a machine and a disk at once may lose data",)
-    return tuple(found)
+def _survived_loss(tolerance: Tolerance) -> Message:
+    disks, nodes = tolerance.disks_without_loss, tolerance.nodes_without_loss
+    if not nodes:
+        return Message("plans.loss-of-disks", disks=disks)
+    if tolerance.failures_without_loss > nodes:
+        return Message("plans.loss-of-node-and-disks", disks=disks, further=tolerance.failures_without_loss - 1)
+    return Message("plans.loss-of-disks-or-nodes", disks=disks, nodes=nodes)
 
 
-def progress_of(reports: Reports, nodes: Iterable[NodeId]) -> Progress:
+def lowered(before: Tolerance, after: Tolerance) -> tuple[Message, ...]:
+    """The figures that become lower."""
+    figures = (
+        ("plans.fewer-disks-without-loss", before.disks_without_loss, after.disks_without_loss),
+        ("plans.fewer-nodes-without-loss", before.nodes_without_loss, after.nodes_without_loss),
+        ("plans.fewer-disks", before.disks, after.disks),
+        ("plans.fewer-nodes-for-reads", before.nodes_for_reads, after.nodes_for_reads),
+        ("plans.fewer-nodes-for-writes", before.nodes, after.nodes),
+    )
+    lower = tuple(Message(figure, old=old, new=new) for figure, old, new in figures if new < old)
+    if not lower and after.failures_without_loss < before.failures_without_loss:
+        return (Message("plans.no-node-and-disk"),)
+    return lower
+
+
+def progress_of(reports: Reports, nodes: Iterable[NodeId]) -> StorageProgress:
     """Of these nodes, and of the shards of all: a change on one node moves them between nodes."""
-    left_bytes, waits_for, obstacles = 0, [], []
+    left_bytes, waits_for, blockers = 0, list[Message](), list[Message]()
     for node in nodes:
         name, answer = reports.names[node], reports.answers.get(node)
         if answer is None:
-            obstacles.append(f"{name} does not answer: mys3d status")
+            blockers.append(Message("plans.node-down", node=name))
             continue
         if any(member.id == node and member.is_witness for member in reports.members):
             continue  # it keeps neither copies nor a second mirror
         left_bytes += answer.copies.bytes_lacking + answer.copies.bytes_moving
-        waits_for += [f"{name} {work}" for work in _work(reports, answer)]
-        obstacles += [f"{name}: {obstacle}" for obstacle in _obstacles(reports, answer)]
-    return Progress(
+        waits_for += _work(reports, name, answer)
+        blockers += _blockers(reports, name, answer)
+    return StorageProgress(
         left_bytes + shard_bytes_left(reports),
-        (*waits_for, *coding_work(reports)),
-        tuple(dict.fromkeys((*obstacles, *coding_obstacles(reports)))),
+        (*waits_for, *map(recognize, coding_work(reports))),
+        tuple(dict.fromkeys((*blockers, *map(recognize, coding_obstacles(reports))))),
     )
 
 
-def _work(reports: Reports, answer: NodeStatus) -> Iterator[str]:
+def _work(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
     copies = answer.copies
     left_bytes = copies.bytes_lacking + copies.bytes_moving
     is_leaving = any(each.is_leaving for each in answer.disk.directories)
     if copies.is_checking or copies.wanted_count != reports.disk_copies_count:
-        yield "compares its disks"
+        yield Message("plans.comparing", node=name)
     elif left_bytes and not copies.is_stuck:
-        yield f"copies {size(left_bytes)}"
+        yield Message("plans.copying", node=name, bytes=left_bytes)
     elif (
         is_leaving and not copies.is_stuck and not _lacks_disks(reports, answer) and not _keeps_shards(reports, answer)
     ):
-        yield "empties a disk"
+        yield Message("plans.emptying", node=name)
     if _lacks_mirrors(reports, answer) and not _failing_mirrors(answer):
-        yield "mirrors its metadata"
+        yield Message("plans.mirroring", node=name)
     unfound_count = len(answer.unfound) - answer.coded_unfound_count
     if answer.blobs_missing > unfound_count and not reports.down and answer.disk.is_writable:
-        yield f"fetches {counted(answer.blobs_missing, 'blob')} from other nodes"
+        yield Message("plans.fetching", node=name, count=answer.blobs_missing)
     elif answer.reconciling and not reports.standstill:
-        yield "checks its copies"
+        yield Message("plans.checking", node=name)
 
 
-def _obstacles(reports: Reports, answer: NodeStatus) -> Iterator[str]:
+def _blockers(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
     if answer.copies.is_stuck:
-        yield answer.copies.obstacle
+        yield Message("plans.copying-blocked", node=name, cause=recognize(answer.copies.obstacle))
     if _lacks_disks(reports, answer):
-        found = f"{reports.disk_copies_count} disks are needed, and {len(rooms_of(answer.disk))} in service"
-        yield f"{found}: mys3d disk list"
+        count = len(rooms_of(answer.disk))
+        yield Message("plans.lacks-disks", node=name, needed=reports.disk_copies_count, count=count)
     if _lacks_mirrors(reports, answer):
-        yield from (f"the mirror {each.path} cannot be written: {each.trouble}" for each in _failing_mirrors(answer))
+        for mirror in _failing_mirrors(answer):
+            yield Message("plans.mirror-fails", node=name, path=mirror.path, cause=mirror.trouble)
     if answer.unfound:
-        yield "some blobs have no good copy: mys3d lost"
+        yield Message("plans.blobs-lost", node=name)
     elif answer.blobs_missing and (reports.down or not answer.disk.is_writable):
-        yield f"it lacks {counted(answer.blobs_missing, 'blob')}, and is full or a node is down: mys3d status"
+        yield Message("plans.cannot-fetch", node=name, count=answer.blobs_missing)
 
 
 def _keeps_shards(reports: Reports, answer: NodeStatus) -> bool:

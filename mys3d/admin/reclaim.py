@@ -7,11 +7,12 @@ import trio
 
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
-from mys3d.duties.reclaim import Progress, Reclaimer
+from mys3d.duties.reclaim import Reclaimer
+from mys3d.model.reclaim import ReclaimProgress
 
 
 @handles(calls.Reclaim)
-async def reclaim(reclaimer: Reclaimer, request: calls.Reclaim) -> Progress:
+async def reclaim(reclaimer: Reclaimer, request: calls.Reclaim) -> ReclaimProgress:
     await trio.lowlevel.checkpoint()
     if not request.only_show:
         reclaimer.start(purges=request.all)

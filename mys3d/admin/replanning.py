@@ -16,7 +16,7 @@ from mys3d.admin.plans import Coded, Setup, Stored, setup_of, stored_of
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.duties.shard_planning import holders_of, places_of_members
 from mys3d.health.reports import Reports, tolerance_of
-from mys3d.messages.units import size
+from mys3d.messages import Message
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
 from mys3d.model.shards import FailureDomains, Goal, ShardPlace, places_of
@@ -88,45 +88,44 @@ def written_bytes(reports: Reports, after: Setup, stored: Stored) -> int:
     return round(stored.coded_bytes * traffic_between(reports.plan.base, after.coded.table).moved)
 
 
-def obstacle_to_shrinking(reports: Reports, after: Setup, stored: Stored, what: str) -> str:
-    """Why the coded blobs need `what`, a disk or node that works, and what would help. Empty: they do not."""
+def shrinking_refusal(reports: Reports, after: Setup, stored: Stored, what: str) -> Message | None:
+    """Why the coded blobs need `what`, the path of a disk or the name of a node that works. None: they do not."""
     if not stored.coded_bytes:
-        return ""
+        return None
     survive = after.settings.survive
-    advice = "add a disk or machine first, " + f"choose `mys3d survive {survive - 1}`, " * (survive > 1)
+    lower = [Message("survive.choose-lower", survive=survive - 1)] if survive > 1 else []
+    steps = (Message("survive.add-hardware"), *lower)
     is_wanted = survive > 0 and after.settings.erasure_coding is ErasureCoding.ON
     if is_wanted and after.coded is None and reports.plan is not None and reports.plan.goal is not Goal.COPIES:
-        found = f"without {what}, erasure coding cannot keep survive {survive}"
-        return f"{found}: {advice}or run `mys3d survive --no-erasure-coding`"
+        return Message("survive.coding-needs", what=what, survive=survive, steps=steps)
     if excess_bytes := after.excess_bytes(stored):
-        found = f"without {what}, the {size(stored.bytes_count)} of objects do not fit"
-        return f"{found}: {advice}or delete {size(excess_bytes)}"
-    return ""
+        return Message("survive.objects-need", what=what, stored=stored.bytes_count, excess=excess_bytes, steps=steps)
+    return None
 
 
-def notes_on_shards(before: Setup, after: Setup, stored: Stored) -> Iterator[str]:
+def notes_on_shards(before: Setup, after: Setup, stored: Stored) -> Iterator[Message]:
     """What a change of the hardware does to erasure coding."""
     if after.settings.erasure_coding is not ErasureCoding.ON:
         return
     if after.code and not before.code:
-        yield f"erasure coding then begins, with the code {after.code}"
+        yield Message("survive.coding-begins", code=after.code)
     elif after.code != before.code and after.code:
-        yield f"the erasure code is then {after.code} instead of {before.code}"
+        yield Message("survive.code-changes", before=before.code, after=after.code)
     elif after.coded is None and before.coded is not None:
-        yield "erasure coding is then impossible on this hardware, and coded objects are converted back to copies"
+        yield Message("survive.coding-impossible")
     elif before.code and not after.code:
-        yield "erasure coding then saves no space, so new objects keep their copies"
+        yield Message("survive.coding-pauses")
     yield from notes_on_coded(after)
     if stored.coded_bytes and (excess_bytes := after.excess_bytes(stored)):
-        yield f"the protection is restored only when you add a disk or machine, or delete {size(excess_bytes)}"
+        yield Message("survive.no-room-to-rebuild", excess=excess_bytes)
 
 
-def notes_on_coded(after: Setup) -> Iterator[str]:
+def notes_on_coded(after: Setup) -> Iterator[Message]:
     """What becomes of the objects that are coded already, where the code of new ones does not say it."""
     if after.remaining is not None:
-        yield "too few disks work to rebuild the missing shards: nothing is rebuilt until you add or replace a disk"
+        yield Message("survive.no-disks-to-rebuild")
     elif after.kept_code:
-        yield f"objects that are coded already stay coded, as {after.kept_code} shards"
+        yield Message("survive.stay-coded", code=after.kept_code)
 
 
 def gainful_shape(reports: Reports, survive: int) -> Shape | None:
@@ -136,12 +135,12 @@ def gainful_shape(reports: Reports, survive: int) -> Shape | None:
     return best_shape(members, places, survive) if is_gainful else None
 
 
-def how_to_begin_coding(reports: Reports) -> str:
-    """The command with the highest `survive` that saves space on this hardware, or else is possible on it."""
+def best_level_for_coding(reports: Reports) -> int | None:
+    """The highest `survive` whose code saves space on this hardware, or else is possible on it. None: no code is."""
     members, places = _present_hardware(reports)
     goals = {survive: goal_of(members, places, survive) for survive in (2, 1) if places}
     fitting = [survive for goal in (Goal.SHARDS, Goal.NONE) for survive in goals if goals[survive] is goal]
-    return f"`mys3d survive {fitting[0]} --erasure-coding`" if fitting else "add a second disk or machine first"
+    return fitting[0] if fitting else None
 
 
 def _present_hardware(reports: Reports) -> tuple[list[Member], list[ShardPlace]]:

@@ -18,6 +18,7 @@ from mys3d.blobs.record import digest_in, is_shard, record_bytes
 from mys3d.blobs.rendezvous import choose, disks_count, edges_of
 from mys3d.blobs.writer import Job, Writer
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch, Partition
@@ -63,7 +64,7 @@ class Balance:
         while True:
             serving = self._depots.lineup().serving
             if stalled := [depot for depot in serving if depot.is_stalled()]:
-                raise Unavailable(f"the disk of {stalled[0].directory.folder} does not answer")
+                raise Unavailable(Message("blobs.not-responding", path=stalled[0].directory.folder))
             writing = (digest_in(key) for depot in serving for key in depot.writing() if not is_shard(key))
             if not any(partition_of(digest) in partitions for digest in writing if digest not in self._writer.busy):
                 return
@@ -92,7 +93,7 @@ class Balance:
                     continue
                 try:
                     if disks_count([*holders, *takers]) == disks_count(holders):
-                        raise Unavailable("no other disk has free space for the lacking copies")
+                        raise Unavailable(Message("blobs.no-room-for-copies"))
                     if (data := await writer.read(blob.digest, holders)) is not None:
                         jobs.append(Job(data, list(writer.places(blob.digest))))
                 except Unavailable as error:
@@ -130,7 +131,7 @@ class Balance:
         count = self._count_for(digest, touch_max)
         keepers = room.keepers(digest, holders, count) if holders else []
         if holders and len(keepers) < count:
-            raise Unavailable(f"a blob needs {count} disks, and {len(keepers)} that stay have free space for it")
+            raise Unavailable(Message("blobs.no-room-to-move", needed=count, count=len(keepers)))
         done = [depot for depot in keepers if await depot.is_sound(digest)]
         if len(done) < len(keepers) and (data := await self._writer.read(digest, [*done, *holders])) is not None:
             jobs.append(Job(data, done, count, keepers))

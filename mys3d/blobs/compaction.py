@@ -20,6 +20,7 @@ from mys3d.blobs.space import Space
 from mys3d.blobs.verify import Bad, live_record
 from mys3d.blobs.volume import Volume
 from mys3d.errors import Damaged
+from mys3d.messages import Message
 
 _EVERYTHING: Final = 2**63  # beyond any offset
 
@@ -101,18 +102,18 @@ def remove_empty(directory: Directory) -> int:
     return len(numbers)
 
 
-def obstacle(directory: Directory, goal: Goal, last: int) -> str:
-    """Why volumes up to number `last` are still worth compacting after a compaction. Empty: there are none."""
+def obstacle(directory: Directory, goal: Goal, last: int) -> Message | None:
+    """Why volumes up to number `last` are still worth compacting after a compaction. None: there are none."""
     numbers = [number for number in directory.volume_numbers() if number <= last]
     left = [directory.index.use_of(number) for number in numbers if _is_worth_it(directory, number, goal)]
     sound = [use.held_bytes for use in left if not use.quarantined_count]
     lacking_bytes = min(sound, default=0) - directory.space().compaction_room_bytes
     if sound and lacking_bytes > 0:
         lacking = -(-lacking_bytes // limits.MIB)
-        return f"{directory.folder} needs {lacking} MiB more to compact a volume: remove other files from its disk"
+        return Message("reclaim.needs-room", path=directory.folder, mebibytes=lacking)
     if len(sound) < len(left):
-        return f"{directory.folder} has damaged blobs, and their volumes stay until they are repaired or given up"
-    return ""
+        return Message("reclaim.damaged-blobs", path=directory.folder)
+    return None
 
 
 def _is_worth_it(directory: Directory, number: int, goal: Goal) -> bool:

@@ -29,7 +29,9 @@ from mys3d.blobs.record import Key, RecordHeader, is_shard, record_bytes
 from mys3d.blobs.space import Space
 from mys3d.blobs.verify import Bad, Step, verify_step
 from mys3d.blobs.volume import DiskCalls
-from mys3d.errors import Damaged, Unavailable
+from mys3d.errors import Damaged, Unavailable, message_of
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
@@ -98,7 +100,7 @@ class Depot:
             while self.is_busy():
                 is_hung = self.offline is not None and self.is_stalled()
                 if is_hung or self._world.monotonic() - began >= limits.disk_hung_seconds:
-                    self.directory.stop_serving("its disk does not answer")
+                    self.directory.stop_serving(str(Message("blobs.stalled")))
                     self._abandon_calls()
                     log.error("blobs.left_open", folder=str(self.directory.folder), why=self.directory.failure)
                     return False
@@ -365,13 +367,13 @@ class Depot:
             return False
         return is_held
 
-    async def compact(self, goal: Goal | None = None, seconds: float = math.inf) -> str:
-        """Empty and remove the volumes that are worth it. Return why some are left; empty: none is.
+    async def compact(self, goal: Goal | None = None, seconds: float = math.inf) -> Message | None:
+        """Empty and remove the volumes that are worth it. Return why some are left; None: none is.
 
         `goal`: None: as the free space demands. No further volume is begun after `seconds`. One call at a time on
         each file system: they would share one reserve.
         """
-        directory, until, obstacle = self.directory, trio.current_time() + seconds, ""
+        directory, until, obstacle = self.directory, trio.current_time() + seconds, None
         try:
             if directory.offline is None:
                 last = max(directory.volume_numbers(), default=0)  # so that it ends although more is deleted meanwhile
@@ -382,10 +384,10 @@ class Depot:
             directory.lose_index(error)
         except Unavailable as error:  # no space, or offline: a later call tries again
             log.info("blobs.not_compacted", folder=str(directory.folder), why=str(error))
-            obstacle = str(error)
+            obstacle = message_of(error)
         finally:
             directory.copied_bytes = 0
-        return directory.offline or obstacle
+        return recognize(directory.offline) if directory.offline else obstacle
 
     def _present(self, goal: Goal | None) -> Goal:
         return goal or compaction.background_goal(self.directory.space())
@@ -454,7 +456,7 @@ class Depot:
                 raise self.directory.failed(error) from error
             finally:
                 del self._waits[scope]
-        raise Unavailable(f"the disk of {self.directory.folder} does not answer")
+        raise Unavailable(Message("blobs.not-responding", path=self.directory.folder))
 
     @contextlib.contextmanager
     def _in_use(self) -> Iterator[None]:

@@ -6,7 +6,6 @@ again: it is out of service, and the others continue. Listeners hear of a loss b
 
 import contextlib
 import os
-import shlex
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -30,14 +29,13 @@ from mys3d.blobs.space import Space
 from mys3d.blobs.volume import SCARCE, DiskCalls
 from mys3d.config import BlobsFolder
 from mys3d.durable import Files
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.model.shards import DirectoryId
 from mys3d.ports import DirectoryUsage, DiskUsage
 from mys3d.ports.disks import Suspicion
-
-_ROSTER_UNWRITABLE: Final = "the list of this node's directories cannot be written"
 
 log = structlog.get_logger("mys3d.blobs")
 
@@ -135,7 +133,7 @@ class Depots:
         try:
             await trio.to_thread.run_sync(self.roster.remember, present, list(self.absent))
         except OSError as error:
-            raise Unavailable(f"{_ROSTER_UNWRITABLE}: {error}") from error
+            raise Unavailable(Message("blobs.roster-unwritable", cause=message_of(error))) from error
         left = await trio.to_thread.run_sync(self.roster.folders, configured)
         for path in [path for path in self.absent if all(folder.path != path for folder in left)]:
             del self.absent[path], self.folders[path]  # it was added at this path, and is configured at another now
@@ -146,9 +144,9 @@ class Depots:
         try:
             kept = self.roster.keep_left_out(configured) if keeps_left_out else []
         except OSError as error:
-            raise Unavailable(f"{_ROSTER_UNWRITABLE}: {error}") from error
+            raise Unavailable(Message("blobs.roster-unwritable", cause=message_of(error))) from error
         for path in kept:
-            remedy = f"to stop using it, run `mys3d disk remove {shlex.quote(str(path))}`"
+            remedy = str(Message("blobs.remove-unlisted", path=path))
             log.warning("a directory with blobs is no longer named, and stays in use", folder=str(path), remedy=remedy)
         self.folders.update({folder.path: folder for folder in self.roster.folders(configured)})
         for folder in configured:
@@ -163,7 +161,7 @@ class Depots:
         for folder in (str(depot.directory.folder) for depot in new):
             if devices.mount_of(Path(os.path.realpath(folder))) != Path("/"):
                 continue
-            remedy = f"if the path is wrong or its disk is not mounted, run `mys3d disk remove {shlex.quote(folder)}`"
+            remedy = str(Message("blobs.remove-mistyped", path=folder))
             log.warning("a new directory for blobs is on the system disk", folder=folder, remedy=remedy)
 
     def _open_first(self, path: Path, data: Path | None) -> tuple[Directory, str]:
@@ -176,10 +174,10 @@ class Depots:
             return self.open_directory(path, expected)
         except (OSError, IndexStuck) as error:
             if expected is None:
-                raise Unavailable(f"{path} cannot be used: {error}") from error
+                raise Unavailable(Message("blobs.unusable", path=path, cause=message_of(error))) from error
             if _is_lack_of_files(error):
                 self._waiting[path] = expected
-            raise Absent(f"it cannot be used: {error}") from error
+            raise Absent(Message("blobs.absent-unusable", cause=message_of(error))) from error
         except Unavailable as error:
             if expected is None or isinstance(error, InUse):
                 raise
@@ -331,7 +329,7 @@ class Depots:
                 for depot in self.each:
                     if self.may_revive(depot):
                         self._revived.update([depot.id] if depot.directory.is_index_lost else [])
-                        await self.take_out(depot, "it is being reopened, and its index rebuilt if it is broken")
+                        await self.take_out(depot, str(Message("blobs.reopening")))
                         self._waiting[depot.directory.folder] = depot.id
                 for path, expected in list(self._waiting.items()):
                     await self._open_again(path, expected)
@@ -363,7 +361,7 @@ class Depots:
                     # Looks count as well as time: after a pause of this process, all calls have taken long.
                     is_watched = count * limits.disk_probe_seconds >= limits.disk_hung_seconds / 2
                     if is_watched and depot.stalled_seconds() >= limits.disk_hung_seconds:
-                        depot.directory.take_offline(f"its disk did not answer for {limits.disk_hung_seconds:.0f} s")
+                        depot.directory.take_offline(str(Message("blobs.hung", seconds=limits.disk_hung_seconds)))
                 # An idle disk may hang just as well, so it has to show that it answers.
                 reads = any(depot.stalled_seconds() >= limits.disk_hung_seconds / 2 for depot in looks)
                 for depot in self.each:
@@ -402,7 +400,7 @@ class Depots:
         others = [other for other in self.lineup().serving if other is not depot]
         room_bytes = sum(other.room_bytes() for other in others)
         if disks_count(others) >= self.lineup().copies_count and room_bytes > depot.directory.index.held_bytes:
-            depot.directory.take_offline(f"{limits.damages_per_minute_max} damaged records within one minute")
+            depot.directory.take_offline(str(Message("blobs.much-damage", count=limits.damages_per_minute_max)))
 
     def _on_shard_loss(self, digest: Digest | None) -> None:
         for listener in self.on_shard_losses:

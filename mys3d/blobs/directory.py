@@ -32,7 +32,8 @@ from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.space import Space, volume_bytes
 from mys3d.blobs.volume import UNSUPPORTED, DiskCalls, Volume
 from mys3d.durable import sync_folder
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.model.digest import Digest, piece_digests
 from mys3d.ports import Buffer
 
@@ -177,7 +178,7 @@ class Directory:
         except OSError as error:  # a power cut may bring a file back: no row names it then
             if error.errno not in (*volume.SCARCE, *volume.FULL):
                 self.take_offline(f"removing a volume: {error}")
-            raise Unavailable(f"a volume in {self.folder} cannot be removed now: {error}") from error
+            raise Unavailable(Message("blobs.volume-stays", path=self.folder, cause=message_of(error))) from error
         finally:
             self._volumes.close_retired()
         if not is_flushed:
@@ -323,9 +324,9 @@ class Directory:
         space = self.space()
         self.last_room_bytes = space.room_bytes - total
         if (space.disk_room_bytes if are_new else space.compaction_room_bytes) < total:
-            raise Unavailable(f"{self.folder} has too little free space")
+            raise Unavailable(Message("blobs.full", path=self.folder))
         if are_new and space.room_bytes < total:
-            raise Unavailable(f"{self.folder} holds as much as its configured capacity allows")
+            raise Unavailable(Message("blobs.at-capacity", path=self.folder))
 
     def forget(self, key: Key) -> None:
         """Delete the row of a blob; `punch_dead` or compaction frees its space. A crash before that undoes this."""
@@ -444,7 +445,7 @@ class Directory:
     def stop_serving(self, why: str) -> None:
         if self.offline is None:
             self.failure = why
-            self.offline = f"{self.folder} is offline: {why}"
+            self.offline = str(Message("blobs.offline", path=self.folder, cause=why))
             self.on_offline()
 
     def lose_index(self, error: IndexLost) -> None:

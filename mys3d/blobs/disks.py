@@ -23,13 +23,13 @@ from mys3d.blobs.rendezvous import disks_count
 from mys3d.blobs.vetting import vet
 from mys3d.blobs.writer import Writer
 from mys3d.config import BlobsFolder
-from mys3d.errors import Reason, Rejected, Unavailable
-from mys3d.messages.units import size
+from mys3d.errors import Reason, Rejected, Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch, Partition
 from mys3d.placement import usable_bytes
 from mys3d.ports import Misplaced, NewDisk
-from mys3d.ports.disks import Suspicion
+from mys3d.ports.disks import Suspicion, refusal_for
 
 log = structlog.get_logger("mys3d.blobs")
 
@@ -74,7 +74,7 @@ class StoreDisks:
 
     async def add(self, path: str, capacity_bytes: int | None = None, *, insists: bool = False) -> None:
         if capacity_bytes is not None and capacity_bytes <= 0:
-            raise Rejected(Reason.INVALID_COMMAND, f"a capacity is above 0 bytes, found {capacity_bytes}")
+            raise Rejected(Reason.INVALID_COMMAND, Message("disks.bad-capacity", bytes=capacity_bytes))
         async with self._depots.changing:
             new = await self._vetted(path, None, insists=insists)
             with trio.CancelScope(shield=True):
@@ -99,13 +99,13 @@ class StoreDisks:
                 check = partial(vet, self._depots, _absolute(path), replaced)
                 new = await trio.to_thread.run_sync(check, abandon_on_cancel=True)
         except trio.TooSlowError as error:
-            raise Unavailable(f"the disk of {path} does not answer") from error
+            raise Unavailable(Message("blobs.not-responding", path=path)) from error
         except OSError as error:
-            raise Unavailable(f"{path} cannot be used: {error}") from error
+            raise Unavailable(Message("blobs.unusable", path=path, cause=message_of(error))) from error
         if replaced is not None and (leaving := self._serving_at(replaced)) is not None:
             self._check_rest(leaving, new)
         if new.doubts and not insists:
-            raise Rejected(Reason.PRECONDITION_FAILED, "; ".join(new.doubts))
+            raise Rejected(Reason.PRECONDITION_FAILED, refusal_for(*new.doubts))
         return new
 
     async def _take_in(self, folder: BlobsFolder, removed: Path | None, leaving: Mapping[bytes, bool]) -> None:
@@ -113,7 +113,7 @@ class StoreDisks:
         try:
             opened = await trio.to_thread.run_sync(depots.open_directory, folder.path, None)
         except OSError as error:
-            raise Unavailable(f"{folder.path} cannot be used: {error}") from error
+            raise Unavailable(Message("blobs.unusable", path=folder.path, cause=message_of(error))) from error
         new_id = opened[0].identity.directory_id
         try:
             marks = {new_id: False, **leaving}
@@ -130,7 +130,7 @@ class StoreDisks:
         folder = self._named(path)
         staying = [depot for depot in self._depots.lineup().serving if not depot.is_leaving]
         if all(depot.directory.folder == folder for depot in staying):
-            raise Rejected(Reason.STILL_NEEDED, f"no other directory than {folder} would be in service: add one first")
+            raise Rejected(Reason.STILL_NEEDED, Message("disks.last-one", path=folder))
         if (depot := self._serving_at(folder)) is not None and not depot.is_leaving:
             self._check_rest(depot, None)
 
@@ -147,12 +147,11 @@ class StoreDisks:
             sizes[depot.disk] += max(0, depot.directory.space().disk_room_bytes)
         count = lineup.copies_count
         if len(sizes) < count:
-            found = f"each blob is kept on {count} disks, and {len(sizes)} would be left without {folder}"
-            raise Rejected(Reason.STILL_NEEDED, f"{found}: add a disk first, or lower `mys3d survive`")
+            refusal = Message("disks.too-few-for-copies", path=folder, count=count, left=len(sizes))
+            raise Rejected(Reason.STILL_NEEDED, refusal)
         needed = sum(map(_copy_bytes, lineup.serving)) // count
         if (usable := usable_bytes(list(sizes.values()), count)) < needed:
-            found = f"without {folder} there is room for {size(usable)} of blobs, and this node holds {size(needed)}"
-            raise Rejected(Reason.STILL_NEEDED, f"{found}: add a disk first, or delete data")
+            raise Rejected(Reason.STILL_NEEDED, Message("disks.no-room-left", path=folder, room=usable, held=needed))
 
     async def remove(self, path: str) -> None:
         depots = self._depots
@@ -173,7 +172,7 @@ class StoreDisks:
             folder = self._named(path)
             known = self._depots.roster.id_at(folder)
             if known is None or not self._depots.roster.is_leaving(known):
-                raise Rejected(Reason.INVALID_COMMAND, f"{folder} is not being removed")
+                raise Rejected(Reason.INVALID_COMMAND, Message("disks.not-leaving", path=folder))
             with trio.CancelScope(shield=True):
                 await self._mark(known, is_leaving=False)
 
@@ -189,7 +188,7 @@ class StoreDisks:
                 return False
             lineup, folder = depots.lineup(), depot.directory.folder
             if disks_count([each for each in lineup.serving if each is not depot]) < lineup.copies_count:
-                raise Unavailable(f"{folder} stays, because too few other disks are in service")
+                raise Unavailable(Message("blobs.still-needed", path=folder))
             with trio.CancelScope(shield=True):
                 await self._give_up(depot)
         log.info("blobs.removed", folder=str(folder))
@@ -199,7 +198,7 @@ class StoreDisks:
         """It is reported as leaving until its disk may be unmounted. What could not be read stays for a rescue."""
         depots, directory = self._depots, depot.directory
         has_remains = directory.unreadable_count > 0 or bool(directory.index.volumes)  # of quarantined records
-        await depots.take_out(depot, "it is empty, and its removal was not finished", is_leaving=True)
+        await depots.take_out(depot, str(Message("blobs.removal-unfinished")), is_leaving=True)
         try:
             await self._save(partial(depots.roster.change, removed=directory.folder))
         except Unavailable:
@@ -228,7 +227,7 @@ class StoreDisks:
         try:
             await trio.to_thread.run_sync(change)
         except OSError as error:
-            raise Unavailable(f"the list of this node's directories cannot be written: {error}") from error
+            raise Unavailable(Message("blobs.roster-unwritable", cause=message_of(error))) from error
 
     def _serving_at(self, folder: Path) -> Depot | None:
         return next((depot for depot in self._depots.lineup().serving if depot.directory.folder == folder), None)
@@ -236,8 +235,8 @@ class StoreDisks:
     def _named(self, path: str) -> Path:
         folder = self._find(Path(path)) or self._find(_absolute(path))
         if folder is None:
-            known = ", ".join(map(str, self._depots.folders))
-            raise Rejected(Reason.INVALID_COMMAND, f"{path} is no directory of this node, which has {known}")
+            known = tuple(map(str, self._depots.folders))
+            raise Rejected(Reason.INVALID_COMMAND, Message("disks.unknown-directory", path=path, known=known))
         return folder
 
     def _find(self, path: Path) -> Path | None:
@@ -255,7 +254,7 @@ def _copy_bytes(depot: Depot) -> int:
 
 def _absolute(path: str) -> Path:
     if "\0" in path or not Path(path).is_absolute():
-        raise Rejected(Reason.INVALID_COMMAND, f"expected an absolute path on the node's machine, found {path!r}")
+        raise Rejected(Reason.INVALID_COMMAND, Message("disks.relative-path", path=path))
     return Path(os.path.normpath(path))
 
 

@@ -18,7 +18,8 @@ import msgspec
 
 from mys3d.blobs.volume import list_volumes
 from mys3d.durable import sync_data, write_aside
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
 
 FORMAT: Final = 1
 FORMAT_WITH_SHARDS: Final = 2  # releases that would compact shards away refuse it
@@ -89,7 +90,7 @@ def refuse_in_use(folder: Path) -> None:
         try:
             fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError as error:
-            raise InUse(f"{folder} is used by another process: {error}") from error
+            raise InUse(Message("blobs.in-use", path=folder, cause=message_of(error))) from error
         finally:
             os.close(fd)
 
@@ -109,7 +110,7 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
         identity = Identity(bytes.fromhex(stored.cluster_id), bytes.fromhex(stored.directory_id), fd, stored.format)
     except BlockingIOError as error:
         os.close(fd)
-        raise InUse(f"{folder} is used by another process: {error}") from error
+        raise InUse(Message("blobs.in-use", path=folder, cause=message_of(error))) from error
     except OSError as error:
         os.close(fd)
         if error.errno in (errno.ENOLCK, errno.ENOTSUP, errno.ENOSYS):
@@ -120,17 +121,21 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
         raise Unavailable(f"{path} is damaged: {error}") from error
     if stored.format not in (FORMAT, FORMAT_WITH_SHARDS):
         identity.release()
-        raise Unavailable(f"{folder} has format {stored.format}, this program reads up to {FORMAT_WITH_SHARDS}")
+        raise Unavailable(Message("blobs.newer-format", path=folder, format=stored.format, known=FORMAT_WITH_SHARDS))
     if identity.cluster_id != cluster_id:
         identity.release()
         raise Unavailable(
-            f"{folder} belongs to cluster {stored.cluster_id} (format {stored.format}), this is {cluster_id.hex()}"
+            Message(
+                "blobs.other-cluster",
+                path=folder,
+                other=stored.cluster_id,
+                format=stored.format,
+                cluster=cluster_id.hex(),
+            )
         )
     if expected not in (None, identity.directory_id):
         identity.release()
-        raise Unavailable(
-            f"{folder} holds the directory {stored.directory_id}, expected {expected.hex()}: it is not the right disk"
-        )
+        raise Unavailable(Message("blobs.wrong-disk", path=folder, found=stored.directory_id, expected=expected.hex()))
     return identity
 
 
@@ -154,6 +159,6 @@ def allow_shards(folder: Path, identity: Identity) -> None:
 
 def _write_new(folder: Path, path: Path, cluster_id: bytes) -> None:
     if list_volumes(folder):
-        raise Unavailable(f"{folder} holds volumes but no {FILE}: is it the right directory?")
+        raise Unavailable(Message("blobs.no-identity", path=folder, file=FILE))
     stored = _Stored(FORMAT, cluster_id.hex(), secrets.token_hex(16))
     write_aside(path, msgspec.json.format(msgspec.json.encode(stored)) + b"\n")

@@ -11,6 +11,7 @@ import trio
 from mys3d import limits
 from mys3d.blobs.memory_shards import MemoryShards
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message, verbatim
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import HIGHEST, LOWEST, Digest, digest_of, partition_of
@@ -84,9 +85,9 @@ class MemoryBlobs:
         self.disks_min.pop(digest, None)
         return True
 
-    async def reclaim(self, *, purges: bool) -> list[str]:
+    async def reclaim(self, *, purges: bool) -> list[Message]:
         await trio.lowlevel.checkpoint()
-        return ["the directory is offline"] if self.is_offline else []
+        return [verbatim("the directory is offline")] if self.is_offline else []
 
     async def verify(self, after: str, bytes_max: int) -> Verification:
         await trio.lowlevel.checkpoint()

@@ -20,6 +20,7 @@ from mys3d.blobs.scan import Scan, scan
 from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.volume import DiskCalls
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 
 _INDEX: Final = "index"
 
@@ -47,7 +48,7 @@ def open_volumes(folder: Path, identity: Identity, calls: DiskCalls, volumes: Sh
         found.end = found.size  # `recover` finds the true end of those that the index does not cover
         volumes.add(found)
         if (found.header.cluster_id, found.header.directory_id) != (identity.cluster_id, identity.directory_id):
-            raise Unavailable(f"{path} belongs to another cluster or directory")
+            raise Unavailable(Message("blobs.foreign-volume", path=path))
     return unreadable_count
 
 

@@ -19,6 +19,7 @@ from mys3d.blobs.volume import list_volumes
 from mys3d.config import BlobsFolder
 from mys3d.durable import Files
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 
 NAME: Final = "directories.json"
 FORMAT: Final = 2
@@ -153,17 +154,17 @@ class Roster:
         home = None if found is None else self.path_of(found)
         if home is not None and known != found:  # mount points were swapped
             if home in folders and identity.directory_of(home) == found:
-                raise Absent(f"it holds the same directory as {home}")
+                raise Absent(Message("blobs.absent-duplicate", other=home))
             return found
         if identity.is_there(folder):
             return known
         if known is None:
             if (point := devices.missing_mount(folder)) is not None:
-                raise Absent(f"nothing is mounted at {point}, where its disk belongs")
+                raise Absent(Message("blobs.absent-unmounted", point=point))
             return None
         if data is not None and _is_wiped(folder, data):
             return None
-        raise Absent(f"it has no {identity.FILE}, but blobs were kept there: its disk is not mounted, or is empty")
+        raise Absent(Message("blobs.absent-empty", file=identity.FILE))
 
     def remember(self, present: Mapping[Path, bytes], absent: Sequence[Path]) -> None:
         """Save the directories in use and those that are absent now; drop paths that are not configured any more.

@@ -23,6 +23,7 @@ from mys3d.blobs.reader import Part
 from mys3d.blobs.record import Key, shard_key
 from mys3d.blobs.writer import Job, Writes
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest, digest_of
 from mys3d.model.names import GcEpoch, Partition
@@ -299,7 +300,7 @@ async def _write(shares: dict[Depot, list[Job]]) -> list[str]:
             if depot.is_hung():
                 refusals.append(_no_answer(depot))
             elif not depot.has_room(size, len(shares)):
-                refusals.append(depot.offline or f"{depot.directory.folder} has too little free space")
+                refusals.append(depot.offline or str(Message("blobs.full", path=depot.directory.folder)))
             else:
                 writes.begin(depot, jobs)
                 continue
@@ -317,7 +318,7 @@ async def _write(shares: dict[Depot, list[Job]]) -> list[str]:
 
 
 def _no_answer(depot: Depot) -> str:
-    return depot.offline or f"the disk of {depot.directory.folder} does not answer"
+    return depot.offline or str(Message("blobs.not-responding", path=depot.directory.folder))
 
 
 async def _state_of(depot: Depot, key: Key, place: Place, *, examines: bool) -> CopyState | None:

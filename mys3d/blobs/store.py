@@ -33,6 +33,7 @@ from mys3d.blobs.writer import Job, Writer
 from mys3d.config import BlobsFolder
 from mys3d.durable import Files
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import HIGHEST, LOWEST, Digest
@@ -155,15 +156,15 @@ class BlobStore:
                 for depot in depots:
                     await depot.compact(seconds=limits.compaction_pause_seconds)
 
-    async def reclaim(self, *, purges: bool) -> list[str]:
+    async def reclaim(self, *, purges: bool) -> list[Message]:
         self._background.cancel()  # it is slow on purpose; what it has copied stays copied
         async with self._compacting:
             goal = compaction.PURGE if purges else compaction.RECLAIM
             obstacles = [await depot.compact(goal) for depot in self.depots]
-        obstacles += [f"{folder} is out of service" for folder in self._depots.absent]
+        obstacles += [Message("reclaim.disk-offline", path=folder) for folder in self._depots.absent]
         if purges:
             unreadable = [depot.directory.folder for depot in self.depots if depot.directory.unreadable_count]
-            obstacles += [f"{folder} has unreadable volumes, which are kept for a rescue" for folder in unreadable]
+            obstacles += [Message("reclaim.unreadable-volumes", path=folder) for folder in unreadable]
         return [obstacle for obstacle in obstacles if obstacle]
 
     async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:

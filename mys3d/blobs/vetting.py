@@ -15,12 +15,12 @@ from mys3d.blobs.record import record_bytes
 from mys3d.blobs.roster import BLOBS, is_same_place
 from mys3d.blobs.volume import list_volumes
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message, Remedy
 from mys3d.ports import NewDisk
 
 _ROOT: Final = Path("/")
 # These names are no content, and neither are hidden ones.
 _HARMLESS: Final = ("lost+found", "mirror", identity.FILE + ".new", identity.STAMP_FILE, identity.STAMP_FILE + ".new")
-_KEEP_SHARDS: Final = "empty the disk only when `mys3d status` reports that no shards are missing"
 _NAMED_MAX: Final = 3  # entries in a message
 
 
@@ -40,10 +40,10 @@ def vet(depots: Depots, given: Path, replaced: Path | None) -> NewDisk:
         if folder != replaced and depots.roster.removed_at(folder) is None:
             _refuse_content(given, BLOBS)
     if space.disk_room_bytes < record_bytes(limits.blob_bytes_max):
-        raise Rejected(Reason.STILL_NEEDED, f"{folder} has too little free space: {space.free_bytes} bytes")
+        raise Rejected(Reason.STILL_NEEDED, Message("disks.too-small", path=folder, bytes=space.free_bytes))
     doubts = _doubts_of_disk(depots, folder, disk, replaced)
     if found is not None and list_volumes(folder):
-        doubts.append(f"{folder} holds blobs of this cluster that may belong to another node")
+        doubts.append(Message("disks.unknown-blobs", path=folder))
     return NewDisk(str(folder), disk, space.device, space.size_bytes, space.disk_room_bytes, tuple(doubts))
 
 
@@ -63,11 +63,11 @@ def _refuse_overlap(depots: Depots, folder: Path, replaced: Path | None) -> None
         other = Path(os.path.realpath(path))
         if path == folder == replaced:
             if any(depot.directory.folder == path and depot.offline is None for depot in depots.each):
-                raise _refusal(f"{path} is in service: name another path to replace it with")
+                raise _refusal(Message("disks.directory-in-service", path=path))
         elif is_same_place(path, folder):
-            raise _refusal(f"{path} is a directory of this node already; `mys3d disk replace` renews a failed one")
+            raise _refusal(Message("disks.already-a-directory", path=path))
         elif real.is_relative_to(other) or other.is_relative_to(real):
-            raise _refusal(f"{folder} and {path}, a directory of this node, would lie within each other")
+            raise _refusal(Message("disks.nested", path=folder, other=path))
 
 
 def _directory_in(depots: Depots, folder: Path, replaced: Path | None) -> bytes | None:
@@ -76,23 +76,26 @@ def _directory_in(depots: Depots, folder: Path, replaced: Path | None) -> bytes 
         return None
     found, cluster = identity.directory_of(folder), identity.cluster_of(folder)
     if found is None or cluster is None:
-        advice = "empty the directory first"
-        advice += ", unless objects need its data: `mys3d export` can read it" if list_volumes(folder) else ""
-        raise _refusal(f"{folder / identity.FILE} is damaged or unreadable: {advice}")
+        if list_volumes(folder):
+            raise _refusal(Message("disks.damaged-identity-with-data", path=folder / identity.FILE))
+        raise _refusal(Message("disks.damaged-identity", path=folder / identity.FILE))
     if cluster != depots.world.cluster_id:
-        raise _refusal(f"{folder} belongs to cluster {cluster.hex()}, this is {depots.world.cluster_id.hex()}")
+        raise _refusal(
+            Message("disks.other-cluster", path=folder, other=cluster.hex(), cluster=depots.world.cluster_id.hex())
+        )
     if other := depots.hardware.other_node_at(folder):
         if identity.may_hold_shards(folder):
-            advice = f"start that node, or let it rejoin; {_KEEP_SHARDS}"
-            raise _refusal(f"{folder} may hold shards of the node {other} of this cluster: {advice}")
-        raise _refusal(f"{folder} belongs to the node {other} of this cluster: empty the disk first")
+            raise _refusal(Message("disks.other-node-with-shards", path=folder, node=other))
+        raise _refusal(Message("disks.other-node", path=folder, node=other))
     if depots.owner is not None and (objection := depots.owner.objection(folder)):
-        raise _refusal(f"{objection}: use an empty disk instead")
+        raise _refusal(Message("disks.other-copy-of-node", objection=objection))
     home = depots.roster.path_of(found)
     is_open = any(depot.id == found and depot.offline is None for depot in depots.each)
-    if is_open or home not in (None, replaced):
-        advice = "" if is_open else f": `mys3d disk replace {home} {folder}` takes it back"
-        raise _refusal(f"{folder} holds the directory that this node knows as {home}{advice}")
+    if is_open:
+        raise _refusal(Message("disks.duplicate", path=folder, other=str(home)))
+    if home not in (None, replaced):
+        remedy = Remedy("disk-replace", {"path": str(home), "new_path": str(folder)})
+        raise _refusal(Message("disks.moved", path=folder, other=str(home)).with_remedy(remedy))
     return found
 
 
@@ -100,24 +103,24 @@ def _refuse_content(folder: Path, *allowed: str) -> None:
     if not folder.exists():
         return
     if not folder.is_dir():
-        raise _refusal(f"{folder} is not a directory")
+        raise _refusal(Message("disks.not-a-directory", path=folder))
     names = [name for name in sorted(os.listdir(folder)) if name not in (*allowed, *_HARMLESS) and name[0] != "."]
     if names:
-        found = ", ".join(names[:_NAMED_MAX]) + (", ..." if len(names) > _NAMED_MAX else "")
-        raise _refusal(f"{folder} is not empty ({found}): name an empty directory")
+        shown = (*names[:_NAMED_MAX], "...") if len(names) > _NAMED_MAX else tuple(names)
+        raise _refusal(Message("disks.not-empty", path=folder, names=shown))
 
 
-def _doubts_of_disk(depots: Depots, folder: Path, disk: str, replaced: Path | None) -> list[str]:
+def _doubts_of_disk(depots: Depots, folder: Path, disk: str, replaced: Path | None) -> list[Message]:
     if (point := devices.missing_mount(folder)) is not None:
-        return [f"nothing is mounted at {point}, where /etc/fstab has the disk of {folder}"]
+        return [Message("disks.not-mounted", path=folder, point=point)]
     others = [depot for depot in depots.each if depot.offline is None and depot.directory.folder != replaced]
     names = devices.merged([disk, *(depot.own_disk for depot in others)])
     for depot in others:
         if names[depot.own_disk] == names[disk]:
-            return [f"{folder} is on the same disk ({disk}) as {depot.directory.folder}, so they would fail together"]
+            return [Message("disks.same-disk", path=folder, disk=disk, other=depot.directory.folder)]
     for place in (_ROOT, *(devices.mount_of(depot.directory.folder).parent for depot in others)):
         if devices.overlap(depots.hardware.disk_of(place), disk) and not _is_mounted_below(folder, place):
-            return [f"{folder} is on the same file system as {place}: is its own disk mounted?"]
+            return [Message("disks.same-file-system", path=folder, place=place)]
     return []
 
 
@@ -125,5 +128,5 @@ def _is_mounted_below(folder: Path, place: Path) -> bool:
     return devices.mount_of(Path(os.path.realpath(folder))) != devices.mount_of(place)
 
 
-def _refusal(why: str) -> Rejected:
+def _refusal(why: Message) -> Rejected:
     return Rejected(Reason.INVALID_COMMAND, why)

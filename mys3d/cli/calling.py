@@ -7,7 +7,7 @@ Commands with better output are written by hand in other modules, and call the n
 import json
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import IO, Any, Final
@@ -24,6 +24,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask_yes, echo, echo_result
 from mys3d.cli.subcommands import OnDemand
+from mys3d.messages import Message
 from mys3d.model.declarations import without_secrets
 
 data_option = click.option(
@@ -87,12 +88,12 @@ def plan_options(command: Any) -> Any:
     return command
 
 
-def warning_lines(plan: Mapping[str, Any]) -> Iterator[str]:
-    """What a plan lowers, and its notes. Earlier releases have neither."""
-    if plan.get("lowers"):
+def warning_lines(lowers: Sequence[Message], notes: Sequence[Message]) -> Iterator[str]:
+    """What a plan lowers, and its notes."""
+    if lowers:
         yield "  THIS LOWERS THE PROTECTION"
-    yield from (f"    {figure}" for figure in plan.get("lowers", ()))
-    yield from (f"  note: {note}" for note in plan.get("notes", ()))
+    yield from (f"    {figure}" for figure in lowers)
+    yield from (f"  note: {note}" for note in notes)
 
 
 def confirm_plan(yes: bool) -> None:

@@ -10,6 +10,7 @@ import click
 from mys3d.admin import calls
 from mys3d.cli import admin_client
 from mys3d.cli.calling import call_node, data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
@@ -25,12 +26,12 @@ from mys3d.cluster_settings import CLUSTER_SETTINGS
 )
 def token(data: str | None, as_json: bool, replace: str) -> None:
     """Print a join token: one line, used once, valid for one hour."""
-    answer = call_node(data_directory(data), calls.NewToken(replace))
-    echo(json.dumps(answer) if as_json else answer["token"])
-    if not as_json and (notes := answer.get("notes")):  # earlier releases have none
+    created = call(data_directory(data), calls.NewToken(replace))
+    echo_result(created, as_json, created.token)
+    if not as_json and created.notes:
         echo(
             "these notes apply if the new machine stores objects, and not if it joins as a witness:",
-            *(f"note: {note}" for note in notes),
+            *(f"note: {note}" for note in created.notes),
             err=True,
         )
     if not as_json and sys.stdout.isatty():
@@ -58,8 +59,8 @@ def status(context: click.Context, data: str | None, as_json: bool, verbose: boo
 @json_option
 def console(data: str | None, as_json: bool) -> None:
     """Print a link that signs in to the console, as root. It works once, within a day."""
-    made = call_node(data_directory(data), calls.NewConsoleLink())
-    echo_result(made, as_json, made["link"])
+    made = call(data_directory(data), calls.NewConsoleLink())
+    echo_result(made, as_json, made.link)
 
 
 def _print_status(answer: dict[str, Any], is_verbose: bool) -> None:
@@ -97,14 +98,11 @@ def settings(data: str | None, as_json: bool, changes: tuple[str, ...]) -> None:
             raise Failure(f"a change is NAME=VALUE, found {change}", "mys3d help settings", Exit.USAGE)
         is_text = name in CLUSTER_SETTINGS and CLUSTER_SETTINGS[name].kind is str
         changed[name] = int(value) if value.isdecimal() and not is_text else value
-    try:
-        answer = admin_client.ask_any(data_directory(data), "POST", "/settings", changed)
-    except admin_client.NotKnown as error:
-        unknown = [name for name in changed if name not in CLUSTER_SETTINGS]
-        if unknown:
-            raise Failure(f"there is no setting {unknown[0]}", f"there are: {', '.join(CLUSTER_SETTINGS)}") from error
-        raise
-    echo_result(answer, as_json, *(f"{name}={value}" for name, value in answer.items()))
+    directory = data_directory(data)
+    if unknown := [name for name in changed if name not in CLUSTER_SETTINGS]:
+        raise Failure(f"there is no setting {unknown[0]}", f"there are: {', '.join(CLUSTER_SETTINGS)}")
+    values = call(directory, calls.Settings(**changed))  # the node checks them, by the bounds of its release
+    echo_result(values, as_json, *(f"{name}={value}" for name, value in values.items()))
 
 
 @click.command()
@@ -116,7 +114,7 @@ def rotate(data: str | None, as_json: bool) -> None:
     Do it when someone may have seen cluster.key or a join token. Removing a node does it too, and is what helps
     against a copy of its directory. Earlier join tokens are refused. Access keys stay as they are: mys3d key rotate.
     """
-    found = call_node(data_directory(data), calls.RotateKeys())
-    echo_result(found, as_json, f"the cluster has key number {found['generation']}")
-    if found["away"]:
-        echo(f"{', '.join(found['away'])}: not here now, and given the key on return", err=True)
+    rotated = call(data_directory(data), calls.RotateKeys())
+    echo_result(rotated, as_json, f"the cluster has key number {rotated.generation}")
+    if rotated.away:
+        echo(f"{', '.join(rotated.away)}: not here now, and given the key on return", err=True)

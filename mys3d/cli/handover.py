@@ -1,16 +1,16 @@
 """`handover`: a bucket and a key for someone, with what to paste.        Floor: top. Called by: root."""
 
-import json
-
 import click
+import msgspec
 
 from mys3d.admin import calls
 from mys3d.admin.snippets import PROGRAMS, Access, snippets_of
 from mys3d.cli.access import endpoint_of
-from mys3d.cli.calling import call_node, data_option
+from mys3d.cli.calling import data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, echo_document, json_option
+from mys3d.cli.output import echo, echo_document, json_of, json_option
 from mys3d.messages.units import parse_span
 from mys3d.model.access import ReadyMade
 
@@ -56,14 +56,14 @@ def handover(
     directory = data_directory(data)
     place = endpoint or endpoint_of(directory)
     limit = None if only is None else ReadyMade(only)
-    made = call_node(directory, calls.HandOver(bucket, user, limit, expires_seconds=seconds))
-    access = Access(place, made["region"], made["bucket"], made["access_key"], made["secret_key"])
+    made = call(directory, calls.HandOver(bucket, user, limit, expires_seconds=seconds))
+    access = Access(place, made.region, made.bucket, made.access_key, made.secret_key)
     snippets = {each.program: each.text for each in snippets_of(access)}
     if as_json:
-        echo(json.dumps(made | {"endpoint": place, "snippets": snippets}))
+        echo(json_of(msgspec.structs.asdict(made) | {"endpoint": place, "snippets": snippets}))
     elif program is not None:
         echo_document(snippets[program])
     else:
         for name, value in access._asdict().items():
             echo(f"{name.replace('_', ' '):<10}  {value}")
-    echo(made["allows"], err=True)
+    echo(str(made.allows), err=True)

@@ -241,7 +241,7 @@ def _plan_lines(plan: dict[str, Any]) -> list[str]:
         ]
     if plan.get("stops_requests"):  # releases up to 0.2 do not say
         lines.append("  the other nodes are too few: requests will fail while it is stopped")
-    return [*lines, *map(with_data, warning_lines(plan))]
+    return [*lines, *map(with_data, warning_lines(plan.get("lowers", ()), plan.get("notes", ())))]
 
 
 def _nodes(count: int) -> str:

@@ -1,25 +1,23 @@
 """`reclaim`: frees the space of deleted objects now.        Floor: top. Called by: root.
 
-Law: exit code 0 means that every node has finished and nothing stood in the way.
+Invariant: exit code 0 means that every node has finished and nothing stood in the way.
 """
 
-import json
-import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import click
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node, data_option
+from mys3d.cli.calling import data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, progress_display
+from mys3d.cli.following import Job, Running, follow
+from mys3d.cli.output import echo_result
 from mys3d.messages.units import counted, size
-
-Progress = dict[str, Any]  # of duties.reclaim.Progress
+from mys3d.model.reclaim import NOTHING, ReclaimPhase, ReclaimProgress
 
 
 @click.command()
@@ -37,38 +35,47 @@ def reclaim(context: click.Context, purges: bool, data: str | None, as_json: boo
     Exit code 8: something could not be freed; the output says why.
     """
     progress = _follow(data_directory(data), purges)
-    echo(*([json.dumps(progress)] if as_json else result_lines(progress)))
-    context.exit(Exit.OK if progress["is_complete"] else Exit.DEGRADED)
+    echo_result(progress, as_json, *result_lines(progress))
+    context.exit(Exit.OK if progress.is_complete else Exit.DEGRADED)
 
 
-def _follow(data: Path, purges: bool) -> Progress:
-    """Begin a run and return its result. Progress goes to standard error."""
-    progress: Progress = call_node(data, calls.Reclaim(all=purges))
-    with progress_display(limits.reclaim_shown_seconds) as show:
-        while progress["phase"] != "done":
-            time.sleep(limits.reclaim_poll_seconds)
-            progress = call_node(data, calls.Reclaim(only_show=True))
-            if progress["phase"] == "none" or (purges and not progress["purges"]):
-                again = "mys3d reclaim --all" if purges else "mys3d reclaim"
-                raise Failure("the node that led this run has stopped; what was freed stays free", again, Exit.FAILED)
-            if progress["waits_for"]:
-                show(progress_line(progress))
-    return progress
+def _follow(data: Path, purges: bool) -> ReclaimProgress:
+    """Begin a run and return its result. A run that is blocked ends by itself, and its result says why."""
+    job = Job(
+        name="reclaiming",
+        hint="to see its progress: mys3d admin reclaim --only-show",
+        poll_seconds=limits.reclaim_poll_seconds,
+        shown_seconds=limits.reclaim_shown_seconds,
+        silence_seconds=limits.reclaim_retry_seconds,
+        survives_restarts=False,
+    )
+
+    def progress_of(progress: ReclaimProgress) -> Running | None:
+        if progress.phase is ReclaimPhase.NONE or (purges and not progress.purges):
+            again = "mys3d reclaim --all" if purges else "mys3d reclaim"
+            raise Failure("the node that led this run has stopped; what was freed stays free", again, Exit.FAILED)
+        if progress.phase is ReclaimPhase.DONE:
+            return None
+        return Running("" if progress.waits_for == NOTHING else progress_line(progress))
+
+    begun = call(data, calls.Reclaim(all=purges))
+    return follow(job, lambda: call(data, calls.Reclaim(only_show=True)), progress_of, begun).state
 
 
-def progress_line(progress: Progress) -> str:
-    freed, left = (sum(node[name] for node in progress["nodes"]) for name in ("freed_bytes", "reclaimable_bytes"))
-    return f"{size(freed)} freed, {size(left)} reclaimable; waiting for {progress['waits_for']}"
+def progress_line(progress: ReclaimProgress) -> str:
+    freed = sum(node.freed_bytes for node in progress.nodes)
+    left = sum(node.reclaimable_bytes for node in progress.nodes)
+    return f"{size(freed)} freed, {size(left)} reclaimable; waiting for {progress.waits_for}"
 
 
-def result_lines(progress: Progress) -> Iterator[str]:
-    for node in progress["nodes"]:
-        yield f"{node['name']}  {size(node['freed_bytes'])} freed"
-        yield from (f"  not finished: {obstacle}" for obstacle in node["obstacles"])
-    yield from (f"not finished: {obstacle}" for obstacle in progress["obstacles"])
-    if kept_count := progress.get("snapshot_count"):
-        kept = f"{counted(kept_count, 'deleted or overwritten object')} ({size(progress['snapshot_bytes'])})"
+def result_lines(progress: ReclaimProgress) -> Iterator[str]:
+    for node in progress.nodes:
+        yield f"{node.name}  {size(node.freed_bytes)} freed"
+        yield from (f"  not finished: {obstacle}" for obstacle in node.obstacles)
+    yield from (f"not finished: {obstacle}" for obstacle in progress.obstacles)
+    if kept_count := progress.snapshot_count:
+        kept = f"{counted(kept_count, 'deleted or overwritten object')} ({size(progress.snapshot_bytes)})"
         yield f"Snapshots keep {kept}. They are released when the snapshots are deleted."
-    if progress["is_complete"] and progress["purges"]:
+    if progress.is_complete and progress.purges:
         which = "other objects" if kept_count else "objects"
         yield f"No volume, journal or registry holds content of {which} that were deleted before this command."

@@ -1,9 +1,9 @@
 """Frees the space of deleted objects now, on all nodes: `mys3d reclaim`.        Floor: duties. Called by: admin, node.
 
-Law: no rule of garbage collection is skipped. Epochs and dead bodies normally wait for a time in which running requests
-can finish; here they wait until every member has confirmed that those requests have finished. Without that from all
-members, or while a backup runs, nothing goes early. A run lives in the memory of the node that was asked, and every
-step of it may be repeated.
+Invariant: no rule of garbage collection is skipped. Epochs and dead bodies normally wait for a time in which running
+requests can finish; here they wait until every member has confirmed that those requests have finished. Without that
+from all members, or while a backup runs, nothing goes early. A run lives in the memory of the node that was asked, and
+every step of it may be repeated.
 Source: docs/decisions/0048-space-always-comes-back.md.
 """
 
@@ -22,9 +22,12 @@ from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.gc import Collector
 from mys3d.duties.reaping import reap_body
 from mys3d.duties.sweeping import unswept
-from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.errors import OutcomeUnknown, Rejected, Unavailable, message_of
+from mys3d.messages import Message
+from mys3d.messages.wire import as_sentence, from_either
 from mys3d.model.members import Member
 from mys3d.model.names import GcEpoch, Instant
+from mys3d.model.reclaim import NOTHING, NodeReclaim, ReclaimPhase, ReclaimProgress
 from mys3d.ports import Ports
 from mys3d.ports.asking import ask_all
 from mys3d.registry import carried, entries, members, queries, snapshots
@@ -35,37 +38,6 @@ Tell = Callable[[bytes], Awaitable[bytes]]
 _NAME: Final = "reclaim"  # of the question to other nodes; older software answers that it does not know it
 _PREFIX: Final = msgspec.json.encode((_NAME, 0))[:-2]
 _END_OF_TIME: Final = Instant(2**62)
-
-
-class Phase(enum.StrEnum):
-    """What a run does at present."""
-
-    NONE = "none"  # this node has begun no run since its start
-    COLLECTING = "collecting"
-    COMPACTING = "compacting"
-    DONE = "done"
-
-
-class NodeProgress(msgspec.Struct, frozen=True):
-    """One node's part of a run."""
-
-    name: str
-    freed_bytes: int  # since the run began, whatever freed them
-    reclaimable_bytes: int  # that are left
-    obstacles: tuple[str, ...]  # why not everything was freed there
-
-
-class Progress(msgspec.Struct, frozen=True):
-    """The present or last run of a node."""
-
-    phase: Phase = Phase.NONE
-    purges: bool = False
-    waits_for: str = ""  # empty: nothing at present
-    nodes: tuple[NodeProgress, ...] = ()
-    obstacles: tuple[str, ...] = ()  # that concern all nodes
-    is_complete: bool = False  # it is done, and nothing stood in the way
-    snapshot_count: int = 0  # deleted or overwritten objects that stay, because snapshots hold them
-    snapshot_bytes: int = 0
 
 
 class Job(enum.StrEnum):
@@ -94,7 +66,7 @@ class Answer(msgspec.Struct, frozen=True):
     kept_bytes: int  # as in `Collector`
     overdue_bytes: int
     reclaimable_bytes: int
-    obstacles: tuple[str, ...] | None  # of the job that was asked for; None: it has not ended
+    obstacles: tuple[Message, ...] | None  # of the job that was asked for; None: it has not ended
 
 
 class Reclaimer:
@@ -108,7 +80,7 @@ class Reclaimer:
         self._started_at: Final = ports.clock.now()
         self._run: _Run | None = None  # None: none was begun here
         self._asked: Question | None = None  # the job that is running or about to; None: none
-        self._ended: Final[deque[tuple[str, tuple[str, ...]]]] = deque(maxlen=limits.reclaim_runs_kept)
+        self._ended: Final[deque[tuple[str, tuple[Message, ...]]]] = deque(maxlen=limits.reclaim_runs_kept)
         self._leading: Final = Duty(ports, "reclaim", self._lead, NEVER)
         self._working: Final = Duty(ports, "reclaim-jobs", self._work, NEVER)
         self.duties: Final = (self._leading, self._working)
@@ -116,14 +88,14 @@ class Reclaimer:
     def start(self, *, purges: bool) -> None:
         """Begin a run. One that is under way is given up for it, since more may have been deleted meanwhile; a purge
         stays a purge."""
-        if self._run is not None and self._run.phase is not Phase.DONE:
+        if self._run is not None and self._run.phase is not ReclaimPhase.DONE:
             purges = purges or self._run.purges
             self._run.scope.cancel()
         self._run = _Run(self._ports, self._answer, purges)
         self._leading.wake()
 
-    def progress(self) -> Progress:
-        return Progress() if self._run is None else self._run.progress()
+    def progress(self) -> ReclaimProgress:
+        return ReclaimProgress() if self._run is None else self._run.progress()
 
     def answering(self, others: Tell) -> Tell:
         """Return what answers the questions of other nodes: those of a run here, all else by `others`."""
@@ -135,7 +107,7 @@ class Reclaimer:
                 _, asked = msgspec.json.decode(question, type=tuple[str, Question])
             except msgspec.DecodeError as error:
                 raise Unavailable(f"this node does not know what it is asked: {error}") from error
-            return msgspec.json.encode(self._answer(asked))
+            return msgspec.json.encode(self._answer(asked), enc_hook=as_sentence)
 
         return tell
 
@@ -158,7 +130,7 @@ class Reclaimer:
         )
 
     async def _lead(self) -> None:
-        if self._run is not None and self._run.phase is not Phase.DONE:
+        if self._run is not None and self._run.phase is not ReclaimPhase.DONE:
             await self._run.lead()
 
     async def _work(self) -> None:
@@ -166,7 +138,7 @@ class Reclaimer:
             self._ended.append((self._asked.id, tuple(await self._do(self._asked.job))))
             self._asked = None
 
-    async def _do(self, job: Job) -> list[str]:
+    async def _do(self, job: Job) -> list[Message]:
         """Return what stood in the way."""
         ports = self._ports
         obstacles = [] if job is Job.SETTLE else await ports.blobs.reclaim(purges=job is Job.PURGE)
@@ -175,68 +147,75 @@ class Reclaimer:
                 await ports.registry.barrier()
                 await (ports.registry.purge() if job is Job.PURGE else ports.carrier.settle())
         except (Unavailable, OutcomeUnknown) as error:
-            obstacles.append(f"its journal and registry were not purged: {error}")
+            obstacles.append(Message("reclaim.not-purged", cause=message_of(error)))
         return obstacles
 
 
 class _NotEarly(Exception):
-    """Garbage cannot be collected early now. The text says why."""
+    """Garbage cannot be collected early now. Its message says why."""
 
 
 class _Run:
-    """One run, led by this node: collect on all nodes, then compact on all nodes."""
+    """One run, led by this node.
+
+    While it is *collecting*, it advances the epochs of garbage collection early, so that all nodes forget the blobs of
+    deleted objects. That is safe only if every member takes part, so one that is absent ends this phase. While it is
+    *compacting*, each node rewrites its volumes without the forgotten blobs. That needs no other node, so it follows
+    even if collecting has failed. Once the run is *done*, its result stays available until the next run begins.
+    """
 
     def __init__(self, ports: Ports, own: Callable[[Question], Answer], purges: bool) -> None:
-        self.phase = Phase.COLLECTING
+        self.phase = ReclaimPhase.COLLECTING
         self.purges: Final = purges
         self.scope: Final = trio.CancelScope()
         self._ports: Final = ports
         self._own: Final = own
         self._question = Question()
-        self._waits_for = ""
-        self._obstacles: Final[list[str]] = []
+        self._waits_for = NOTHING
+        self._obstacles: Final[list[Message]] = []
         # All by the name of a member:
         self._first: Final[dict[str, Answer]] = {}
         self._last: Final[dict[str, Answer]] = {}
         self._ended_before: Final[dict[str, float]] = {}  # its requests that began before this trio time have ended
         self._silent_since: Final[dict[str, float]] = {}
-        self._absent: Final[dict[str, str]] = {}  # why it is left out
+        self._absent: Final[dict[str, Message]] = {}  # why it is left out
         self._overdue: dict[str, int] = {}
         self._in_snapshots = (0, 0)  # objects and bytes
 
-    def progress(self) -> Progress:
+    def progress(self) -> ReclaimProgress:
         nodes = tuple(self._progress_of(name) for name in sorted({*self._last, *self._absent}))
-        is_complete = self.phase is Phase.DONE and not self._obstacles and not any(node.obstacles for node in nodes)
+        is_complete = (
+            self.phase is ReclaimPhase.DONE and not self._obstacles and not any(node.obstacles for node in nodes)
+        )
         obstacles = tuple(self._obstacles)
-        return Progress(self.phase, self.purges, self._waits_for, nodes, obstacles, is_complete, *self._in_snapshots)
+        return ReclaimProgress(
+            self.phase, self.purges, self._waits_for, nodes, obstacles, is_complete, *self._in_snapshots
+        )
 
-    def _progress_of(self, name: str) -> NodeProgress:
+    def _progress_of(self, name: str) -> NodeReclaim:
         obstacles = [self._absent[name]] if name in self._absent else []
         if name not in self._last:
-            return NodeProgress(name, 0, 0, tuple(obstacles))
+            return NodeReclaim(name, 0, 0, tuple(obstacles))
         first, last = self._first[name], self._last[name]
         if last.started_at != first.started_at:  # a crash brings back blobs whose deletion was not flushed yet
-            obstacles.append("it has restarted during this run")
+            obstacles.append(Message("reclaim.restarted"))
         if self._overdue.get(name):
-            obstacles.append(
-                f"it keeps {self._overdue[name]} bytes of garbage for now: it has just started, checks or moves its "
-                "copies, a download needs them, or they are too many for one run"
-            )
+            obstacles.append(Message("reclaim.keeps-garbage", bytes=self._overdue[name]))
         freed_bytes = first.reclaimable_bytes + last.deleted_bytes - first.deleted_bytes - last.reclaimable_bytes
-        return NodeProgress(name, max(0, freed_bytes), last.reclaimable_bytes, (*obstacles, *(last.obstacles or ())))
+        return NodeReclaim(name, max(0, freed_bytes), last.reclaimable_bytes, (*obstacles, *(last.obstacles or ())))
 
     async def lead(self) -> None:
         with self.scope:
             try:
                 await self._collect()
             except (_NotEarly, Rejected, Unavailable, OutcomeUnknown) as error:
-                self._obstacles.append(f"objects that were deleted lately keep their space for now: {error}")
-            self.phase = Phase.COMPACTING
+                self._obstacles.append(Message("reclaim.not-collected", cause=message_of(error)))
+            self.phase = ReclaimPhase.COMPACTING
             try:
-                await self._have_done(Job.PURGE if self.purges else Job.COMPACT, "the compaction on", math.inf)
+                await self._have_done(Job.PURGE if self.purges else Job.COMPACT, "reclaim.compaction", math.inf)
             except Unavailable as error:
-                self._obstacles.append(f"this node cannot follow the compaction any more: {error}")
-            self.phase, self._waits_for = Phase.DONE, ""
+                self._obstacles.append(Message("reclaim.not-followed", cause=message_of(error)))
+            self.phase, self._waits_for = ReclaimPhase.DONE, NOTHING
 
     async def _collect(self) -> None:
         """Have all nodes collect what was deleted before this call: one walk notes its blobs, the next deletes them."""
@@ -251,29 +230,29 @@ class _Run:
             await self._walk(self._next_walk())
             self._overdue = {name: answer.overdue_bytes for name, answer in self._last.items()}
 
-    async def _have_done(self, job: Job, what: str, seconds: float) -> None:
+    async def _have_done(self, job: Job, wait_id: str, seconds: float) -> None:
         self._question = Question(job, self._ports.entropy.token(8).hex())
-        await self._until(what, lambda name: self._last[name].obstacles is not None, seconds)
+        await self._until(wait_id, lambda name: self._last[name].obstacles is not None, seconds)
         self._question = Question()
 
     async def _settle(self) -> None:
         """Small bodies stay in rows until every node has stored them, even if their objects are deleted."""
         registry = self._ports.registry
         stop = carried.queue(registry.view()).stop
-        await self._have_done(Job.SETTLE, "small bodies to be stored on", limits.reclaim_wait_seconds_max)
+        await self._have_done(Job.SETTLE, "reclaim.small-bodies", limits.reclaim_wait_seconds_max)
         await registry.barrier()
         if carried.queue(registry.view()).start < stop:
-            self._obstacles.append("small bodies stay in the registry until all nodes have stored them: is one full?")
+            self._obstacles.append(Message("reclaim.small-bodies-stay"))
 
     async def _sweep(self) -> None:
         """Release what only deleted snapshots held, and count what the other snapshots hold."""
         registry = self._ports.registry
-        self._waits_for = "the removal of deleted snapshots"
+        self._waits_for = Message("reclaim.snapshots")
         deadline = trio.current_time() + limits.reclaim_wait_seconds_max
         for bucket in await unswept(self._ports):
             while snapshots.sweep_of(registry.view(), bucket) is not None:
                 if trio.current_time() >= deadline:
-                    raise _NotEarly(f"this run has waited too long for {self._waits_for}")
+                    raise _NotEarly(Message("reclaim.timed-out", what=self._waits_for))
                 await registry.propose(SweepSnapshots(bucket))
         self._in_snapshots = await registry.scan(snapshots.held_by_all)
 
@@ -285,14 +264,14 @@ class _Run:
             dead = await registry.scan(lambda rows: queries.bodies_dead(rows, _END_OF_TIME, limits.reclaim_bodies_max))
             if dead:
                 await self._await_grace()
-            self._waits_for = "the release of large objects"
+            self._waits_for = Message("reclaim.large-objects")
             for body, _ in dead:
                 while queries.reapable_from(registry.view(), body) is not None:
                     with suppress(Rejected):  # the leader was faster
                         await reap_body(self._ports, body)
             if all(row.died_at > began for _, row in dead):
                 return
-        raise _NotEarly("there are too many of them for one run")
+        raise _NotEarly(Message("reclaim.too-many"))
 
     async def _await_grace(self) -> None:
         graced_at = trio.current_time() + limits.reap_grace_ms / 1000
@@ -305,11 +284,11 @@ class _Run:
 
     async def _step(self, epoch: GcEpoch, target: GcEpoch) -> bool:
         """End an epoch, once all have walked in it and the requests of that time have ended. True: there is no need."""
-        await self._until("garbage collection on", lambda name: self._last[name].walked >= min(epoch, target))
+        await self._until("reclaim.collection", lambda name: self._last[name].walked >= min(epoch, target))
         if epoch >= target:
             return True
         if self._ports.clock.now() < queries.gc_held_until(self._ports.registry.view()):
-            raise _NotEarly(f"a backup is running, or ran in the last {limits.gc_hold_ms_max // 60_000} minutes")
+            raise _NotEarly(Message("reclaim.backup-runs", minutes=limits.gc_hold_ms_max // 60_000))
         await self._await_requests(lambda: self._epoch() > epoch)
         await self._ports.registry.propose(BumpGcEpoch(GcEpoch(epoch + 1)))
         return False
@@ -317,23 +296,26 @@ class _Run:
     async def _await_requests(self, is_due: Callable[[], bool]) -> None:
         """Wait until the requests that are running now have ended on all nodes, or the usual time has passed."""
         since = trio.current_time() + limits.reclaim_poll_seconds  # gateways learn of a new epoch a moment later
-        await self._until("uploads and downloads on", lambda name: self._ended_before[name] > since or is_due())
+        await self._until("reclaim.requests", lambda name: self._ended_before[name] > since or is_due())
 
     async def _until(
-        self, what: str, is_ready: Callable[[str], bool], seconds: float = limits.reclaim_wait_seconds_max
+        self, wait_id: str, is_ready: Callable[[str], bool], seconds: float = limits.reclaim_wait_seconds_max
     ) -> None:
-        """Ask all members until each is ready or left out. Raises _NotEarly while collecting, Unavailable."""
+        """Ask all members until each is ready or left out. Raises _NotEarly while collecting, Unavailable.
+
+        `wait_id`: of the message that says what the run waits for meanwhile.
+        """
         deadline = trio.current_time() + seconds
         while True:
             names = await self._ask_all()
-            if self._absent and self.phase is Phase.COLLECTING:
-                raise _NotEarly(f"{', '.join(sorted(self._absent))} cannot confirm that no request needs them")
+            if self._absent and self.phase is ReclaimPhase.COLLECTING:
+                raise _NotEarly(Message("reclaim.unconfirmed", nodes=tuple(sorted(self._absent))))
             late = [name for name in names if name in self._silent_since or not is_ready(name)]
             if not late:
                 return
-            self._waits_for = f"{what} {', '.join(sorted(late))}"
+            self._waits_for = Message(wait_id, nodes=tuple(sorted(late)))
             if trio.current_time() >= deadline:
-                raise _NotEarly(f"this run has waited too long for {self._waits_for}")
+                raise _NotEarly(Message("reclaim.timed-out", what=self._waits_for))
             await trio.sleep(limits.reclaim_poll_seconds)
 
     async def _ask_all(self) -> list[str]:
@@ -345,13 +327,13 @@ class _Run:
     async def _ask(self, member: Member) -> None:
         name, asked_at = member.name, trio.current_time()
         if member.level < members.RECLAIM and member.id != self._ports.node:
-            self._absent[name] = "its software cannot do this: upgrade it"
+            self._absent[name] = Message("reclaim.old-software")
             return
         try:
             answer = await self._answer_of(member)
         except Unavailable as error:
             if trio.current_time() - self._silent_since.setdefault(name, asked_at) >= limits.reclaim_silence_seconds:
-                self._absent[name] = f"it does not answer: {error}"
+                self._absent[name] = Message("reclaim.node-down", cause=message_of(error))
             return
         self._silent_since.pop(name, None)
         self._first.setdefault(name, answer)
@@ -361,7 +343,7 @@ class _Run:
         if member.id == self._ports.node:
             return self._own(self._question)
         answer = await self._ports.peers.ask(member.id, msgspec.json.encode((_NAME, self._question)))
-        return msgspec.json.decode(answer, type=Answer)
+        return msgspec.json.decode(answer, type=Answer, dec_hook=from_either)
 
     def _epoch(self) -> GcEpoch:
         return queries.gc_epoch(self._ports.registry.view())

@@ -334,6 +334,7 @@ reclaim_wait_seconds_max: Final = 3600.0
 reclaim_bodies_max: Final = 10_000  # Deleted bodies that one round releases.
 reclaim_rounds_max: Final = 1_000  # Rounds of releasing deleted bodies in one run.
 reclaim_runs_kept: Final = 8  # Results that a node remembers for the nodes that coordinate runs.
+reclaim_retry_seconds: Final = 60.0  # How long `mys3d reclaim` retries while its own node does not respond.
 reclaim_shown_seconds: Final = 2.0  # The interval between two lines of progress.
 
 # --- Scrub ------------------------------------------------------------------------------------------------------
@@ -365,6 +366,7 @@ planned_room_percent: Final = 95
 disks_poll_seconds: Final = 0.5  # The poll interval of a command that waits for copies.
 # Polls that must show an obstacle before that command ends, because the node may be retrying.
 disks_obstacle_polls: Final = 6
+disks_silence_seconds: Final = 60.0  # How long that command retries while no node responds.
 disks_shown_seconds: Final = 5.0  # The interval between the progress lines of that command.
 # The interval between the progress lines of other commands, when they do not write to a terminal.
 progress_shown_seconds: Final = 5.0

@@ -15,6 +15,7 @@ import msgspec
 
 from mys3d.chains import ChainHistory
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.meters import Garbage, Pace, Work
 from mys3d.model.audit import Answer, Question
 from mys3d.model.body import BlobRef
@@ -221,10 +222,10 @@ class Blobs(ObjectBlobs, Protocol):
         is garbage once more."""
         ...
 
-    async def reclaim(self, *, purges: bool) -> list[str]:
+    async def reclaim(self, *, purges: bool) -> list[Message]:
         """Free the space of forgotten blobs now, at full speed. `purges`: leave no byte of any of them in a file.
 
-        Returns what stood in the way, as sentences; empty: nothing did."""
+        Returns what stood in the way; empty: nothing did."""
         ...
 
     async def verify(self, after: str, bytes_max: int) -> Verification:

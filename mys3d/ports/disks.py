@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import NamedTuple, NoReturn, Protocol
 
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch, Partition
 
@@ -26,8 +27,18 @@ class NewDisk:
     device: int  # the same for places on one file system
     size_bytes: int
     room_bytes: int
-    doubts: tuple[str, ...] = ()  # why it is refused unless the operator insists
+    doubts: tuple[Message, ...] = ()  # why it is refused unless the operator insists
     is_back: bool = False  # it is the directory that it replaces, with its blobs
+
+
+def refusal_for(*doubts: Message) -> Message:
+    """The refusal of a path with these doubts, which says how to override them."""
+    # Older command lines take what follows the first ": " for the hint, so no doubt may contain one here.
+    listed = (
+        Message("disks.same-file-system-in-refusal", **doubt.values) if doubt.is_a("disks.same-file-system") else doubt
+        for doubt in doubts
+    )
+    return Message("disks.doubtful", doubts=tuple(listed))
 
 
 class Misplaced(NamedTuple):
@@ -40,7 +51,7 @@ class Misplaced(NamedTuple):
 
 
 class Disks(Protocol):
-    """The directories for blobs. A refused change raises Rejected, with a sentence for the operator:
+    """The directories for blobs. A refused change raises Rejected, with a message for the operator:
 
     INVALID_COMMAND: the path is unknown, foreign or not empty. PRECONDITION_FAILED: a doubt that `insists` overrides.
     STILL_NEEDED: the other directories cannot take the place of this one. If a disk fails, it raises Unavailable.
@@ -172,4 +183,4 @@ class NoDisks:
 
 
 def _refuse() -> NoReturn:
-    raise Rejected(Reason.INVALID_COMMAND, "this node keeps its blobs in memory, and has no directories")
+    raise Rejected(Reason.INVALID_COMMAND, Message("disks.in-memory"))

@@ -57,4 +57,4 @@ async def test_without_a_majority_the_operator_learns_when_the_others_will_know(
     grid.cluster.isolate(grid.ids[2])
     with trio.fail_after(60):
         (note,) = await announce_capacity(grid[2].ports, state, 5)
-    assert "at this node's next start" in note
+    assert "at this node's next start" in str(note)

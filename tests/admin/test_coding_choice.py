@@ -12,6 +12,7 @@ from mys3d.admin.survive import plan_survive, set_survive
 from mys3d.errors import Reason, Rejected
 from mys3d.registry import queries
 from tests.admin.coded_setups import OFF, ON, TB, all_coded, hardware, planned, with_directory
+from tests.messages.sentences import sentences
 
 SOME = Stored(1000, 2 * TB, TB)
 
@@ -29,10 +30,13 @@ def test_the_plan_compares_space_protection_repair_and_risk():
     assert (plan.usable_before_bytes, plan.usable_after_bytes) == (4 * TB, 8 * TB)
     assert (before.code, after.code, plan.coding.usable_small_bytes) == ("", "8+4", 4 * TB)
     assert plan.copied_bytes == 1.5 * TB
-    assert "machines that may fail without loss of data: 1 instead of 2" in plan.lowers
+    assert "machines that may fail without loss of data: 1 instead of 2" in sentences(plan.lowers)
     assert before.loss_chance < after.loss_chance < after.blob_loss_chance
     assert before.repair_seconds_most < after.repair_seconds_most
-    assert all(any(words in note for note in plan.notes) for words in ("backup", "less durable", "cross the network"))
+    assert all(
+        any(words in note for note in sentences(plan.notes))
+        for words in ("backup", "less durable", "cross the network")
+    )
 
 
 @pytest.mark.slow
@@ -53,9 +57,11 @@ def test_what_cannot_work_is_refused_with_a_remedy():
 @pytest.mark.slow
 def test_where_nothing_is_saved_it_says_so_and_lowers_nothing():
     plan = plan_survive(hardware([4], [4], [4]), SOME, 2, ON)
-    assert "saves no space here" in plan.action
+    assert "saves no space here" in str(plan.action)
     assert (plan.usable_after_bytes, plan.copied_bytes, plan.lowers) == (4 * TB, 0, ())
-    assert "with less protection, about 8.0 TB would be usable: `mys3d survive 1 --erasure-coding`" in plan.notes
+    assert "with less protection, about 8.0 TB would be usable: `mys3d survive 1 --erasure-coding`" in sentences(
+        plan.notes
+    )
 
 
 @pytest.mark.parametrize(("failures", "coding"), [(1, OFF), (0, None)])
@@ -111,4 +117,4 @@ def test_software_that_has_the_level_and_knows_no_shards_is_refused():
 
 def test_what_is_survived_now_is_not_what_the_plan_of_the_shards_promises():
     plan = plan_survive(with_directory(planned(3, 1, 1), "n3d1", offline="EIO"), all_coded(1), 1)
-    assert plan.coding.before.survives.startswith("no failure")
+    assert str(plan.coding.before.survives).startswith("no failure")

@@ -23,6 +23,7 @@ from mys3d.ports import Mirror, Mirrors
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
 from tests.blobs.machine import Machine, take_offline
+from tests.messages.sentences import sentences
 from tests.reports import machine
 
 COUNT = 8
@@ -79,7 +80,7 @@ class Operator:
         """Begin it, and wait for the copies. Mirrors are not made here."""
         plan = await self(msgspec.structs.replace(request, dry_run=False), **more)
         with trio.fail_after(20):
-            while {*(await self(calls.ListDisks())).progress.waits_for} - {"n1 mirrors its metadata"}:  # noqa: ASYNC110
+            while {*sentences((await self(calls.ListDisks())).progress.waits_for)} - {"n1 mirrors its metadata"}:  # noqa: ASYNC110
                 await trio.sleep(0.002)
         return plan
 
@@ -114,7 +115,7 @@ async def test_one_disk_grows_to_three_is_protected_and_shrinks_again(operating)
             await trio.Path(disks.path(name)).mkdir()
         adding = calls.AddDisks((disks.path("b"), disks.path("c")))
         plan = await operator(adding)
-        assert "`mys3d survive 1`" in plan.notes[-1] and plan.usable_after_bytes > 2 * plan.usable_before_bytes
+        assert "`mys3d survive 1`" in str(plan.notes[-1]) and plan.usable_after_bytes > 2 * plan.usable_before_bytes
         assert not disks.folder("b").exists(), "a plan writes nothing"
         await operator.do(adding)
         assert (list(disks.states()), operator.capacity(), operator.copies()) == (["a", "b", "c"], 3, {1})
@@ -122,7 +123,7 @@ async def test_one_disk_grows_to_three_is_protected_and_shrinks_again(operating)
         assert operator.copies() == {3}
         assert "lower `mys3d survive`" in await operator.refusal(calls.RemoveDisk(disks.path("c")))
         await operator.do(calls.Survive(1))
-        assert not (await operator.do(calls.RemoveDisk(disks.path("c")))).lowers
+        assert not sentences((await operator.do(calls.RemoveDisk(disks.path("c")))).lowers)
         assert (list(disks.states()), operator.capacity(), operator.copies()) == (["a", "b"], 2, {2})
 
 
@@ -149,7 +150,7 @@ async def test_what_is_no_further_disk_needs_force(operating):
         for paths in ((disks.path("a2"),), (disks.path("b1"), disks.path("b2"))):
             assert "--force" in await operator.refusal(calls.AddDisks(paths))
         plan = await operator.do(calls.AddDisks((disks.path("a2"),), force=True))
-        assert "would fail together" in plan.notes[0] and list(disks.states()) == ["a", "a2"]
+        assert "would fail together" in str(plan.notes[0]) and list(disks.states()) == ["a", "a2"]
 
 
 @pytest.mark.slow
@@ -184,16 +185,16 @@ async def test_the_data_directory_is_given_up_with_its_failed_disk(operating):
         operator.mirrors.append(Mirror(f"{disks.folder('b')}/mirror", ("b",), True))
         take_offline(disks.blobs.disks, disks.path("a"), "for the test")
         plan = await operator.do(calls.RemoveDisk(disks.path("a")), data=disks.path("a"))
-        assert "name a remaining disk" in plan.notes[-1]
+        assert "name a remaining disk" in str(plan.notes[-1])
         assert (list(disks.states()), operator.uses, operator.copies()) == (["b", "c"], [False], {2})
 
 
 async def test_every_plan_that_gives_up_the_only_copies_says_so(operating):
     async with operating("ab", 0) as (operator, disks):
         old = disks.path("a")
-        assert "unreadable" not in str((await operator(calls.ReplaceDisk(old, disks.path("c")))).notes)
+        assert "unreadable" not in str(sentences((await operator(calls.ReplaceDisk(old, disks.path("c")))).notes))
         take_offline(disks.blobs.disks, old, "for the test")
-        assert "unreadable" not in str((await operator(calls.ReplaceDisk(old))).notes), "it is back"
+        assert "unreadable" not in str(sentences((await operator(calls.ReplaceDisk(old))).notes)), "it is back"
         shutil.rmtree(disks.folder("a"))
         for request in (calls.RemoveDisk(old), calls.ReplaceDisk(old), calls.ReplaceDisk(old, disks.path("c"))):
-            assert "stay unreadable" in (await operator(request)).notes[0]
+            assert "stay unreadable" in str((await operator(request)).notes[0])

@@ -3,7 +3,6 @@
 import re
 from pathlib import Path
 
-import msgspec
 import pytest
 
 from mys3d.admin.plans import Stored
@@ -49,7 +48,7 @@ def risk_cells(text):
 
 def example():
     plan = plan_survive(hardware(*[[4] * 4] * 3), Stored(3_000_000, 10 * TB, 9 * TB), 2, ON)
-    return "\n".join(plan_lines(msgspec.to_builtins(plan)))
+    return "\n".join(plan_lines(plan))
 
 
 def test_the_table_of_usable_space():

@@ -9,7 +9,7 @@ from mys3d.admin import calls, growth
 from mys3d.admin.calls import Act
 from mys3d.admin.growth import Shrinking, before_joining, joining_notes, shrinking
 from mys3d.admin.members import depart
-from mys3d.admin.plans import Stored, in_words, lowered
+from mys3d.admin.plans import Stored, describe_tolerance, lowered
 from mys3d.admin.survive import set_survive
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.errors import Rejected
@@ -17,8 +17,10 @@ from mys3d.health.tolerance import planned_tolerance
 from mys3d.placement import copies_per_node, mirrors_per_node, replicas_of
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
-from mys3d.web.console.words import FRENCH, retold
+from mys3d.web.console.drawing import say
+from mys3d.web.console.words import FRENCH
 from tests.duties.town import make_town
+from tests.messages.sentences import sentences
 from tests.reports import directory, machine, reports, survive
 
 __all__ = ["make_town"]
@@ -49,9 +51,9 @@ def test_whatever_a_new_machine_lowers_has_a_sentence(has_witness):
 
 
 def test_a_second_machine_hears_of_the_witness_and_a_third_of_the_quorum():
-    assert "until a witness" in before_joining(1, 0)[0]
-    assert "single_machine_writes" in before_joining(1, 0, has_witness=True)[0]
-    assert "acknowledged when two have it" in before_joining(2, 0)[0]
+    assert "until a witness" in str(before_joining(1, 0)[0])
+    assert "single_machine_writes" in str(before_joining(1, 0, has_witness=True)[0])
+    assert "acknowledged when two have it" in str(before_joining(2, 0)[0])
     assert before_joining(3, 2) == ()
 
 
@@ -67,8 +69,11 @@ def leaving(state, stored=SOME):
 
 def test_the_last_machine_makes_the_further_copies_on_its_own_disks():
     rest = leaving(reports(2, settings=survive(1), n1=machine(2), n2=machine(2)))
-    assert (rest.copied_bytes, rest.lowers) == (10**9, ("machines that may fail without loss of data: 0 instead of 1",))
-    assert rest.notes[1:] == (
+    assert (rest.copied_bytes, sentences(rest.lowers)) == (
+        10**9,
+        ("machines that may fail without loss of data: 0 instead of 1",),
+    )
+    assert sentences(rest.notes)[1:] == (
         "the usable space is then 90.0 GB instead of 180 GB",
         "n1 then keeps every object on 2 disks",
     )
@@ -83,19 +88,19 @@ def test_further_copies_that_do_not_fit_are_refused():
 
 def test_a_last_machine_with_too_few_disks_is_named():
     rest = leaving(reports(2, settings=survive(2), n2=machine(4, 2)))
-    assert rest.lowers[0] == "disks that may fail without loss of data: 0 instead of 2"
-    assert rest.notes[-1].startswith("survive 2 needs 3 disks, and n1 has 1 in service")
+    assert str(rest.lowers[0]) == "disks that may fail without loss of data: 0 instead of 2"
+    assert str(rest.notes[-1]).startswith("survive 2 needs 3 disks, and n1 has 1 in service")
 
 
 def test_from_three_machines_to_two_requests_need_both_and_from_four_nothing_changes():
-    assert "machines that may be down while reads continue: 0 instead of 1" in leaving(reports(3)).lowers
+    assert "machines that may be down while reads continue: 0 instead of 1" in sentences(leaving(reports(3)).lowers)
     assert leaving(reports(4)) == Shrinking()
 
 
 def test_the_console_has_every_sentence_in_french():
     notes = {note for more in product((1, 2), range(3)) for note in before_joining(*more)}
     figures = lowered(planned_tolerance([1, 1, 1], 0), planned_tolerance([1], 0))
-    assert [each for each in (*notes, growth.WRITES_NEED_BOTH, *figures) if retold(FRENCH, each) == each] == []
+    assert [each for each in (*notes, growth.WRITES_NEED_BOTH, *figures) if say(FRENCH, each) == str(each)] == []
 
 
 class Disks:
@@ -141,5 +146,5 @@ async def test_one_disk_grows_to_three_machines_and_back_and_each_loss_is_announ
             departure = await depart(*parts, None, None, calls.Depart(Act.LEAVE, f"n{number + 1}", dry_run=False))
             before, now = now, await disks.tolerance()
             assert departure.lowers == lowered(before, now) != (), number
-            assert departure.notes[0] == f"afterwards the cluster survives {in_words(now)}"
+            assert str(departure.notes[0]) == f"afterwards the cluster survives {describe_tolerance(now)}"
         assert now == plan.tolerance and town.grid.holders(town.blobs[0]) >= {0}

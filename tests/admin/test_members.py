@@ -25,6 +25,7 @@ from mys3d.model.members import Intent
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings, UpdateMember
 from tests.grid import put_object
+from tests.messages.sentences import sentences
 
 MakeGrid = Callable[..., Awaitable[Any]]
 
@@ -80,7 +81,7 @@ async def test_the_plan_to_undo_a_drain_counts_the_returning_node(
 
 async def test_the_plan_to_shrink_names_what_it_lowers(make_settled: MakeGrid, autojump_clock: MockClock) -> None:
     plan = await ask(await make_settled(2), Act.DRAIN, 1, dry_run=True)
-    assert "machines that may fail without loss of data: 0 instead of 1" in plan.lowers
+    assert "machines that may fail without loss of data: 0 instead of 1" in sentences(plan.lowers)
 
 
 async def test_a_drained_member_has_neither_homes_nor_a_vote_and_can_be_taken_back(

@@ -5,9 +5,12 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from mys3d.admin.plans import Progress, Stored, in_words, lowered, progress_of, seconds_for, setup_of
+from mys3d.admin.calls import StorageProgress
+from mys3d.admin.plans import Stored, describe_tolerance, lowered, progress_of, seconds_for, setup_of
 from mys3d.health.tolerance import planned_tolerance
+from mys3d.messages.wire import to_plain
 from mys3d.ports import DiskCopies, Mirror, Mirrors
+from tests.messages.sentences import sentences
 from tests.reports import directory, disk, machine, reports, survive
 
 ROOM = directory().room_bytes
@@ -31,16 +34,16 @@ ROOM = directory().room_bytes
     ],
 )
 def test_what_is_survived_is_said_with_whether_requests_continue(disks, failures, more, words):
-    assert in_words(planned_tolerance(disks, failures, **more)) == words
+    assert str(describe_tolerance(planned_tolerance(disks, failures, **more))) == words
 
 
 def test_every_figure_that_becomes_lower_is_named():
     assert lowered(planned_tolerance([4], 1), planned_tolerance([4], 2)) == ()
-    assert lowered(planned_tolerance([4], 2), planned_tolerance([4], 1)) == (
+    assert sentences(lowered(planned_tolerance([4], 2), planned_tolerance([4], 1))) == (
         "disks that may fail without loss of data: 1 instead of 2",
         "disks that may fail while requests continue: 1 instead of 2",
     )
-    assert lowered(planned_tolerance([4], 2), planned_tolerance([4, 1], 2)) == (
+    assert sentences(lowered(planned_tolerance([4], 2), planned_tolerance([4, 1], 2))) == (
         "disks that may fail while requests continue: 0 instead of 2",
     )
 
@@ -55,7 +58,7 @@ def test_nodes_that_share_a_disk_are_not_promised_to_survive_its_loss():
     apart = reports(3, **{f"n{number}": machine(1) for number in (1, 2, 3)})
     together = replace(apart, members=tuple(msgspec.structs.replace(each, machine="one") for each in apart.members))
     assert [setup_of(each).tolerance.disks_without_loss for each in (apart, together)] == [2, 0]
-    assert in_words(setup_of(together).tolerance).endswith("; the loss of one disk may lose data")
+    assert str(describe_tolerance(setup_of(together).tolerance)).endswith("; the loss of one disk may lose data")
 
 
 def test_small_objects_take_longer_than_large_ones():
@@ -69,24 +72,30 @@ def progress(failures=1, **fields):
 
 
 def test_work_is_done_when_the_node_has_the_setting_its_copies_and_its_mirrors():
-    assert progress() == Progress()
-    assert progress(2).waits_for == ("n1 compares its disks", "n1 mirrors its metadata")
-    assert progress(copies=DiskCopies(2, 1, is_checking=True)).waits_for == ("n1 compares its disks",)
+    assert progress() == StorageProgress()
+    assert sentences(progress(2).waits_for) == ("n1 compares its disks", "n1 mirrors its metadata")
+    assert sentences(progress(copies=DiskCopies(2, 1, is_checking=True)).waits_for) == ("n1 compares its disks",)
     copying = DiskCopies(2, 1, blobs_lacking=1, bytes_lacking=2000, bytes_moving=1000)
-    assert progress(copies=copying) == Progress(3000, ("n1 copies 3.0 KB",))
+    assert to_plain(progress(copies=copying)) == to_plain(StorageProgress(3000, ("n1 copies 3.0 KB",)))
     filling = Mirrors(2, (Mirror("/d1", ("d1",), True), Mirror("/d2/blobs/mirror", ("d2",), False)))
-    assert progress(mirrors=filling).waits_for == ("n1 mirrors its metadata",)
-    assert progress(blobs_missing=2).waits_for == ("n1 fetches 2 blobs from other nodes",)
+    assert sentences(progress(mirrors=filling).waits_for) == ("n1 mirrors its metadata",)
+    assert sentences(progress(blobs_missing=2).waits_for) == ("n1 fetches 2 blobs from other nodes",)
     first, *others = machine(3)["disk"].directories
-    assert progress(disk=disk(*others, replace(first, is_leaving=True))).waits_for == ("n1 empties a disk",)
+    assert sentences(progress(disk=disk(*others, replace(first, is_leaving=True))).waits_for) == ("n1 empties a disk",)
 
 
 def test_no_one_waits_for_what_needs_a_person():
     stuck = DiskCopies(2, 1, blobs_lacking=1, bytes_lacking=9, obstacle="too few disks have room", is_stuck=True)
-    assert progress(copies=stuck) == Progress(9, (), ("n1: too few disks have room",))
+    assert to_plain(progress(copies=stuck)) == to_plain(StorageProgress(9, (), ("n1: too few disks have room",)))
     failing = Mirrors(2, (Mirror("/d1", ("d1",), True), Mirror("/d2/blobs/mirror", ("d2",), False, "ENOSPC")))
-    assert progress(mirrors=failing) == Progress(0, (), ("n1: the mirror /d2/blobs/mirror cannot be written: ENOSPC",))
+    assert to_plain(progress(mirrors=failing)) == to_plain(
+        StorageProgress(0, (), ("n1: the mirror /d2/blobs/mirror cannot be written: ENOSPC",))
+    )
     few = progress_of(reports(1, settings=survive(2), n1=machine(2, 3, 2, bytes_lacking=5)), ["n1"])
-    assert few == Progress(5, ("n1 copies 5 B",), ("n1: 3 disks are needed, and 2 in service: mys3d disk list",))
-    assert progress_of(reports(3, down=[3], n1={"blobs_missing": 1}), ["n1"]).waits_for == ()
-    assert progress_of(reports(3, down=[3]), ["n3"]) == Progress(0, (), ("n3 does not answer: mys3d status",))
+    assert to_plain(few) == to_plain(
+        StorageProgress(5, ("n1 copies 5 B",), ("n1: 3 disks are needed, and 2 in service: mys3d disk list",))
+    )
+    assert sentences(progress_of(reports(3, down=[3], n1={"blobs_missing": 1}), ["n1"]).waits_for) == ()
+    assert to_plain(progress_of(reports(3, down=[3]), ["n3"])) == to_plain(
+        StorageProgress(0, (), ("n3 does not answer: mys3d status",))
+    )

@@ -8,6 +8,7 @@ from mys3d.admin.growth import shrinking
 from mys3d.errors import Rejected
 from mys3d.health.space import usable_bytes, usable_for_copies
 from tests.admin.coded_setups import TB, all_coded, planned, with_directory, without
+from tests.messages.sentences import sentences
 
 
 def removal(state, number):
@@ -19,19 +20,19 @@ def test_a_drain_is_refused_if_no_code_keeps_the_promise():
     with pytest.raises(Rejected, match=r"without n3, erasure coding cannot keep survive 2: .*--no-erasure-coding"):
         shrinking(state, state.members[2], all_coded(1))
     lost = shrinking(without(state, "n3"), state.members[2], all_coded(1), is_lost=True)
-    assert any("converted back to copies" in note for note in lost.notes)
+    assert any("converted back to copies" in note for note in sentences(lost.notes))
 
 
 @pytest.mark.slow
 def test_a_drain_moves_shards_and_must_fit():
     state = planned(4, 1, 1)
     rest = shrinking(state, state.members[3], all_coded(1))
-    assert "the erasure code is then 8+4 instead of 8+3" in rest.notes
+    assert "the erasure code is then 8+4 instead of 8+3" in sentences(rest.notes)
     assert 11 / 32 * TB <= rest.copied_bytes <= 0.6 * TB
     with pytest.raises(Rejected, match=r"without n4, the 10\.0 TB of objects do not fit: .* delete 2\.4 TB"):
         shrinking(state, state.members[3], all_coded(10))
     lost = shrinking(without(state, "n4"), state.members[3], all_coded(10), is_lost=True)
-    assert "the protection is restored only when you add a disk or machine, or delete 2.4 TB" in lost.notes
+    assert "the protection is restored only when you add a disk or machine, or delete 2.4 TB" in sentences(lost.notes)
 
 
 @pytest.mark.slow
@@ -56,7 +57,7 @@ def test_a_failed_disk_with_the_last_shards_is_given_up_only_on_request():
     two = with_directory(one, "n1d2", offline="EIO")
     with pytest.raises(Rejected, match=r"up to 100 % of the erasure-coded data .* --accept-data-loss"):
         _with_last_shards(two, removal(two, 1), False)
-    assert "stays unreadable" in _with_last_shards(two, removal(two, 1), True).notes[0]
+    assert "stays unreadable" in str(_with_last_shards(two, removal(two, 1), True).notes[0])
 
 
 def test_free_space_ends_with_the_first_disk_of_the_plan():
@@ -76,5 +77,5 @@ def test_free_space_is_that_for_copies_while_a_node_of_the_plan_is_down():
 def test_the_removal_of_one_of_two_failed_disks_promises_no_rebuild():
     state = with_directory(with_directory(planned(1, 4, 2), "n1d1", offline="EIO"), "n1d2", offline="EIO")
     plan = _plan(state, Configured(), removal(state, 1), all_coded(1))
-    assert plan.survives.startswith("no failure") and (plan.usable_after_bytes, plan.lowers) == (4 * TB, ())
-    assert any("nothing is rebuilt until" in note for note in plan.notes)
+    assert str(plan.survives).startswith("no failure") and (plan.usable_after_bytes, plan.lowers) == (4 * TB, ())
+    assert any("nothing is rebuilt until" in note for note in sentences(plan.notes))

@@ -11,6 +11,7 @@ from mys3d.admin.plans import Stored
 from mys3d.admin.survive import plan_survive, protection, protection_of, set_survive
 from mys3d.errors import Reason, Rejected
 from mys3d.registry import queries
+from tests.messages.sentences import sentences
 from tests.reports import directory, disk, machine, reports, survive
 
 ROOM = directory().room_bytes
@@ -28,7 +29,7 @@ def test_the_plan_has_the_space_the_bytes_to_copy_and_what_is_survived():
     plan = plan_survive(reports(1, n1=machine(4)), SOME, 2)
     assert (plan.usable_before_bytes, plan.usable_after_bytes) == (4 * ROOM, 4 * ROOM // 3)
     assert (plan.copied_bytes, plan.tolerance.disks, plan.lowers, plan.notes) == (2 * 10**9, 2, (), ())
-    assert plan.action == "survive 2 instead of 0: this machine keeps every object on 3 disks"
+    assert str(plan.action) == "survive 2 instead of 0: this machine keeps every object on 3 disks"
     assert 0 < plan.seconds_least < plan.seconds_most
 
 
@@ -49,8 +50,8 @@ def test_the_smaller_disk_decides_whether_the_copies_fit():
 
 def test_lowering_says_so_and_is_never_refused():
     plan = plan_survive(reports(1, settings=survive(2), n1=machine(4, 3)), Stored(1, 10**15), 0)
-    assert plan.lowers[0] == "disks that may fail without loss of data: 0 instead of 2"
-    assert plan.copied_bytes == 0 and "`mys3d survive 2`" in plan.notes[0]
+    assert str(plan.lowers[0]) == "disks that may fail without loss of data: 0 instead of 2"
+    assert plan.copied_bytes == 0 and "`mys3d survive 2`" in str(plan.notes[0])
 
 
 def test_two_machines_need_two_disks_each_for_a_machine_and_a_disk():
@@ -58,17 +59,17 @@ def test_two_machines_need_two_disks_each_for_a_machine_and_a_disk():
     assert "needs 2 disks on each of two machines, and n2 has 1 in service" in refusal(state, 2)
     assert "on n2 with `mys3d disk add PATH --data DIR`" in refusal(state, 2)
     one = plan_survive(state, SOME, 1)
-    assert one.copied_bytes == 0 and "n2 has one disk, and is down if that fails" in one.notes[0]
+    assert one.copied_bytes == 0 and "n2 has one disk, and is down if that fails" in str(one.notes[0])
     two = plan_survive(reports(2, n1=machine(4), n2=machine(2)), SOME, 2)
     assert (two.copied_bytes, two.usable_after_bytes) == (2 * 10**9, ROOM)
-    assert "a machine and 1 disk" in two.survives
+    assert "a machine and 1 disk" in str(two.survives)
     assert "n2 does not answer" in refusal(reports(2, down=[2], n1=machine(4)), 2)
 
 
 def test_nothing_changes_on_three_machines():
     plan = plan_survive(reports(3, down=[3]), SOME, 2)
     assert (plan.copied_bytes, plan.usable_after_bytes, plan.lowers) == (0, plan.usable_before_bytes, ())
-    assert "as before" in plan.action and "only if the cluster shrinks" in plan.notes[0]
+    assert "as before" in str(plan.action) and "only if the cluster shrinks" in str(plan.notes[0])
 
 
 def test_members_with_older_software_are_named():
@@ -82,7 +83,7 @@ def test_the_state_says_what_is_survived_now_and_not_what_is_set():
     copying["copies"].least_count = 2
     state = protection_of(reports(1, settings=survive(2), n1=copying))
     assert (state.survive, state.disks_count, state.tolerance.disks_without_loss) == (2, 4, 1)
-    assert (state.progress.left_bytes, state.progress.waits_for) == (4000, ("n1 copies 4.0 KB",))
+    assert (state.progress.left_bytes, sentences(state.progress.waits_for)) == (4000, ("n1 copies 4.0 KB",))
 
 
 async def test_only_a_call_that_is_no_plan_changes_the_setting(make_grid):

@@ -35,7 +35,7 @@ async def test_an_unreadable_header_in_a_compaction_takes_the_directory_offline(
         for seed in range(10):
             depot.forget(new_blob(seed, LENGTH).digest)
         spoil(monkeypatch, volume.path, offsets[5], number=number)
-        (obstacle,) = await blobs.reclaim(purges=True)
+        (obstacle,) = map(str, await blobs.reclaim(purges=True))
         assert os.strerror(number) in obstacle and obstacle == depot.offline
         assert volume.path.exists()
 

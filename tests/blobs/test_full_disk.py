@@ -16,6 +16,7 @@ from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.errors import Unavailable
 from mys3d.limits import KIB, MIB
+from mys3d.messages.wire import to_plain
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from tests.blobs.conftest import CLUSTER, FailingDisk
@@ -103,7 +104,7 @@ async def test_a_full_disk_gets_its_space_back_and_keeps_its_floor(
     dead_bytes, before = (len(seeds) - len(living)) * LENGTH, blobs.usage().directories[0]
     assert not before.is_writable
     assert before.reclaimable_bytes == pytest.approx(dead_bytes, rel=0.01)
-    assert await blobs.depots[0].compact() == ""
+    assert await blobs.depots[0].compact() is None
     after = blobs.usage().directories[0]
     assert after.is_writable
     assert after.room_bytes + after.reclaimable_bytes == pytest.approx(before.room_bytes + dead_bytes, abs=64 * KIB)
@@ -145,11 +146,11 @@ async def test_a_volume_that_cannot_be_deleted_for_lack_of_room_is_cut_and_delet
 ) -> None:
     forget(blobs, blob, await fill(blobs, blob, 3, 100 * KIB), 100, 100 * KIB)
     disk.unlink_errno = errno.ENOSPC
-    assert "cannot be removed now" in await blobs.depots[0].compact()
+    assert "cannot be removed now" in str(await blobs.depots[0].compact())
     assert (small.folder / "00000001.volume").stat().st_size == 4096
     await blobs.depots[0].punch_dead()  # of records that are gone
     disk.unlink_errno = None
-    assert await blobs.depots[0].compact() == ""
+    assert await blobs.depots[0].compact() is None
     assert blobs.depots[0].directory.volume_numbers() == [3]
 
 
@@ -159,7 +160,7 @@ async def test_below_the_floor_nothing_is_copied_and_the_lack_is_named(
     forget(blobs, blob, await fill(blobs, blob), 45)
     small.other_bytes = RESERVE
     disk.written.clear()
-    assert await blobs.reclaim(purges=False) == [
+    assert to_plain(await blobs.reclaim(purges=False)) == [
         f"{small.folder} needs 1 MiB more to compact a volume: remove other files from its disk"
     ]
     assert disk.written == []
@@ -189,9 +190,9 @@ async def test_a_purge_leaves_no_byte_of_a_forgotten_blob(small: SmallDisk, blob
 async def test_a_purge_names_what_it_has_to_leave(blobs: BlobStore, small: SmallDisk, blob: Build, rot) -> None:
     living = forget(blobs, blob, await fill(blobs, blob, 4), 50)
     rot(blobs, blob(living[0], LENGTH)[0])
-    assert "has damaged blobs" in (await blobs.reclaim(purges=True))[0]
+    assert "has damaged blobs" in str((await blobs.reclaim(purges=True))[0])
     blobs.depots[0].directory.take_offline("for the test")
-    assert "is offline" in (await blobs.reclaim(purges=True))[0]
+    assert "is offline" in str((await blobs.reclaim(purges=True))[0])
 
 
 async def test_a_reclaim_does_not_wait_for_the_slow_compaction_in_the_background(

@@ -53,7 +53,7 @@ async def test_a_likely_mistake_is_refused_unless_the_operator_insists(
         unmounted = machine.root / "unmounted"
         doubts = {machine.path("a2"): "same disk", str(unmounted): "disk mounted", machine.path("c"): "another node"}
         for path, words in doubts.items():
-            assert words in (await blobs.disks.inspect(path, machine.path("b"))).doubts[0]
+            assert words in str((await blobs.disks.inspect(path, machine.path("b"))).doubts[0])
             with pytest.raises(Rejected, match=words) as refused:
                 await blobs.disks.replace(machine.path("b"), path)
             assert refused.value.reason is Reason.PRECONDITION_FAILED

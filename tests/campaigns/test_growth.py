@@ -103,7 +103,7 @@ def add_second_machine(trial: Trial, folder: Path) -> None:
     first = trial.machine
     with step(trial, "a second machine", {"disks": 1, "nodes_without_loss": 1, "disks_without_loss": 3}) as announced:
         token, said = invite(first)
-        assert growth.TWO_COPIES_EACH in said, said
+        assert str(growth.TWO_COPIES_EACH) in said, said
         announced.add("disks")
         join(first, folder / "n2", 2, token)
     trial.lose_running(first.disks[:1], "EIO")
@@ -131,7 +131,7 @@ def add_third_machine(trial: Trial, folder: Path) -> None:
     first, cluster = trial.machine, trial.machine.cluster
     with step(trial, "a third machine", {"nodes": 1, "nodes_without_loss": 2}) as announced:
         token, said = invite(first)
-        assert growth.FEWER_COPIES in said, said
+        assert str(growth.FEWER_COPIES) in said, said
         announced.add("disks_without_loss")
         join(first, folder / "n3", 1, token)
     cluster.kill("n1")

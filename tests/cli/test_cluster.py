@@ -59,7 +59,7 @@ def test_settings_are_shown_and_changed(mys3d: Any, node: Path, monkeypatch: pyt
 
     asked: list[Any] = []
 
-    def answer(_data: Path, method: str, path: str, wanted: object) -> Any:
+    def answer(_data: Path, method: str, path: str, wanted: object, *_: Any) -> Any:
         asked.append((method, path, wanted))
         return {"write_quorum": "all", "straggler_ms": 100}
 
@@ -75,7 +75,7 @@ def test_a_lost_node_is_removed_by_name_and_insistence(mys3d: Any, node: Path, m
 
     asked: list[Any] = []
 
-    def answer(_data: Path, method: str, path: str, wanted: object) -> Any:
+    def answer(_data: Path, method: str, path: str, wanted: object, *_: Any) -> Any:
         asked.append((method, path, wanted))
         return {"node": "f" * 32, "name": "n3"}
 

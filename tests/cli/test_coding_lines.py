@@ -1,6 +1,5 @@
 """`mys3d survive` shows the code, what is coded, and the free space for large and for small objects."""
 
-import msgspec
 import pytest
 
 from mys3d.admin.survive import plan_survive, protection_of
@@ -11,7 +10,7 @@ from tests.admin.coded_setups import OFF, TB, all_coded, planned, with_answer, w
 
 def test_the_state_has_the_code_and_the_progress():
     state = with_answer(planned(3, 1, 1), "n2", coding=CodingStatus(1, bytes_to_convert=2 * TB))
-    assert list(state_lines(msgspec.to_builtins(protection_of(state))))[2:6] == [
+    assert list(state_lines(protection_of(state)))[2:6] == [
         "  usable space  8.0 TB, of which 8.0 TB are free",
         "                objects of up to 512 KiB keep copies: 4.0 TB are free for those",
         "  erasure code  8+4; 1.0 TB are coded",
@@ -20,7 +19,7 @@ def test_the_state_has_the_code_and_the_progress():
 
 
 def test_the_plan_of_the_way_back_has_both_forms():
-    lines = list(plan_lines(msgspec.to_builtins(plan_survive(planned(3, 1, 1), all_coded(1), 1, OFF))))
+    lines = list(plan_lines(plan_survive(planned(3, 1, 1), all_coded(1), 1, OFF)))
     assert lines[0] == "plan: survive stays 1, without erasure coding: coded objects are converted back to copies"
     assert "  large objects  8+4 shards now, 3 copies afterwards" in lines
 
@@ -29,14 +28,14 @@ def test_the_plan_of_the_way_back_has_both_forms():
 def test_while_disks_have_failed_neither_risk_nor_space_is_that_of_the_healthy_machine():
     state = with_directory(with_directory(planned(1, 4, 2), "n1d1", offline="EIO"), "n1d2", offline="EIO")
     assert protection_of(state).usable_bytes == 4 * TB
-    back = "\n".join(plan_lines(msgspec.to_builtins(plan_survive(state, all_coded(1), 2, OFF))))
+    back = "\n".join(plan_lines(plan_survive(state, all_coded(1), 2, OFF)))
     assert "the present risk is not estimated" in back and back.count("1 in ") == 2
-    same = "\n".join(plan_lines(msgspec.to_builtins(plan_survive(state, all_coded(1), 2))))
+    same = "\n".join(plan_lines(plan_survive(state, all_coded(1), 2)))
     assert "then survives  no failure" in same and "1 in " not in same
 
 
 @pytest.mark.slow
 def test_where_nothing_is_saved_the_plan_names_the_code_that_stays():
-    lines = list(plan_lines(msgspec.to_builtins(plan_survive(planned(3, 1, 1), all_coded(1), 2))))
+    lines = list(plan_lines(plan_survive(planned(3, 1, 1), all_coded(1), 2)))
     assert "  large objects  8+4 shards now, 8+16 shards (new ones 3 copies) afterwards" in lines
     assert "  note: objects that are coded already stay coded, as 8+16 shards" in lines

@@ -8,13 +8,15 @@ import msgspec
 import pytest
 
 from mys3d import limits
-from mys3d.admin.disk_changes import DiskList, NodeDisks
-from mys3d.admin.plans import Progress, Stored
+from mys3d.admin.calls import DiskList, NodeDisks, StorageProgress
+from mys3d.admin.plans import Stored
 from mys3d.admin.survive import plan_survive, protection_of
 from mys3d.cli import admin_client
 from mys3d.cli.disks import _result_lines, progress_line
 from mys3d.cli.failure import Exit, Failure
 from mys3d.health.disks import disk_states
+from mys3d.messages import verbatim
+from mys3d.messages.wire import to_plain
 from tests.reports import coded, machine, reports, survive
 
 PROTECTED = reports(1, settings=survive(2), n1=machine(4, 3))
@@ -25,21 +27,21 @@ class Node:
 
     def __init__(self) -> None:
         self.asked: list[tuple[str, Any]] = []
-        self.steps: list[Progress | Failure] = []
+        self.steps: list[StorageProgress | Failure] = []
         self.plan = plan_survive(reports(1, n1=machine(4)), Stored(10**5, 10**11), 2)
 
-    def __call__(self, _data: Path, _method: str, path: str, fields: dict[str, Any]) -> Any:
+    def __call__(self, _data: Path, _method: str, path: str, fields: dict[str, Any], *_: Any) -> Any:
         self.asked.append((path, fields))
         if path not in ("/protection", "/disk-list"):
-            return msgspec.to_builtins(self.plan) | {"is_begun": not fields.get("dry_run", True)}
-        progress = self.steps.pop(0) if self.steps else Progress()
+            return to_plain(self.plan) | {"is_begun": not fields.get("dry_run", True)}
+        progress = self.steps.pop(0) if self.steps else StorageProgress()
         if isinstance(progress, Failure):
             raise progress
         if path == "/protection":
-            return msgspec.to_builtins(msgspec.structs.replace(protection_of(PROTECTED), progress=progress))
+            return to_plain(msgspec.structs.replace(protection_of(PROTECTED), progress=progress))
         state = reports(3, down=[3], n1=machine(2, out=[2]))
         nodes = (NodeDisks(name, name != "n3", disk_states(state, name)) for name in ("n1", "n2", "n3"))
-        return msgspec.to_builtins(DiskList(tuple(nodes), "something", progress))
+        return to_plain(DiskList(tuple(nodes), verbatim("something"), progress))
 
 
 @pytest.fixture
@@ -71,39 +73,45 @@ def test_a_plan_that_lowers_the_protection_says_so(mys3d: Any, node: Node) -> No
 
 
 def test_it_waits_until_the_copies_are_made(mys3d: Any, node: Node) -> None:
-    node.steps = [Progress(1000, ("n1 copies 1.0 KB",)), Progress(250, ("n1 copies 250 B",))]
+    node.steps = [
+        StorageProgress(1000, (verbatim("n1 copies 1.0 KB"),)),
+        StorageProgress(250, (verbatim("n1 copies 250 B"),)),
+    ]
     result = mys3d("survive", 2, "--yes")
     assert (result.exit_code, node.steps) == (0, [])
     assert "75 %" in result.stderr and result.stdout.startswith("done: the cluster survives the loss of any 2 disks")
 
 
 def test_an_obstacle_ends_the_wait_and_no_wait_does_not_begin_it(mys3d: Any, node: Node) -> None:
-    node.steps = [Progress(9, (), ("n1: no room",))]
+    node.steps = [StorageProgress(9, (), (verbatim("n1: no room"),))]
     assert mys3d("survive", 2, "--yes").exit_code == 0, "it has passed by itself"
-    node.steps = [Progress(9, (), ("n1: no room",))] * (1 + limits.disks_obstacle_polls)
+    node.steps = [StorageProgress(9, (), (verbatim("n1: no room"),))] * (1 + limits.disks_obstacle_polls)
     assert mys3d("survive", 2, "--yes", "--no-wait").stdout.startswith("begun") and node.steps
     result = mys3d("survive", 2, "--yes", "--json")
     answer = json.loads(result.stdout)
     assert (result.exit_code, answer["is_begun"], answer["progress"]["obstacles"]) == (8, True, ["n1: no room"])
 
 
-def test_a_node_that_is_not_found_for_a_moment_is_asked_again(mys3d: Any, node: Node) -> None:
+def test_a_node_that_is_not_found_for_a_moment_is_asked_again(
+    mys3d: Any, node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
     gone = Failure("no node runs in /d1", code=Exit.UNREACHABLE)
-    node.steps = [gone, gone]
+    node.steps = [gone, Failure("/d1/cluster.key is missing", code=Exit.NOT_FOUND)]
     assert mys3d("disk", "remove", "/d1", "--yes").exit_code == 0
+    monkeypatch.setattr(limits, "disks_silence_seconds", 0)
     node.steps = [gone] * 20
     result = mys3d("disk", "remove", "/d1", "--yes")
-    assert result.exit_code == 4 and "the change has begun" in result.stderr
+    assert result.exit_code == 4 and "the change continues" in result.stderr
 
 
 def test_the_time_that_is_left_follows_from_the_rate_so_far() -> None:
-    progress = {"left_bytes": 300, "waits_for": ["n1 copies"]}
+    progress = StorageProgress(300, (verbatim("n1 copies"),))
     assert progress_line(progress, 400, 60.0) == "25 %, about 3 min left: n1 copies"
     assert progress_line(progress, 300, 0.0) == "n1 copies"
 
 
 def test_without_a_number_it_shows_the_state(mys3d: Any, node: Node) -> None:
-    node.steps = [Progress(1, ("n1 copies 1 B",))]
+    node.steps = [StorageProgress(1, (verbatim("n1 copies 1 B"),))]
     shown = mys3d("survive").stdout
     assert "survive 2 is set, for 1 machine with 4 disks" in shown and "in progress   n1 copies 1 B" in shown
     assert json.loads(mys3d("survive", "--json").stdout)["tolerance"]["disks"] == 2
@@ -145,10 +153,10 @@ def test_erasure_coding_cannot_be_switched_on_and_off_at_once(mys3d: Any, node: 
 
 
 def test_a_wait_without_work_shows_its_obstacle_and_no_time() -> None:
-    assert progress_line(msgspec.to_builtins(Progress(16, (), ("n1 is full",))), 100, 50.0) == "n1 is full"
+    assert progress_line(StorageProgress(16, (), (verbatim("n1 is full"),)), 100, 50.0) == "n1 is full"
 
 
 @pytest.mark.parametrize("left_bytes", [0, 5])
 def test_a_conversion_is_announced_only_if_something_is_left_to_convert(left_bytes: int) -> None:
     state = protection_of(coded(3, 1, 12, 1, coding={"n1": {"bytes_to_convert": left_bytes}}))
-    assert ("in the background" in list(_result_lines(msgspec.to_builtins(state)))[-1]) == bool(left_bytes)
+    assert ("in the background" in list(_result_lines(state))[-1]) == bool(left_bytes)

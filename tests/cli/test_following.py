@@ -8,14 +8,20 @@ from typing import Any
 
 import pytest
 from click.testing import Result
+from msgspec.structs import replace
 
 from mys3d.admin import calls
+from mys3d.admin.plans import Stored
+from mys3d.admin.survive import plan_survive, protection_of
 from mys3d.cli import admin_client, following
 from mys3d.cli.failure import Exit, Failure
+from mys3d.messages import Message
 from mys3d.messages.wire import to_plain
 from mys3d.model import schedules
 from mys3d.model.imports import Phase
+from mys3d.model.reclaim import ReclaimPhase, ReclaimProgress
 from tests.import_jobs import import_state
+from tests.reports import machine, reports
 
 POLLS_MAX = 5000  # a command that polls more often than this would never end
 DOWN = Failure("no node runs", code=Exit.UNREACHABLE)
@@ -44,11 +50,45 @@ def member_cases() -> Iterator[Case]:
 
 
 def disk_cases() -> Iterator[Case]:
-    yield from ()
+    cluster = reports(1, n1=machine(4))
+    plan, protection = plan_survive(cluster, Stored(), 2), protection_of(cluster)
+    disks = calls.DiskList((), protection.survives, calls.StorageProgress())
+    copying = calls.StorageProgress(9, (Message("plans.copying", node="n1", bytes=9),))
+    stuck = calls.StorageProgress(9, (), (Message("plans.lacks-disks", node="n1", needed=3, count=2),))
+    for command, poll, state in (
+        ("survive 2", "protection", protection),
+        ("survive 2 --no-erasure-coding", "protection", protection),
+        ("disk add /d5", "disk-list", disks),
+        ("disk replace /d1", "disk-list", disks),
+        ("disk remove /d1", "disk-list", disks),
+    ):
+        yield Case(
+            command=f"{command} --yes",
+            start=(plan, replace(plan, is_begun=True)),
+            poll=poll,
+            running=replace(state, progress=copying),
+            blocked=replace(state, progress=stuck),
+            done=replace(state, progress=calls.StorageProgress()),
+            blocked_code=Exit.DEGRADED,
+            blocked_words="not finished: n1: 3 disks are needed",
+            hint="mys3d survive",
+        )
 
 
 def reclaim_cases() -> Iterator[Case]:
-    yield from ()
+    running = ReclaimProgress(ReclaimPhase.COLLECTING, waits_for=Message("reclaim.snapshots"))
+    yield Case(
+        command="reclaim",
+        start=(running,),
+        poll="reclaim",
+        running=running,
+        blocked=ReclaimProgress(ReclaimPhase.DONE, obstacles=(Message("reclaim.backup-runs", minutes=10),)),
+        done=ReclaimProgress(ReclaimPhase.DONE, is_complete=True),
+        blocked_code=Exit.DEGRADED,
+        blocked_words="a backup is running",
+        hint="mys3d admin reclaim --only-show",
+        ends_when_blocked=True,
+    )
 
 
 def restore_cases() -> Iterator[Case]:
@@ -177,3 +217,8 @@ def test_a_node_that_stays_down_ends_the_command(run: Run, case: Case) -> None:
     result = run(case, chain([case.running], repeat(DOWN)))
     assert result.exit_code == Exit.UNREACHABLE, result.output
     assert DOWN.message in result.stderr and case.hint in result.stderr
+
+
+def test_a_reclaim_that_its_node_has_forgotten_is_not_reported_as_done(run: Run) -> None:
+    result = run(next(reclaim_cases()), [DOWN, ReclaimProgress()])
+    assert (result.exit_code, "the node that led this run has stopped" in result.stderr) == (Exit.FAILED, True)

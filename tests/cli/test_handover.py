@@ -25,7 +25,7 @@ HERE = ("--endpoint", "https://s3.example.org")
 def asked(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     found: list[Any] = []
 
-    def answer(_data: Path, _method: str, _path: str, wanted: object) -> Any:
+    def answer(_data: Path, _method: str, _path: str, wanted: object, *_: Any) -> Any:
         found.append(wanted)
         return MADE
 

@@ -10,16 +10,18 @@ import trio
 from mys3d import limits
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc import Collector, Epochs
-from mys3d.duties.reclaim import Phase, Progress, Reclaimer
+from mys3d.duties.reclaim import Reclaimer
 from mys3d.duties.service import Service
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.model.names import GcEpoch, Instant, ObjectKey
+from mys3d.model.reclaim import ReclaimPhase, ReclaimProgress
 from mys3d.model.shards import shard_bytes
 from mys3d.registry import members, queries, snapshots
 from mys3d.registry.commands import BumpGcEpoch, CreateSnapshot, DeleteObject, DeleteSnapshot, SetTrash
 from tests.coding import add_disks, content, put_coded, rotating, set_plan
 from tests.grid import DeafListener, Grid, Pieces, put_object
+from tests.messages.sentences import sentences
 
 
 @dataclass
@@ -38,12 +40,12 @@ class Cluster:
     async def delete(self, key: str) -> None:
         await self.grid[0].ports.registry.propose(DeleteObject(self.grid.bucket, ObjectKey(key)))
 
-    async def reclaim(self, purges: bool = False) -> Progress:
+    async def reclaim(self, purges: bool = False) -> ReclaimProgress:
         self.reclaimers[1].start(purges=purges)
         return await self.result()
 
-    async def result(self) -> Progress:
-        while self.reclaimers[1].progress().phase is not Phase.DONE:  # noqa: ASYNC110 # as the command does
+    async def result(self) -> ReclaimProgress:
+        while self.reclaimers[1].progress().phase is not ReclaimPhase.DONE:  # noqa: ASYNC110 # as the command does
             await trio.sleep(1)
         return self.reclaimers[1].progress()
 
@@ -87,7 +89,7 @@ async def test_what_was_deleted_a_moment_ago_goes_within_seconds(
     await cluster.put("large", bytes(range(100)))  # its body is staged, and would keep its names for ten minutes
     await cluster.delete("large")
     await cluster.delete("goes")
-    assert cluster.reclaimers[1].progress().phase is Phase.NONE
+    assert cluster.reclaimers[1].progress().phase is ReclaimPhase.NONE
     began = trio.current_time()
     result = await cluster.reclaim(purges)
     assert trio.current_time() - began < 15
@@ -111,7 +113,7 @@ async def test_shards_and_the_copies_of_coded_blobs_are_freed_or_reported(
     assert [node.freed_bytes for node in result.nodes[1:]] == [kept.length + share] * 2
     assert [len(grid[1].blobs.shards.records_of(blob.digest)) for blob in (kept, gone)] == [4, 0]
     assert result.is_complete != is_barred
-    assert not is_barred or result.nodes[0].obstacles[0].startswith(f"it keeps {share} bytes of garbage")
+    assert not is_barred or str(result.nodes[0].obstacles[0]).startswith(f"it keeps {share} bytes of garbage")
 
 
 async def test_the_trash_stays(cluster: Cluster, autojump_clock: object) -> None:
@@ -144,7 +146,7 @@ async def test_nothing_goes_early_while_an_older_request_runs_on_any_node(
     cluster.reclaimers[1].start(purges=False)
     await trio.sleep(30)
     name = queries.member(cluster.grid[0].ports.registry.view(), cluster.grid.ids[2]).name
-    assert cluster.reclaimers[1].progress().waits_for == f"uploads and downloads on {name}"
+    assert str(cluster.reclaimers[1].progress().waits_for) == f"uploads and downloads on {name}"
     assert queries.bodies_dead(cluster.grid[0].ports.registry.view(), Instant(2**62))
     cluster.busy_since[2] = trio.current_time()  # it has ended, and the next one has begun
     await trio.sleep(30)
@@ -172,7 +174,7 @@ async def test_nothing_goes_while_a_backup_runs(cluster: Cluster, autojump_clock
     await cluster.delete("goes")
     result = await cluster.reclaim()
     assert (result.is_complete, cluster.counts()) == (False, [2, 2, 2])
-    assert "a backup is running" in result.obstacles[0]
+    assert "a backup is running" in str(result.obstacles[0])
 
 
 async def test_a_node_that_is_away_is_named_and_nothing_goes_early(cluster: Cluster, autojump_clock: object) -> None:
@@ -181,8 +183,8 @@ async def test_a_node_that_is_away_is_named_and_nothing_goes_early(cluster: Clus
     result = await cluster.reclaim()
     assert (result.is_complete, cluster.counts()) == (False, [2, 2, 2])
     assert [bool(node.obstacles) for node in result.nodes] == [False, False, True]
-    assert result.nodes[2].obstacles[0].startswith("it does not answer")
-    assert f"{result.nodes[2].name} cannot confirm" in result.obstacles[0]
+    assert str(result.nodes[2].obstacles[0]).startswith("it does not answer")
+    assert f"{result.nodes[2].name} cannot confirm" in str(result.obstacles[0])
 
 
 async def test_a_run_is_not_complete_if_a_node_restarts(cluster: Cluster, autojump_clock: object) -> None:
@@ -190,7 +192,7 @@ async def test_a_run_is_not_complete_if_a_node_restarts(cluster: Cluster, autoju
     await trio.sleep(1)
     cluster.reclaimers[2]._started_at += 1
     result = await cluster.result()
-    assert (result.is_complete, result.nodes[2].obstacles) == (False, ("it has restarted during this run",))
+    assert (result.is_complete, sentences(result.nodes[2].obstacles)) == (False, ("it has restarted during this run",))
 
 
 async def test_older_software_is_not_asked(
@@ -198,7 +200,7 @@ async def test_older_software_is_not_asked(
 ) -> None:
     monkeypatch.setattr(members, "RECLAIM", 99)
     result = await cluster.reclaim()
-    assert [node.obstacles for node in result.nodes].count(("its software cannot do this: upgrade it",)) == 2
+    assert [sentences(node.obstacles) for node in result.nodes].count(("its software cannot do this: upgrade it",)) == 2
     assert not result.is_complete
 
 
@@ -210,8 +212,8 @@ async def test_garbage_that_a_node_may_not_delete_and_a_broken_disk_are_reported
     cluster.grid[2].blobs.is_offline = True
     result = await cluster.reclaim(purges=True)
     assert (result.is_complete, cluster.counts()[:2]) == (False, [2, 1])
-    assert result.nodes[0].obstacles[0].startswith("it keeps 4 bytes of garbage")
-    assert [node.obstacles for node in result.nodes[1:]] == [(), ("the directory is offline",)]
+    assert str(result.nodes[0].obstacles[0]).startswith("it keeps 4 bytes of garbage")
+    assert [sentences(node.obstacles) for node in result.nodes[1:]] == [(), ("the directory is offline",)]
 
 
 async def test_without_a_majority_volumes_are_still_compacted_and_a_purge_is_not_complete(
@@ -220,8 +222,8 @@ async def test_without_a_majority_volumes_are_still_compacted_and_a_purge_is_not
     for node in cluster.grid.ids:
         cluster.grid.cluster.isolate(node)
     result = await cluster.reclaim(purges=True)
-    assert "keep their space for now" in result.obstacles[0]
-    assert all("were not purged" in node.obstacles[0] for node in result.nodes)
+    assert "keep their space for now" in str(result.obstacles[0])
+    assert all("were not purged" in str(node.obstacles[0]) for node in result.nodes)
 
 
 async def test_a_second_start_covers_later_deletes_and_stays_a_purge(cluster: Cluster, autojump_clock: object) -> None:

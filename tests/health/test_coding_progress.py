@@ -9,6 +9,7 @@ from mys3d.model.body import Unfound
 from mys3d.model.shards import Goal
 from mys3d.ports.shards import CodingStatus
 from tests.admin.coded_setups import OFF, ON, TB, hardware, planned, with_answer, with_directory, without
+from tests.messages.sentences import sentences
 from tests.reports import coded, survive
 
 PLANNING = ["the places of the shards are being planned"]
@@ -57,14 +58,14 @@ def test_a_disk_whose_shards_cannot_move_is_not_being_emptied():
     usage = state.answers["n2"].disk
     second = replace(usage.directories[0], id="n2d2", path="/d2/blobs", device=2, disk="d2", is_leaving=False)
     state = with_answer(state, "n2", disk=replace(usage, directories=(*usage.directories, second)))
-    assert "n2 empties a disk" in progress_of(state, ["n2"]).waits_for
+    assert "n2 empties a disk" in sentences(progress_of(state, ["n2"]).waits_for)
     blocked = progress_of(with_answer(state, "n1", coding=CodingStatus(1, planning_obstacle="no room")), ["n2"])
-    assert "n2 empties a disk" not in blocked.waits_for and "no room" in blocked.obstacles
+    assert "n2 empties a disk" not in sentences(blocked.waits_for) and "no room" in sentences(blocked.obstacles)
 
 
 def test_an_unreadable_coded_blob_does_not_hide_the_repair_of_a_copy():
     state = with_answer(planned(3, 1, 1), "n2", blobs_missing=1, unfound=(Unfound(b"d", 1, 5),), coded_unfound_count=1)
-    assert "n2 fetches 1 blob from other nodes" in progress_of(state, ["n2"]).waits_for
+    assert "n2 fetches 1 blob from other nodes" in sentences(progress_of(state, ["n2"]).waits_for)
     assert "copies-coming" in [each.template for each in problems_of(state, 0)]
 
 

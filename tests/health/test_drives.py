@@ -38,7 +38,7 @@ def test_doubtful_drives_are_a_warning_and_no_loss_is_promised(names, kind, path
     tolerance, setup = tolerance_of(state), setup_of(state)
     assert (tolerance.disks, tolerance.disks_without_loss, tolerance.failures_without_loss) == (0, 0, 0)
     assert sentence_of(state, tolerance).startswith("may not survive the loss of a disk")
-    assert "assume separate drives" in plan_of("", setup, setup, Stored(), 0, ()).notes[0]
+    assert "assume separate drives" in str(plan_of("", setup, setup, Stored(), 0, ()).notes[0])
 
 
 @pytest.mark.parametrize(

@@ -7,6 +7,7 @@ from msgspec import Meta
 
 from mys3d.admin.calls.table import Request, Right, call
 from mys3d.cluster_settings import CLUSTER_SETTINGS, ClusterSetting, ClusterSettings
+from mys3d.messages import Message
 from mys3d.model.scrub import ScrubAction
 
 
@@ -18,7 +19,7 @@ class Status(Request[Any], frozen=True):
 class NewJoinToken(msgspec.Struct, frozen=True):
     token: str
     expires_at: int
-    notes: tuple[str, ...] = ()  # what to know before a machine joins with it
+    notes: tuple[Message, ...] = ()  # what to know before a machine joins with it
 
 
 @call("token", Right.SECRETS)

@@ -33,8 +33,8 @@ class Departure(msgspec.Struct, frozen=True):
     may_fail: int  # further nodes, while it goes on, without loss of data or standstill
     is_begun: bool
     stops_requests: bool | UnsetType = UNSET  # some requests fail while the node is away; 0.2 does not say
-    lowers: tuple[str, ...] = ()  # what is survived less afterwards
-    notes: tuple[str, ...] = ()
+    lowers: tuple[Message, ...] = ()  # what is survived less afterwards
+    notes: tuple[Message, ...] = ()
     has_shards: bool = False  # some objects are erasure-coded: the counts of copies apply to the others
 
 

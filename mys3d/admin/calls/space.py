@@ -1,12 +1,13 @@
 """Calls about usage, quotas, compression, the trash and reclaiming space.        Floor: admin (pure)."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import msgspec
 from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
+from mys3d.model.reclaim import ReclaimProgress
 
 _Trashed = Annotated[str, Meta(min_length=1, description="The name of a bucket, or NAME@ID of a deleted one.")]
 _After = Annotated[str, Meta(description="Continue: `after` of the previous response.")]
@@ -119,7 +120,7 @@ class SetCompression(Request[Used], frozen=True):
 
 
 @call("reclaim", Right.CHANGE, reads=lambda request: request.only_show)
-class Reclaim(Request[Any], frozen=True):
+class Reclaim(Request[ReclaimProgress], frozen=True):
     """Begin to free the space of deleted objects on all nodes, and show how far that is."""
 
     all: Annotated[bool, Meta(description="Leave no byte of deleted objects in volumes, journals or registry.")] = False

@@ -5,15 +5,25 @@ a page that stayed open does not undo the changes of others. Settings for tests 
 only tests can use. `survive` and `erasure_coding` have their own page, with a plan.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any, Final
+from typing import Final
 
 from quart import Response
 
 from mys3d import limits
-from mys3d.admin.calls import Settings
-from mys3d.cluster_settings import CLUSTER_SETTINGS, ClusterSetting, fault_of
+from mys3d.admin.calls import Settings, typed_settings
+from mys3d.cluster_settings import (
+    CLUSTER_SETTINGS,
+    AuditReads,
+    AutoEncryption,
+    ClusterSetting,
+    ClusterSettings,
+    ErasureCoding,
+    SingleMachineWrites,
+    WriteQuorum,
+    fault_of,
+)
 from mys3d.web.console.drawing import count
 from mys3d.web.console.durations import exact_duration, parse_duration
 from mys3d.web.console.forms import FieldError, exact_size, parse_size
@@ -31,6 +41,7 @@ _RATE: Final = "repair_bytes_per_second"
 @page("/cluster-settings")
 async def show(visit: Visit) -> Response:
     values = await visit.visitor.ask(Settings())
+    settings = typed_settings(values)
     shown = {
         name: {"text": _text_of(visit, name, values[name]), "default": _text_of(visit, name, setting.default)}
         for name, setting in OFFERED.items()
@@ -41,8 +52,8 @@ async def show(visit: Visit) -> Response:
     return visit.show(
         "cluster_settings.html",
         shown=shown,
-        survive=values["survive"],
-        is_coding=values["erasure_coding"] == "on",
+        survive=settings.survive,
+        is_coding=settings.erasure_coding is ErasureCoding.ON,
         tested=tested,
     )
 
@@ -57,7 +68,7 @@ async def change(visit: Visit) -> Response:
     changes = {name: value for name, value in typed.items() if value != values[name]}
     if not changes:
         return visit.go("cluster-settings", visit.t("Nothing was changed."))
-    if risks := list(_risks(visit, values, values | changes)):
+    if risks := list(_risks(visit, typed_settings(values), typed_settings(values | changes))):
         visit.confirm(visit.t("Change these settings?"), *risks, button=visit.t("Save anyway"))
     await visit.visitor.ask(Settings(**changes))
     return visit.go("cluster-settings", visit.t("Saved."))
@@ -87,7 +98,7 @@ def _text_of(visit: Visit, name: str, value: object) -> str:
     return count(value, visit.language)
 
 
-def _value_in(visit: Visit, setting: ClusterSetting) -> object:
+def _value_in(visit: Visit, setting: ClusterSetting) -> int | str:
     """Raises FieldError."""
     name, text = setting.name, _text_in(visit, setting)
     if setting.kind is int:
@@ -120,39 +131,36 @@ def _number_in(visit: Visit, setting: ClusterSetting, text: str) -> int:
     return number
 
 
-def _risks(visit: Visit, old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[str]:
+def _risks(visit: Visit, old: ClusterSettings, new: ClusterSettings) -> Iterator[str]:
     """What becomes less safe or less available."""
-
-    def becomes(name: str, value: object) -> bool:
-        return bool(old[name] != value and new[name] == value)
-
-    def falls(name: str) -> bool:
-        return bool(new[name] < old[name])
-
-    if becomes("write_quorum", "majority"):
+    if old.write_quorum is not new.write_quorum and new.write_quorum is WriteQuorum.MAJORITY:
         yield visit.t("A write can be acknowledged before its last copy is on disk.")
-    if becomes("write_quorum", "all"):
+    if old.write_quorum is not new.write_quorum and new.write_quorum is WriteQuorum.ALL:
         yield visit.t("Writes stop while one node is offline, unless a fourth node takes its place.")
-    if falls("straggler_ms"):
+    if new.straggler_ms < old.straggler_ms:
         yield visit.t("More writes are acknowledged before their last copy is on disk.")
-    if becomes("single_machine_writes", "on"):
+    if (
+        old.single_machine_writes is not new.single_machine_writes
+        and new.single_machine_writes is SingleMachineWrites.ON
+    ):
         yield visit.t("Writes that one node accepts alone are lost if that node fails before the other returns.")
-    if becomes("rebuild_after_ms", 0):
+    if old.rebuild_after_ms and not new.rebuild_after_ms:
         yield visit.t("The copies of an offline node are never rebuilt until you replace it.")
-    elif new["rebuild_after_ms"] > old["rebuild_after_ms"] > 0:
+    elif new.rebuild_after_ms > old.rebuild_after_ms > 0:
         yield visit.t("Objects stay under-replicated for longer after a node fails.")
-    if new[_RATE] and (falls(_RATE) or not old[_RATE]):
+    old_rate, new_rate = old.repair_bytes_per_second, new.repair_bytes_per_second
+    if new_rate and (new_rate < old_rate or not old_rate):
         yield visit.t("Repairs can take longer, and objects stay under-replicated until they end.")
-    if new["dead_after_ms"] > old["dead_after_ms"]:
+    if new.dead_after_ms > old.dead_after_ms:
         yield visit.t(
             "An offline node keeps its vote for longer, so a further failure is more likely to stop requests."
         )
-    if falls("gc_period_ms"):
+    if new.gc_period_ms < old.gc_period_ms:
         yield visit.t("Very slow uploads and downloads can fail, because unreferenced data is freed sooner.")
-    if falls("event_backlog_max"):
-        backlog = count(new["event_backlog_max"], visit.language)
+    if new.event_backlog_max < old.event_backlog_max:
+        backlog = count(new.event_backlog_max, visit.language)
         yield visit.t("Where more than {count} events wait for a target, the oldest are dropped.", count=backlog)
-    if becomes("auto_encryption", "off"):
+    if old.auto_encryption is not new.auto_encryption and new.auto_encryption is AutoEncryption.OFF:
         yield visit.t("New objects are stored unencrypted, unless their request or bucket asks for encryption.")
-    if becomes("audit_reads", "off"):
+    if old.audit_reads is not new.audit_reads and new.audit_reads is AuditReads.OFF:
         yield visit.t("The audit log no longer records who reads objects.")

@@ -11,9 +11,9 @@ from mys3d.admin.calls import Act, Depart, Remove, Status
 from mys3d.admin.members import INSIST
 from mys3d.admin.status import NodeState
 from mys3d.auth.admission import member_called
-from mys3d.errors import NO_MAJORITY, Reason, Rejected, Unavailable, message_of
+from mys3d.errors import NO_MAJORITY, Rejected, Unavailable, message_of
 from mys3d.registry import queries
-from mys3d.web.console.advice import refusal_at, reworded
+from mys3d.web.console.advice import refusal_at
 from mys3d.web.console.drawing import size
 from mys3d.web.console.durations import estimate
 from mys3d.web.console.forms import FieldError
@@ -34,16 +34,16 @@ async def show_plan(visit: Visit) -> Response:
     except Rejected as error:
         if _needs_successor(error):
             return visit.show("successor.html", node=node)
-        refusal = reworded(visit, error.detail)
+        refusal = visit.say(message_of(error))
         return visit.show("plan.html", HTTPStatus.CONFLICT, node=node, act=act.value, refusal=refusal)
-    notes = [reworded(visit, note) for note in plan.notes if not note.startswith("afterwards")]  # `lowers` says it
+    notes = [visit.say(note) for note in plan.notes if not note.is_a("plans.then-survives")]  # `lowers` says it
     time = estimate(visit, plan.seconds)
     return visit.show("plan.html", node=node, act=act.value, refusal="", plan=plan, notes=notes, time=time)
 
 
 async def _node(visit: Visit) -> NodeState:
     """The node that the field `node` names. Raises FieldError."""
-    nodes: dict[str, NodeState] = {node.id: node for node in (await visit.visitor.ask(Status())).nodes}
+    nodes = {node.id: node for node in (await visit.visitor.ask(Status())).nodes}
     name = visit.given["node"]
     try:
         member = member_called(queries.members(visit.visitor.ports.registry.view()), name)
@@ -53,8 +53,8 @@ async def _node(visit: Visit) -> NodeState:
 
 
 def _needs_successor(error: Rejected) -> bool:
-    """True if the only obstacle to removing a node is that fewer than three would remain."""
-    return error.reason is Reason.STILL_NEEDED and "members would remain" in error.detail
+    """True if the only reason against removing a node is that fewer than three would remain."""
+    return message_of(error).is_a("members.too-few-remain")
 
 
 @page("/depart", "POST")
@@ -91,7 +91,7 @@ def _confirm_removal(visit: Visit, name: str, effects: list[str]) -> None:
 
 @page("/remove-node", "POST")
 async def remove(visit: Visit) -> Response:
-    """Remove a lost node without a replacement, although fewer than three remain. Other obstacles are not forced."""
+    """Remove a lost node without a replacement, although fewer than three remain. Nothing else is overridden."""
     node, force = await _node(visit), 0
     with refusal_at(visit, ""):
         try:

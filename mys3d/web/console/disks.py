@@ -12,7 +12,6 @@ from msgspec.structs import replace
 from quart import Response
 
 from mys3d.admin.calls import AddDisks, RemoveDisk, ReplaceDisk
-from mys3d.admin.plans import Plan
 from mys3d.errors import Unavailable
 from mys3d.web.console.advice import effects_of, refusal_at
 from mys3d.web.console.forms import FieldError
@@ -67,8 +66,8 @@ async def _change(
         raise FieldError("", text, status=HTTPStatus.CONFLICT)
     with refusal_at(visit, field), _fault_at(visit, field):
         if not visit.is_confirmed():
-            plan: Plan = await visit.visitor.ask(planned)
-            loses_objects = any("only copy" in note for note in plan.notes)
+            plan = await visit.visitor.ask(planned)
+            loses_objects = any(note.is_a("disks.loses-only-copies") for note in plan.notes)
             is_dangerous = loses_objects or bool(plan.lowers) or isinstance(planned, RemoveDisk)
             visit.confirm(title, *effects_of(visit, effect, plan), button=button, is_dangerous=is_dangerous)
         await visit.visitor.ask(replace(planned, dry_run=False))

@@ -5,7 +5,7 @@ from quart import Response
 from mys3d import limits
 from mys3d.admin.calls import ShowProtection, Survive
 from mys3d.cluster_settings import ErasureCoding
-from mys3d.web.console.advice import effects_of, refusal_at, reworded
+from mys3d.web.console.advice import effects_of, refusal_at
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 
@@ -13,7 +13,7 @@ from mys3d.web.console.frame import Visit, page
 @page("/fault-tolerance")
 async def show(visit: Visit) -> Response:
     protection = await visit.visitor.ask(ShowProtection())
-    notes = [reworded(visit, note) for note in protection.notes]
+    notes = [visit.say(note) for note in protection.notes]
     return visit.show("fault_tolerance.html", protection=protection, notes=notes)
 
 

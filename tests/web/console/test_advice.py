@@ -1,29 +1,36 @@
-"""The console's words for the sentences of admin calls."""
+"""The console's words for plans and refusals about nodes and disks."""
 
-import ast
 import re
 from pathlib import Path
 
 import mys3d
-from mys3d.web.console.advice import REWORDED
-from mys3d.web.console.words import french
+from mys3d.messages.catalogue import entries_about
+from mys3d.messages.records import placeholders
 
-SOURCES = (
-    "admin/disk_changes", "admin/survive", "admin/members", "admin/growth", "auth/admission", "blobs/disks",
-    "blobs/vetting", "admin/coding_choice", "admin/replanning", "ports/last_shards", "admin/plans",
-)  # fmt: skip
-NAME = re.compile(r"{(\w+)}")
+SUBJECTS = ("blobs", "disks", "members", "plans", "reclaim", "survive")
+ENTRIES = {name: entry for subject in SUBJECTS for name, entry in entries_about(subject).items()}
 
 
 def test_each_replacement_has_its_values_and_a_translation() -> None:
-    for original, text in REWORDED.items():
-        assert set(NAME.findall(text)) <= set(NAME.findall(original)), text
-        assert text in french(), text
+    for name, entry in ENTRIES.items():
+        assert placeholders(entry.console + entry.fr) <= placeholders(entry.line), name
+        assert not entry.console or placeholders(entry.console) == placeholders(entry.fr), name
+        assert entry.fr or not entry.console, name
 
 
 def test_each_original_is_still_said() -> None:
-    """Compares the longest run of words, since sentences are put together from pieces."""
-    trees = [ast.parse((Path(mys3d.__file__).parent / f"{name}.py").read_text("utf-8")) for name in SOURCES]
-    said = "\n".join(str(node.value) for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Constant))
-    longest = {max(re.split(r"{\w+}|[:,]", original), key=len).strip() for original in REWORDED}
-    assert {words for words in longest if words not in said} == set()
+    package = Path(mys3d.__file__).parent
+    rooms = ("admin", "auth", "blobs", "duties", "ports")
+    quoted = {
+        piece for room in rooms for path in (package / room).rglob("*.py") for piece in path.read_text().split('"')
+    }
+    assert ENTRIES.keys() - quoted == set()
+
+
+def test_no_command_is_named_that_has_a_control() -> None:
+    shown = {name: f"{entry.console or entry.line} {entry.fr}" for name, entry in ENTRIES.items() if entry.fr}
+    assert [name for name, text in shown.items() if re.search("mys3d (disk|survive|drain)", text)] == []
+
+
+def test_no_english_word_is_left_in_french() -> None:
+    assert [name for name, entry in ENTRIES.items() if re.search(r"\b(and|the|is|because)\b", entry.fr)] == []

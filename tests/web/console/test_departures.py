@@ -7,6 +7,7 @@ import pytest
 from mys3d.errors import Unavailable
 from mys3d.model.members import Intent, MemberState
 from mys3d.registry import queries
+from tests.messages.nonsense import nonsense
 from tests.web.console.grids import base_grid, cluster, make_grid, nodes_count
 
 __all__ = ["base_grid", "cluster", "make_grid", "nodes_count"]
@@ -67,3 +68,22 @@ async def test_replace_without_a_majority_names_recover(
     monkeypatch.setattr(cluster[0].ports.registry, "barrier", barrier)
     answer = await root.get("plan?node=n2&act=replace")
     assert (answer.status, "mys3d recover --data /srv/s3" in answer.text) == (503, True)
+
+
+@pytest.mark.parametrize("nodes_count", [3])
+@pytest.mark.parametrize("is_one_down", [False, True])
+async def test_french_pages_do_not_depend_on_the_english(root: Any, cluster: Any, is_one_down: bool) -> None:
+    await root.post("settings", language="fr", page="nodes")
+    if is_one_down:
+        cluster.network.partition(cluster.ids[2])
+
+    async def pages() -> list[tuple[int, str]]:
+        answers = [
+            await root.get(f"plan?node={node}&act={act}") for node in ("n2", "n3") for act in ("drain", "replace")
+        ]
+        return [(each.status, each.text) for each in answers]
+
+    expected = await pages()
+    assert "n2 est en ligne" in expected[1][1]
+    with nonsense():
+        assert await pages() == expected

@@ -10,6 +10,7 @@ import trio
 
 from mys3d.registry.commands import ChangeSettings
 from tests.blobs.machine import Machine, take_offline
+from tests.messages.nonsense import nonsense
 from tests.web.console.grids import base_grid, make_grid, nodes_count, sign_in_allowed
 
 __all__ = ["base_grid", "make_grid", "nodes_count"]
@@ -89,3 +90,20 @@ async def test_a_path_on_a_known_file_system_adds_no_space(root: Any, cluster: A
     assert "Usable space stays at" in text
     assert "As before, the failure of one disk can lose data." in text
     assert "Object data: 0 bytes" in (await root.get("nodes")).text
+
+
+async def test_refusals_and_plans_do_not_depend_on_their_english(root: Any, cluster: Any, machine: Machine) -> None:
+    await root.post("settings", language="fr", page="nodes")
+    a, twin = machine.path("a"), machine.path("a2")
+    forms = (
+        ("add-disk", {"path": a}, "path", "est déjà un disque de ce nœud."),
+        ("add-disk", {"path": twin}, "path", "ils tomberaient en panne ensemble. Vérifiez où le disque est monté"),
+        ("add-disk", {"path": twin, "force": "on"}, "", "ils tomberaient en panne ensemble."),
+        ("replace-disk", {"path": a, "new_path": a}, "new_path", "est en service. Montez le nouveau disque"),
+        ("remove-disk", {"path": a}, "", "Il resterait trop peu de disques : 1 sur les 2 nécessaires."),
+    )
+    with nonsense():
+        for page, form, field, words in forms:
+            answer = await root.post(page, node=cluster.ids[0], **form)
+            assert (answer.field, answer.is_question) == (field, "force" in form)
+            assert words in answer.text

@@ -4,6 +4,7 @@ from typing import Any
 
 from mys3d.registry import queries
 from tests.admin.coded_setups import hardware
+from tests.messages.nonsense import nonsense
 from tests.reports import machine
 from tests.web.console.grids import base_grid, cluster, make_grid, nodes_count
 
@@ -32,3 +33,20 @@ async def test_erasure_coding_is_switched_after_a_plan(root: Any, cluster: Any) 
     assert "Enabled, but new objects keep their copies" in (await root.get("fault-tolerance")).text
     await root.post("fault-tolerance", failures="1", confirmed="yes", **{"offers-coding": "yes"})
     assert queries.settings(cluster[0].ports.registry.view()).erasure_coding == "off"
+
+
+async def test_french_pages_do_not_depend_on_the_english(root: Any, cluster: Any) -> None:
+    cluster[0].blobs.usage = lambda: hardware([4, 4]).answers["n1"].disk
+    await root.post("fault-tolerance", failures="1", confirmed="yes")
+    await root.post("settings", language="fr", page="nodes")
+    await root.get("fault-tolerance")  # shows the notice of that change, once
+    coding = {"offers-coding": "yes", "erasure_coding": "on"}
+
+    async def pages() -> list[tuple[int, str, str]]:
+        answers = [await root.post("fault-tolerance", failures=n, **more) for n in "012" for more in ({}, coding)]
+        return [(each.status, each.field, each.text) for each in answers]
+
+    expected = await pages()
+    assert [field for _, field, _ in expected] == ["", "failures", "", "", "failures", "failures"]
+    with nonsense():
+        assert await pages() == expected
