@@ -9,7 +9,10 @@ import pytest
 
 from mys3d.consensus.generations import GenerationStore
 from mys3d.registry import keys
+from mys3d.registry.apply import apply_noop
+from mys3d.registry.entries import applied
 from mys3d.registry.invariants import violations
+from mys3d.registry.transaction import Overlay
 
 KEEP = 30
 WRITES = 150
@@ -58,11 +61,15 @@ def test_nodes_that_were_away_or_lost_their_rows_catch_up_by_snapshot(cluster: A
 def compare(cluster: Any) -> None:
     """The registries hold the same rows, but for the applied one; two were installed; the journals are short."""
     rows, generations = {}, {}
-    for name in cluster.names:
-        store = GenerationStore(cluster.data / name / "registry")
+    stores = {name: GenerationStore(cluster.data / name / "registry") for name in cluster.names}
+    last, term = max(applied(store.reader()) for store in stores.values())
+    for name, store in stores.items():
         generations[name] = store.generation
         assert violations(store.reader()) == []
-        rows[name] = dict(store.reader().scan(keys.APPLIED + b"\xff", b"\xff"))
+        caught_up = Overlay(store.reader())
+        for index in range(applied(caught_up)[0] + 1, last + 1):  # of leaders elected while the nodes were stopping
+            apply_noop(caught_up, index, term)
+        rows[name] = dict(caught_up.scan(keys.APPLIED + b"\xff", b"\xff"))
         store.close()
         sizes = [path.stat().st_size for path in (cluster.data / name / "journal").glob("*.log")]
         assert sum(sizes) < 400 * 1024, f"{name}: {sizes}"
