@@ -1,14 +1,15 @@
 """Why a request was refused, who did what, and what would be decided.        Floor: admin. Called by: the calls.
 
-Law: every node answers for all: it asks each member for its own lines, and names those that did not answer. Reasons are
-for operators; the client whose request was refused never sees them.
+Invariant: every node answers for all: it asks each member for its own lines, and names those that did not answer.
+Reasons are for operators; the client whose request was refused never sees them.
 """
 
 import re
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
-import msgspec
+import trio
+from msgspec.structs import replace
 
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
@@ -17,15 +18,17 @@ from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import acting_as, principal_of
 from mys3d.auth.needs import Need
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.access import account_number, scoped
-from mys3d.model.audit import Answer, Question, Removed
+from mys3d.model.audit import Answer, Line, Question, Reasons, decode_line
 from mys3d.model.members import Member
 from mys3d.model.names import AccessKey, BucketName, Instant, ObjectKey, UserId
 from mys3d.model.snapshots import Address, address_of
 from mys3d.policy.decide import ANONYMOUS, OF_VERSIONS, READ_SNAPSHOT, Resource, Verdict, admin_resource
 from mys3d.policy.facts import Context, Principal
 from mys3d.policy.of_buckets import SPELLED
-from mys3d.policy.reasons import Reasons, explain
+from mys3d.policy.reasons import explain
 from mys3d.ports import Ports
 from mys3d.ports.asking import ask_all
 from mys3d.registry import members, queries
@@ -36,39 +39,17 @@ from mys3d.registry.transaction import Reader
 from mys3d.s3.table import TABLE
 
 
-class Found(msgspec.Struct, frozen=True):
-    """Lines of all nodes, each with the name of its node, the newest first."""
-
-    lines: list[dict[str, Any]]
-    away: list[str]  # names of members that did not answer, or run software without an audit log
-    is_cut: bool = False
-
-
-class Checked(msgspec.Struct, frozen=True):
-    """What one node found in its files."""
-
-    name: str
-    lines_count: int = 0
-    faults: tuple[str, ...] = ()
-    newest: str = ""
-    error: str = ""  # why it did not answer; empty: it did
-    oldest: str = ""  # this and the following as in `Answer`
-    complete_since: str = ""
-    removed: tuple[Removed, ...] = ()
-    left_out_count: int = 0
-
-
 @handles(calls.Why)
-async def why(ports: Ports, request: calls.Why) -> Found:
+async def why(ports: Ports, request: calls.Why) -> calls.AuditLines:
     """The lines of a request: none when its reason is not kept."""
     return await _search(ports, Question(request=request.request.strip().upper(), limit=1))
 
 
 @handles(calls.SearchAudit)
-async def search(ports: Ports, request: calls.SearchAudit) -> Found:
+async def search(ports: Ports, request: calls.SearchAudit) -> calls.AuditLines:
     """Raises Rejected INVALID_COMMAND."""
     if request.key and not request.bucket:
-        raise Rejected(Reason.INVALID_COMMAND, "a key needs its bucket")
+        raise Rejected(Reason.INVALID_COMMAND, Message("activity.key-without-bucket"))
     since = ports.clock.now() - 1000 * request.last_seconds if request.last_seconds else 0
     question = Question(
         bucket=request.bucket,
@@ -81,31 +62,42 @@ async def search(ports: Ports, request: calls.SearchAudit) -> Found:
     return await _search(ports, question)
 
 
-async def _search(ports: Ports, question: Question) -> Found:
+async def _search(ports: Ports, question: Question) -> calls.AuditLines:
     answers = await _ask_all(ports, question)
     lines = [
-        {"node": name} | msgspec.json.decode(line)
+        replace(decode_line(line), node=name)
         for name, answer in answers.items()
         if isinstance(answer, Answer)
         for line in answer.lines
     ]
-    lines.sort(key=lambda line: str(line["at"]), reverse=True)
+    lines.sort(key=lambda line: line.at, reverse=True)
     is_cut = len(lines) > question.limit or any(isinstance(each, Answer) and each.is_cut for each in answers.values())
     away = [name for name, answer in answers.items() if isinstance(answer, str)]
-    return Found(lines[: question.limit], away, is_cut)
+    for line in lines[: question.limit]:
+        await trio.lowlevel.checkpoint()
+        _restore_records(line, has_reasons=bool(question.request))
+    return calls.AuditLines(lines[: question.limit], away, is_cut)
+
+
+def _restore_records(line: Line, *, has_reasons: bool) -> None:
+    """`has_reasons`: False for a list, which does not show them and may have thousands."""
+    if line.message is not None:
+        line.message = recognize(str(line.message))
+    if line.why is not None and has_reasons:
+        line.why = line.why.with_records(line.records)
+    line.records = ()
 
 
 @handles(calls.VerifyAudit)
-async def verify(ports: Ports) -> list[Checked]:
+async def verify(ports: Ports) -> list[calls.AuditCheck]:
     """Have every node check its own files."""
     return [_checked(name, answer) for name, answer in (await _ask_all(ports, Question(is_check=True))).items()]
 
 
-def _checked(name: str, answer: Answer | str) -> Checked:
-    if isinstance(answer, str):
-        return Checked(name, error=answer)
+def _checked(name: str, answer: Answer | str) -> calls.AuditCheck:
+    error, answer = (answer, Answer()) if isinstance(answer, str) else ("", answer)
     covered = (answer.oldest, answer.complete_since, answer.removed, answer.left_out_count)
-    return Checked(name, answer.count, answer.faults, answer.newest, "", *covered)
+    return calls.AuditCheck(name, answer.count, answer.faults, answer.newest, error, *covered)
 
 
 async def _ask_all(ports: Ports, question: Question) -> dict[str, Answer | str]:
@@ -132,7 +124,7 @@ async def simulate(ports: Ports, request: calls.Simulate) -> Reasons:
     named = request.action if ":" in request.action else f"s3:{request.action}"
     action = {**SPELLED, **_OF_CLUSTER, _LISTING.lower(): _LISTING}.get(named.lower())
     if action is None:
-        raise Rejected(Reason.INVALID_COMMAND, f"expected one action such as s3:GetObject, found {request.action}")
+        raise Rejected(Reason.INVALID_COMMAND, Message("activity.unknown-action", action=request.action))
     query = {"prefix": request.prefix} if request.prefix else {}
     if action in _BASES:
         action, query["versionId"] = _BASES[action], "null"
@@ -194,7 +186,7 @@ def _needs(reader: Reader, text: str, action: str) -> list[Need]:
 
 def _needs_in_snapshot(reader: Reader, name: str, address: Address, key: str, action: str) -> list[Need]:
     if not any(row.reads_snapshots and row.action == action for row in TABLE.values()):
-        raise Rejected(Reason.INVALID_COMMAND, f"no one may use {action} in a snapshot: it can only be listed and read")
+        raise Rejected(Reason.INVALID_COMMAND, Message("activity.not-in-snapshot", action=action))
     bucket = real_bucket(reader, name)
     snapshot = None if bucket is None else snapshot_at(reader, bucket.id, address)
     if bucket is None or snapshot is None:

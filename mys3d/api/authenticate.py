@@ -15,6 +15,7 @@ from mys3d.api.services import Services
 from mys3d.auth import sessions
 from mys3d.auth.identities import principal_of
 from mys3d.errors import S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import Credential
 from mys3d.model.names import AccessKey, Instant
 from mys3d.policy.decide import ANONYMOUS
@@ -162,10 +163,10 @@ def _verify_key(
     if credential is None:
         raise S3Error("InvalidAccessKeyId", AWSAccessKeyId=access_key)
     if credential.expires_at is not None and credential.expires_at <= now:
-        expired = f"The access key expired at {dates.iso_date(credential.expires_at)}."
+        expired = Message("keys.refused-as-expired", time=dates.iso_date(credential.expires_at))
         raise S3Error("InvalidAccessKeyId", expired, AWSAccessKeyId=access_key)
     if credential.is_disabled:
-        raise S3Error("InvalidAccessKeyId", "The access key is disabled.", AWSAccessKeyId=access_key)
+        raise S3Error("InvalidAccessKeyId", Message("keys.refused-as-disabled"), AWSAccessKeyId=access_key)
     services.key_uses.note(credential, now)
     caller = principal_of(services.ports.registry.view(), credential)
     return replace(caller, has_former_secret=is_former, verified_at=now)

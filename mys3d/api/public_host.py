@@ -15,6 +15,7 @@ import structlog
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.names import Instant
 from mys3d.s3 import sigv4
 from mys3d.s3.message import Request
@@ -45,10 +46,7 @@ def verify(endpoint: str, request: Request, claim: sigv4.Claim, key: bytes) -> N
         sent_to = request.header(b"x-forwarded-host") or ""
         if sent_to in ("", arrived, public) or not _is_for(sent_to, request, claim, key):
             raise
-        why = (
-            f"The request was signed for {sent_to}, and the proxy at {request.remote} changed that to {arrived}: let "
-            "it pass the Host header on, or name the proxy in the setting s3.proxies."
-        )
+        why = Message("keys.host-changed", signed=sent_to, proxy=request.remote, host=arrived)
         raise HostChanged(error.code, why, **error.fields) from None
 
 

@@ -151,7 +151,7 @@ def _why_temporary(reader: Reader, caller: Principal) -> str:
 
 def _limits(reader: Reader, caller: Principal) -> Iterator[_Limit]:
     for place, policy in limits_of_credential(reader, caller):
-        yield _Limit(place.removesuffix(","), policy)
+        yield _Limit(str(place.message), policy)
     head = queries.rights(reader, of_user(caller.user))
     if head is not None and head.boundary:
         yield _Limit(_called(head.boundary), named_policy(reader, head.boundary), is_inherited=True)

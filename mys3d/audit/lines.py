@@ -15,10 +15,13 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.audit.trail import TAIL_BYTES
+from mys3d.messages import verbatim
+from mys3d.messages.wire import as_sentence
+from mys3d.model.audit import Key, Line, decode_line
 from mys3d.model.names import Instant
 from mys3d.model.redaction import claimed_key, hide_secrets
 from mys3d.places import origin_of
-from mys3d.policy.reasons import Reasons, explain
+from mys3d.policy.reasons import explain
 from mys3d.ports import ADMIN, Event
 
 log = structlog.get_logger("mys3d.audit")
@@ -35,41 +38,7 @@ Owner = tuple[str, str, str, str]
 """Account, user or role, access key, and kind of request. Lines give way in this order of `model.shares`."""
 
 
-class Key(msgspec.Struct, omit_defaults=True):
-    """One of the keys of DeleteObjects."""
-
-    key: str
-    version: str = ""
-    code: str = ""  # of its error; empty: it was removed
-
-
-class Line(msgspec.Struct, omit_defaults=True, rename={"remote": "from"}):
-    """One line, without its digest."""
-
-    at: str = ""
-    operation: str = ""
-    request: str = ""
-    user: str = ""  # empty: the request was not signed, or its key or signature was refused
-    access_key: str = ""
-    remote: str = ""
-    bucket: str = ""
-    key: str = ""
-    version: str = ""
-    status: int = 0
-    code: str = ""
-    message: str = ""
-    agent: str = ""
-    keys: Sequence[Key] = ()
-    fields: Mapping[str, object] = {}
-    why: Reasons | None = None
-    is_claimed: bool = False  # the request named `access_key`, but did not prove that it has it
-    keys_count: int = 0  # of this line and the others like it of its request; 0: there are no others
-    is_shortened: bool = False  # `fields` or `why` were too long
-    left_out: int = 0  # so many events have no line of their own. It stays the last field: a check looks for it there
-
-
-decode: Final = msgspec.json.Decoder(Line).decode
-_encode: Final = msgspec.json.encode
+_encode: Final = msgspec.json.Encoder(enc_hook=as_sentence).encode
 _agent: Final = lru_cache(maxsize=64)(hide_secrets)
 
 
@@ -104,10 +73,13 @@ def lines_of(at: Instant, event: Event, names: Mapping[str, str]) -> list[bytes]
         if event.refusal is not None:
             then = replace(event.refusal.context, now=lambda: at)
             line.why = explain(replace(event.refusal, context=then), names)
+            line.records = line.why.records()
         return _encoded(line, event.keys)
     except Exception as error:
         log.error("an event has no full line", request=event.request, exc_info=error)
-        return _encoded(replace(_with_short_texts(line), fields={}, why=None, is_shortened=True), event.keys)
+        return _encoded(
+            replace(_with_short_texts(line), fields={}, why=None, records=(), is_shortened=True), event.keys
+        )
 
 
 def left_out_line(at: Instant, owner: Owner, count: int) -> bytes:
@@ -143,7 +115,7 @@ def _line(at: Instant, event: Event, names: Mapping[str, str]) -> Line:
         version,
         event.status,
         event.code,
-        event.message[: limits.audit_text_chars_max],
+        verbatim(_cut(event.message)) if event.message else None,
         _agent(event.agent),
         (),
         event.fields,
@@ -169,7 +141,7 @@ def _encoded(line: Line, keys: Sequence[tuple[str, str, str]]) -> list[bytes]:
     if not keys:
         return [text]
     # The reasons are in the first line only, so the lines of a request are hardly longer than its keys.
-    rest = _without_secrets(replace(decode(text), why=None))
+    rest = _without_secrets(replace(decode_line(text), why=None, records=()))
     batches = list(_batches(keys, _BODY_BYTES_MAX - len(text), _BODY_BYTES_MAX - len(rest)))
     count = b',"keys_count":%d' % len(keys) if len(batches) > 1 else b""
     return [
@@ -193,6 +165,8 @@ def _without_secrets(line: Line) -> bytes:
 def _shorter(line: Line) -> Iterator[Line]:
     """Yield ever shorter forms of a line. The last one always fits."""
     line = _with_short_texts(line)
+    yield line
+    line = replace(line, records=())  # they only repeat `why`
     yield line
     line = replace(line, fields={_cut(name): _short(value) for name, value in line.fields.items()}, is_shortened=True)
     yield line

@@ -13,10 +13,10 @@ import msgspec
 
 from mys3d import limits
 from mys3d.audit import trail
-from mys3d.audit.lines import decode, time_text
+from mys3d.audit.lines import time_text
 from mys3d.audit.series import Series, Snapshot
 from mys3d.audit.trail import File
-from mys3d.model.audit import REFUSED_KEY, Answer, Question
+from mys3d.model.audit import REFUSED_KEY, Answer, Question, decode_line
 from mys3d.model.redaction import hide_secrets
 
 _KEYS_SHOWN_MAX: Final = 10  # of a request that removed many, unless one of them is looked for
@@ -80,7 +80,7 @@ def _lines(folder: Path, file: File, question: Question, *, only_refused_keys: b
 
 def _fits(question: Question, text: bytes) -> bool:
     try:
-        line = decode(text)
+        line = decode_line(text)
     except (msgspec.DecodeError, UnicodeDecodeError):  # somebody changed it, which a check reveals
         return False
     keys = [each for each in line.keys if not question.only_refused or each.code == REFUSED_KEY]
@@ -100,6 +100,8 @@ def _fits(question: Question, text: bytes) -> bool:
 def _shortened(question: Question, text: bytes) -> str:
     """A line for an answer: of a thousand keys those that were looked for."""
     line: dict[str, Any] = msgspec.json.decode(text)
+    if not question.request:  # lists do not show reasons
+        line.pop("records", None)
     keys = line.get("keys", ())
     if len(keys) > _KEYS_SHOWN_MAX:
         wanted = (each for each in keys if not question.only_refused or each.get("code") == REFUSED_KEY)

@@ -20,9 +20,9 @@ from blake3 import blake3
 from mys3d import limits
 from mys3d.audit import trail
 from mys3d.audit.ledger import Entry, Ledger
-from mys3d.audit.lines import Line, Owner, decode
+from mys3d.audit.lines import Owner
 from mys3d.audit.trail import Checked, File
-from mys3d.model.audit import Removed
+from mys3d.model.audit import Line, Removed, decode_line
 from mys3d.model.shares import shed
 
 _Label = tuple[str, ...]  # an owner, as the names of its files have it
@@ -161,7 +161,7 @@ class Series:
         if label == _SHARED:
             return Removed(until, f"{self._name} of release 0.2")
         try:
-            line = decode(trail.last_line(self.folder / files[-1].name)[1])
+            line: Line = decode_line(trail.last_line(self.folder / files[-1].name)[1])
         except (FileNotFoundError, msgspec.DecodeError, UnicodeDecodeError):  # somebody removed or changed it
             line = Line()
         if line.is_claimed or not line.access_key:

@@ -18,6 +18,7 @@ from mys3d.model.access import Credential, Rights, bare
 from mys3d.model.names import AccessKey, UserId
 from mys3d.policy.facts import Identity, Principal
 from mys3d.policy.language import Combined, Policy
+from mys3d.policy.origins import Origin
 from mys3d.policy.ready_made import ACTIONS, parsed, text_of
 from mys3d.policy.stored import StoredPolicy, stored
 from mys3d.policy.work import Steps
@@ -27,7 +28,9 @@ from mys3d.registry.transaction import Reader
 
 _NOTHING: Final = parsed('{"Statement": {"Sid": "nothing", "Effect": "Deny", "Action": "*", "Resource": "*"}}')
 _READY_MADE: Final = {f"{READY_MADE}{name}": stored(text_of(name)) for name in ACTIONS}
-_NAMED_ONLY: Final = (("a caller whose policies were not looked up", _NOTHING),)
+_NAMED_ONLY: Final = ((Origin("origin.not-looked-up"), _NOTHING),)
+_SESSION_POLICY: Final = Origin("origin.session-policy")
+_KEY_POLICY: Final = Origin("origin.key-policy")
 _ROW_WORK: Final = 8  # of reading one row, and one more for each `_ROW_CHARS` of it
 _ROW_CHARS: Final = 512
 
@@ -165,19 +168,25 @@ def _identified(lookup: _Lookup, principal: Principal, rights: Rights | None) ->
     if rights is None and not found and not principal.member:
         return principal
     if rights is not None and rights.boundary:
-        found.append((f"the boundary {_shown(rights.boundary)}", lookup.limit(rights.boundary)))
+        found.append(
+            (Origin("origin.boundary", rights.boundary.removeprefix(READY_MADE)), lookup.limit(rights.boundary))
+        )
     name = _name_of(reader, principal, rights)
-    denied: tuple[tuple[str, Policy], ...] = ()
+    denied: tuple[tuple[Origin, Policy], ...] = ()
     head = queries.rights(reader, of_user(principal.user)) if principal.member else None
     if head is not None:
         # What the head of an account is denied holds for all. It could make a member that may do it otherwise.
-        of_head = _attached(lookup, head, "the account")
-        denied = tuple((place, Combined((policy,), only_denies=True)) for place, policy in of_head)
+        of_head = _attached(lookup, head, "origin.account-policy")
+        denied = tuple((origin, Combined((policy,), only_denies=True)) for origin, policy in of_head)
         if head.boundary:
-            found.append((f"the boundary {_shown(head.boundary)} of the account", lookup.limit(head.boundary)))
+            origin = Origin("origin.account-boundary", head.boundary.removeprefix(READY_MADE))
+            found.append((origin, lookup.limit(head.boundary)))
     if rights is None:
         return replace(principal, identity=Identity(name, denied, tuple(found)))
-    attached = (*denied, *_attached(lookup, rights, "the role" if principal.session else "the user"))
+    attached = (
+        *denied,
+        *_attached(lookup, rights, "origin.role-policy" if principal.session else "origin.user-policy"),
+    )
     return replace(principal, identity=Identity(name, attached, tuple(found), rights.path, rights.tags))
 
 
@@ -195,13 +204,13 @@ def _name_of(reader: Reader, principal: Principal, rights: Rights | None) -> str
     return "" if user is None else bare(user.name) if user.account else user.name
 
 
-def limits_of_credential(reader: Reader, principal: Principal) -> Iterator[tuple[str, Policy]]:
+def limits_of_credential(reader: Reader, principal: Principal) -> Iterator[tuple[Origin, Policy]]:
     """What its access key, or its temporary credentials, leave of the rights of a caller."""
     yield from _limits_of_session(_Lookup(reader, math.inf), principal)
     yield from _limits_of_key(reader, principal)
 
 
-def _limits_of_session(lookup: _Lookup, principal: Principal) -> Iterator[tuple[str, Policy]]:
+def _limits_of_session(lookup: _Lookup, principal: Principal) -> Iterator[tuple[Origin, Policy]]:
     session, reader = principal.via, lookup.reader
     if (
         session is not None
@@ -211,40 +220,36 @@ def _limits_of_session(lookup: _Lookup, principal: Principal) -> Iterator[tuple[
         yield ended, _NOTHING
     if session is not None and (session.texts or session.policies):
         parts = (*map(stored, session.texts), *map(lookup.limit, session.policies))
-        yield "the policy of the session", parts[0] if len(parts) == 1 else Combined(parts)
+        yield _SESSION_POLICY, parts[0] if len(parts) == 1 else Combined(parts)
 
 
-def _limits_of_key(reader: Reader, principal: Principal) -> Iterator[tuple[str, Policy]]:
+def _limits_of_key(reader: Reader, principal: Principal) -> Iterator[tuple[Origin, Policy]]:
     session = principal.via
     key = principal.access_key if session is None else session.key
     if not key or principal.session:  # whoever assumed a role has its rights, and left its own behind
         return
     credential = queries.credential(reader, key)
     if credential is None or credential.is_disabled:
-        yield f"the access key, which was {'deleted' if credential is None else 'disabled'},", _NOTHING
+        yield Origin("origin.deleted-key" if credential is None else "origin.disabled-key"), _NOTHING
     elif credential.policy:
-        yield "the policy of the access key", stored(credential.policy)
+        yield _KEY_POLICY, stored(credential.policy)
 
 
-def _attached(lookup: _Lookup, rights: Rights, holder: str) -> Iterator[tuple[str, Policy]]:
-    yield from _of_holder(lookup, rights, holder)
+def _attached(lookup: _Lookup, rights: Rights, kind: str) -> Iterator[tuple[Origin, Policy]]:
+    yield from _of_holder(lookup, rights, kind, "")
     for name in rights.groups:
         group = queries.rights(lookup.reader, of_group(name))
         if group is not None:
-            yield from _of_holder(lookup, group, f"the group {name}")
+            yield from _of_holder(lookup, group, "origin.group-policy", name)
 
 
-def _of_holder(lookup: _Lookup, rights: Rights, holder: str) -> Iterator[tuple[str, Policy]]:
+def _of_holder(lookup: _Lookup, rights: Rights, kind: str, group: str) -> Iterator[tuple[Origin, Policy]]:
     for name in rights.policies:
-        yield f"the policy {_shown(name)} of {holder}", lookup.named(name)
+        yield Origin(kind, name.removeprefix(READY_MADE), group), lookup.named(name)
     for name, text in rights.inline:
-        yield f"the policy {name} of {holder}", stored(text, is_strict=name in rights.strict)
+        yield Origin(kind, name, group), stored(text, is_strict=name in rights.strict)
 
 
 def named_policy(reader: Reader, name: str) -> Policy:
     """A stored or ready-made policy. One that does not exist denies everything."""
     return _Lookup(reader, math.inf).named(name)
-
-
-def _shown(name: str) -> str:
-    return name.removeprefix(READY_MADE)

@@ -22,6 +22,7 @@ from mys3d.model.access import DISABLED
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.model.sessions import Session
 from mys3d.policy.facts import Principal
+from mys3d.policy.origins import Origin
 from mys3d.ports import Entropy
 from mys3d.registry import queries
 from mys3d.registry.rights import of_group, of_user
@@ -88,22 +89,24 @@ def principal_of(access_key: AccessKey, session: Session) -> Principal:
     )
 
 
-def end_of(reader: Reader, session: Session) -> str:
-    """What ended a session before its time. Empty: nothing has."""
+def end_of(reader: Reader, session: Session) -> Origin | None:
+    """What ended a session before its time. None: nothing has."""
     credential = queries.credential(reader, session.key) if session.key else None
     if session.key and (credential is None or credential.is_disabled):
-        return f"the access key {session.key}, which was {'deleted' if credential is None else 'disabled'},"
+        return Origin(
+            "origin.deleted-session-key" if credential is None else "origin.disabled-session-key", session.key
+        )
     if session.login:
         password = queries.password(reader, session.login)
         if password is None or mark_of(password.digest) != session.key_mark:
-            return f"the password, which was {'deleted' if password is None else 'changed'},"
+            return Origin("origin.deleted-password" if password is None else "origin.changed-password")
     if session.name:
         role = queries.rights(reader, session.member)
         if role is None or role.created_at != session.made_at:
-            return "the role, which was deleted,"
+            return Origin("origin.deleted-role")
         if _is_disabled(reader, session.login or UserId("" if credential is None else credential.user)):
-            return "the user who assumed the role, who was disabled,"
-    return "the session, which was signed out," if session.is_console and is_signed_out(reader, session) else ""
+            return Origin("origin.disabled-user")
+    return Origin("origin.signed-out") if session.is_console and is_signed_out(reader, session) else None
 
 
 def _is_disabled(reader: Reader, user_id: UserId) -> bool:

@@ -1,6 +1,6 @@
 """`why`, `audit` and `policy simulate`: who may do what, and who did.        Floor: top. Called by: root, rights.
 
-Law: any node of the cluster answers for all. A node that did not answer is named, since it may know more.
+Invariant: any node of the cluster answers for all. A node that did not answer is named, since it may know more.
 """
 
 import json
@@ -12,15 +12,16 @@ import click
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.cli import admin_client
-from mys3d.cli.calling import call_node, data_option
-from mys3d.cli.client import wire_of
+from mys3d.cli.calling import data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, json_option
-from mys3d.cli.suggestions import with_data
+from mys3d.cli.output import echo, json_of, json_option
+from mys3d.cli.suggestions import data_words, named_directory, with_data
+from mys3d.messages import Message, verbatim
+from mys3d.messages.records import VERBATIM
 from mys3d.messages.units import parse_span
-from mys3d.model.audit import REFUSED_KEY
+from mys3d.model.audit import REFUSED_KEY, FoundLine, Key, Line, Reasons
 
 
 @click.command()
@@ -37,117 +38,119 @@ def why(data: str | None, as_json: bool, request_id: str | None) -> None:
         raise Failure(
             "which request? Its id is missing", "refused requests with their ids: mys3d audit --refused", Exit.USAGE
         )
-    found = call_node(data_directory(data), calls.Why(request_id))
-    _name_away(found["away"])
-    if not found["lines"]:
+    found = call(data_directory(data), calls.Why(request_id))
+    _name_away(found.away)
+    if not found.lines:
         hint = "repeat the request and ask for its new id, or look at: mys3d audit --refused"
         raise Failure(f"no reason is kept for the request {request_id}", hint, Exit.NOT_FOUND)
-    (line,) = found["lines"]
-    echo(*[json.dumps(line)] if as_json else _told(line))
+    (line,) = found.lines
+    echo(*[json_of(line)] if as_json else _explanation(line))
 
 
-def _told(line: dict[str, Any]) -> Iterator[str]:
-    """A request in words."""
-    yield f"{_summary(line)}, on node {line['node']}"
-    reasons = line.get("why")
-    if reasons is None:
-        is_refused = line["status"] in (401, 403)
-        yield line.get("message") or ("" if is_refused else "It was not refused.")
+def _explanation(line: FoundLine) -> Iterator[str]:
+    yield f"{_summary(line)}, on node {line.node}"
+    if line.why is None:
+        is_refused = line.status in (401, 403)
+        yield str(line.message or ("" if is_refused else "It was not refused."))
         if _of_role(line):
             yield f"  does not allow: {_of_role(line)}"
         if is_refused:
             yield f"to allow it: {_remedy(line)}"
         return
-    if line.get("message"):
-        yield line["message"]
-    yield from _reasons(reasons)
+    if line.message:
+        yield str(line.message)
+    yield from _reasons(line.why)
 
 
-def _of_role(line: dict[str, Any]) -> str:
+def _of_role(line: Line) -> str:
     """Why someone may not assume a role, which the client is not told. Empty: it was another refusal."""
-    return str((line.get("fields") or {}).get("why", ""))
+    return str(line.fields.get("why", ""))
 
 
-def _remedy(line: dict[str, Any]) -> str:
+def _remedy(line: Line) -> str:
     """What helps against a refusal that no policy is the reason of."""
-    code, key = line.get("code", ""), shlex.quote(line.get("access_key", "ACCESS_KEY"))
-    if code == "InvalidAccessKeyId":
-        for word, remedy in _OF_KEYS.items():
-            if word in line.get("message", ""):
-                return with_data(f"{remedy} {key}")
-        return with_data("give the client a key that exists: mys3d key list, mys3d key create USER")
-    if code == "SignatureDoesNotMatch" and "s3.proxies" in line.get("message", ""):
-        return "change the proxy, or s3.proxies on every node: docs/deploy/behind-a-proxy.md"
-    if code == "SignatureDoesNotMatch":
-        return with_data(f"give the client the secret of its key, or another one: mys3d key rotate {key}")
-    if code == "RequestTimeTooSkewed":
-        return "set the clock of the client"
+    key, message = shlex.quote(line.access_key or "ACCESS_KEY"), line.message or verbatim("")
+    match line.code:
+        case "InvalidAccessKeyId" if message.is_a("keys.refused-as-disabled"):
+            return with_data(f"mys3d key enable {key}")
+        case "InvalidAccessKeyId" if message.is_a("keys.refused-as-expired"):
+            return with_data(f"mys3d key change --expires 30d {key}")
+        case "InvalidAccessKeyId":
+            return with_data("give the client a key that exists: mys3d key list, mys3d key create USER")
+        case "SignatureDoesNotMatch" if message.is_a("keys.host-changed"):
+            return "change the proxy, or s3.proxies on every node: docs/deploy/behind-a-proxy.md"
+        case "SignatureDoesNotMatch":
+            return with_data(f"give the client the secret of its key, or another one: mys3d key rotate {key}")
+        case "RequestTimeTooSkewed":
+            return "set the clock of the client"
     if _of_role(line):
         return "aws iam list-roles shows the roles and their trust policies: aws iam update-assume-role-policy"
     return "change the request as the message says"
 
 
-_OF_KEYS: Final = {"disabled": "mys3d key enable", "expired": "mys3d key change --expires 30d"}
+_FOR_AWS_CLI: Final = (
+    "remedies.put-role-policy",
+    "remedies.put-public-access-block",
+    "remedies.put-bucket-policy",
+    "remedies.delete-bucket-policy",
+)
 
 
-def _reasons(reasons: dict[str, Any]) -> Iterator[str]:
-    yield f"{'allowed' if reasons['is_allowed'] else 'missing'}: {reasons['permission']} on {reasons['resource']}"
-    for each in reasons["sources"]:
-        yield f"  {each['decision']}: {each['reason']}"
-    for of, title in (("statements", "the bucket's policy"), ("own_statements", "the policies of the user")):
-        if reasons.get(of):
+def _reasons(reasons: Reasons) -> Iterator[str]:
+    yield f"{'allowed' if reasons.is_allowed else 'missing'}: {reasons.permission} on {reasons.resource}"
+    yield from (f"  {each.decision}: {each.reason}" for each in reasons.sources)
+    statements = {"the bucket's policy": reasons.statements, "the policies of the user": reasons.own_statements}
+    for title, rulings in statements.items():
+        if rulings:
             yield f"statements of {title}:"
-            yield from (f"  {each['decision']}: {each['reason']}" for each in reasons[of])
-    commands = reasons.get("commands") or []
-    if reasons.get("change"):
-        yield f"to allow it: {_for_this_node(reasons['change'])}"
-    if any(each.startswith("aws ") for each in commands):
+            yield from (f"  {each.decision}: {each.reason}" for each in rulings)
+    change, commands = reasons.change, reasons.commands
+    if change is not None:
+        yield f"to allow it: {with_data(str(change)) if change.find('remedies.attach-level') else change}"
+    if any(each.is_a(*_FOR_AWS_CLI) for each in commands):
         yield with_data('eval "$(mys3d env)"')
-    if commands != [reasons.get("change")]:
+    if commands != (change,):
         yield from map(_for_this_node, commands)
-    if reasons.get("document") and not commands:
-        yield from json.dumps(reasons["document"], indent=2).splitlines()
+    if reasons.document and not commands:
+        yield from json.dumps(reasons.document, indent=2).splitlines()
 
 
-def _for_this_node(command: str) -> str:
-    """Only the last command of a pipe can be ours: the others carry documents, which stay as they are."""
-    before, pipe, last = command.rpartition(" | ")
-    return (
-        before + pipe + with_data(last)
-        if last.startswith("mys3d ") and command.startswith(("mys3d ", "echo "))
-        else command
-    )
+def _for_this_node(command: Message) -> str:
+    """Add --data at the end, so that a document in the command stays as it is. An unknown command may not be ours."""
+    directory = named_directory()
+    if directory is None or command.is_a(VERBATIM, *_FOR_AWS_CLI):
+        return str(command)
+    return f"{command} {data_words(directory)}"
 
 
 _SNAPSHOTS: Final = {"in_snapshot": "in", "from_snapshot": "copied from"}
 
 
-def _summary(line: dict[str, Any]) -> str:
+def _summary(line: Line) -> str:
     """Who did what, when, from where, and what came of it."""
-    what = f"{line['operation']} {line.get('bucket', '')}" + (f"/{line['key']}" if line.get("key") else "")
-    version = f" version {line['version']}" if line.get("version") else ""
-    fields = line.get("fields") or {}
+    what = f"{line.operation} {line.bucket}" + (f"/{line.key}" if line.key else "")
+    version = f" version {line.version}" if line.version else ""
+    fields, who = line.fields, _who(line.user, line.access_key, is_claimed=line.is_claimed)
     what += "".join(f" {word} {fields[name]}" for name, word in _SNAPSHOTS.items() if name in fields)
-    keys = "".join(f" {_key(each)}" for each in line.get("keys", ()))
-    more = f" and others, {line['keys_count']} in all" if line.get("keys_count", 0) > len(line.get("keys", ())) else ""
-    code = f" {line['code']}" if line.get("code") else ""
-    place = f" from {line['from']}" if line.get("from") else ""
-    number = f"  {line['request']}" if line.get("request") else ""
-    return f"{line['at']}  {_who(line)}{place}  {what.rstrip()}{version}{keys}{more}  {line['status']}{code}{number}"
+    keys = "".join(f" {_key(each)}" for each in line.keys)
+    more = f" and others, {line.keys_count} in all" if line.keys_count > len(line.keys) else ""
+    code = f" {line.code}" if line.code else ""
+    place = f" from {line.remote}" if line.remote else ""
+    number = f"  {line.request}" if line.request else ""
+    return f"{line.at}  {who}{place}  {what.rstrip()}{version}{keys}{more}  {line.status}{code}{number}"
 
 
-def _who(line: dict[str, Any]) -> str:
+def _who(user: str, key: str, *, is_claimed: bool = False) -> str:
     """Anyone can claim any text as its key, so that never stands where a user's name would."""
-    key = line.get("access_key", "")
-    if line.get("user"):
-        return f"{line['user']} ({key})"
-    return f"unverified, claims {json.dumps(key, ensure_ascii=False)}" if line.get("is_claimed") else key or "unsigned"
+    if user:
+        return f"{user} ({key})"
+    return f"unverified, claims {json.dumps(key, ensure_ascii=False)}" if is_claimed else key or "unsigned"
 
 
-def _key(each: dict[str, str]) -> str:
+def _key(each: Key) -> str:
     """One key of DeleteObjects, and why it stayed."""
-    code = each.get("code", "")
-    return f"{each['key']} ({'refused' if code == REFUSED_KEY else f'failed: {code}'})" if code else each["key"]
+    code = each.code
+    return f"{each.key} ({'refused' if code == REFUSED_KEY else f'failed: {code}'})" if code else each.key
 
 
 def _name_away(away: list[str]) -> None:
@@ -192,43 +195,43 @@ def audit(
     except ValueError as error:
         raise Failure(f"--last: {error}", "", Exit.USAGE) from error
     bucket, _, key = place.removeprefix("s3://").partition("/")
-    found = call_node(data_directory(data), calls.SearchAudit(bucket, key, user, refused, seconds, limit))
-    _name_away(found["away"])
-    for line in found["lines"]:
-        echo(json.dumps(line) if as_json else _summary(line))
-    if found["is_cut"]:
+    found = call(data_directory(data), calls.SearchAudit(bucket, key, user, refused, seconds, limit))
+    _name_away(found.away)
+    for line in found.lines:
+        echo(json_of(line) if as_json else _summary(line))
+    if found.is_cut:
         echo("there are more: --limit shows up to 1000, --last, --key and --user choose", err=True)
 
 
 def _verify(data: str | None, as_json: bool) -> Exit:
     seconds = limits.audit_check_seconds + limits.audit_call_seconds
-    nodes = admin_client.ask_any(data_directory(data), *wire_of(calls.VerifyAudit()), seconds)
+    nodes = call(data_directory(data), calls.VerifyAudit(), seconds)
     if as_json:
-        echo(json.dumps(nodes))
+        echo(json_of(nodes))
     for node in [] if as_json else nodes:
-        if node["error"]:
-            echo(f"{node['name']}: did not answer: {node['error']}")
+        if node.error:
+            echo(f"{node.name}: did not answer: {node.error}")
             continue
-        for fault in node["faults"]:
-            echo(f"{node['name']}: {fault}")
-        state = "is not whole" if node["faults"] else "is whole"
-        echo(f"{node['name']}: {state}, {node['lines_count']} lines, the newest are {node['newest']}")
-        echo(*(f"{node['name']}: {words}" for words in _coverage(node)))
-    return Exit.FAILED if any(node["faults"] or node["error"] for node in nodes) else Exit.OK
+        for fault in node.faults:
+            echo(f"{node.name}: {fault}")
+        state = "is not whole" if node.faults else "is whole"
+        echo(f"{node.name}: {state}, {node.lines_count} lines, the newest are {node.newest}")
+        echo(*(f"{node.name}: {words}" for words in _coverage(node)))
+    return Exit.FAILED if any(node.faults or node.error for node in nodes) else Exit.OK
 
 
-def _coverage(node: dict[str, Any]) -> Iterator[str]:
+def _coverage(node: calls.AuditCheck) -> Iterator[str]:
     """Which time the lines of a node cover. A node of release 0.2 does not say."""
-    if not node.get("oldest"):
+    if not node.oldest:
         yield "it has no events, or its software does not say which time they cover"
         return
-    yield f"the oldest line is of {node['oldest']}; it removed none after {node['complete_since']}"
-    for each in node["removed"]:
-        who = f" of {_who(each)}" if each.keys() - {"until", "kind"} else ""
-        place = f" from {each['from']}" if "from" in each else ""
-        yield f"removed to make room: {each['kind']}{who}{place} until {each['until']}"
-    if node["left_out_count"]:
-        yield f"{node['left_out_count']} events were only counted: too many refusals, or a disk that was slow or broken"
+    yield f"the oldest line is of {node.oldest}; it removed none after {node.complete_since}"
+    for each in node.removed or ():
+        who = f" of {_who(each.user, each.access_key)}" if each.user or each.access_key or each.remote else ""
+        place = f" from {each.remote}" if each.remote else ""
+        yield f"removed to make room: {each.kind}{who}{place} until {each.until}"
+    if node.left_out_count:
+        yield f"{node.left_out_count} events were only counted: too many refusals, or a disk that was slow or broken"
 
 
 @click.command()
@@ -248,6 +251,6 @@ def simulate(context: click.Context, /, data: str | None, as_json: bool, **given
     USER is a name, an id, an e-mail address, an access key, the ARN of a role, root or anonymous; ACTION is as in
     policies, such as s3:GetObject; RESOURCE is s3://BUCKET/KEY or s3://BUCKET.
     """
-    found = call_node(data_directory(data), calls.Simulate(**given))
-    echo(*[json.dumps(found)] if as_json else _reasons(found))
-    context.exit(Exit.OK if found["is_allowed"] else Exit.DENIED)
+    found = call(data_directory(data), calls.Simulate(**given))
+    echo(*[json_of(found)] if as_json else _reasons(found))
+    context.exit(Exit.OK if found.is_allowed else Exit.DENIED)

@@ -276,7 +276,7 @@ console_parquet_values_max: Final = 15_000  # Values that are read from a Parque
 # Folders in the breadcrumbs above a list. Each link repeats the folders before it.
 console_trail_folders_max: Final = 32
 console_slice_seconds: Final = 0.003  # The time slice of long work for a page, such as decoding or drawing long keys.
-console_command_chars_max: Final = 24 * KIB  # The length of a suggested command with a whole policy: 10 ms to split it.
+console_remedy_chars_max: Final = 48 * KIB  # The length of a remedy in a form: a whole policy, quoted in JSON.
 console_short_bytes_max: Final = 4 * KIB  # A longer query or form is parsed in a time slice of its own.
 console_bucket_choices_max: Final = 1_000  # Buckets in the selection list of a form.
 console_replication_reasons_max: Final = 5  # Buckets whose failures the list of all replications reads.

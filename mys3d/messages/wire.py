@@ -4,12 +4,13 @@ A message is its English sentence, as in all releases, unless the client asks fo
 older node ignores that header, so a reader takes both forms.
 """
 
-from typing import Final
+from typing import Final, overload
 
 import msgspec
 
 from mys3d.messages.adapter import recognize
-from mys3d.messages.records import Message, Remedy, Value
+from mys3d.messages.catalogue import entry_of
+from mys3d.messages.records import Message, Remedy, Value, placeholders
 
 RECORDS_HEADER: Final = "Mys3d-Messages"
 RECORDS: Final = "records"
@@ -22,7 +23,7 @@ class _Remedy(msgspec.Struct, frozen=True):
 
 class _Record(msgspec.Struct, frozen=True, omit_defaults=True):
     id: str
-    text: str  # for a reader that does not know the id
+    text: str = ""  # for a reader that does not know the id
     values: dict[str, object] = {}
     field: str = ""
     remedies: tuple[_Remedy, ...] = ()
@@ -43,8 +44,41 @@ def as_record(value: object) -> object:
     return _Record(value.id, str(value), dict(value.values), value.field, remedies)
 
 
-def from_either(kind: type, encoded: object) -> Message:
-    """A `dec_hook`."""
+def without_sentence(message: Message) -> object:
+    """The JSON of a record that is stored beside its sentence. `with_sentence` reads it."""
+
+    def encode(value: Message) -> _Record:
+        remedies = tuple(_Remedy(remedy.call, dict(remedy.fields)) for remedy in value.remedies)
+        return _Record(value.id, values=dict(value.values), remedies=remedies)
+
+    return msgspec.to_builtins(message, enc_hook=encode)
+
+
+def with_sentence(stored: object, sentence: str) -> Message:
+    """A record that is missing, damaged or from software with another catalogue gives way to its sentence."""
+    try:
+        message = from_either(Message, stored)
+    except msgspec.ValidationError:
+        return recognize(sentence)
+    return message.received_as(sentence) if _fits_catalogue(message) else recognize(sentence)
+
+
+def _fits_catalogue(value: Value) -> bool:
+    if not isinstance(value, Message):
+        return not isinstance(value, tuple) or all(map(_fits_catalogue, value))
+    entry = entry_of(value.id)
+    is_complete = entry is not None and placeholders(entry.line) <= value.values.keys()
+    return is_complete and all(map(_fits_catalogue, value.values.values()))
+
+
+@overload
+def from_either(kind: type[Message], encoded: object) -> Message: ...
+@overload
+def from_either(kind: type, encoded: object) -> object: ...
+def from_either(kind: type, encoded: object) -> object:
+    """A `dec_hook`. msgspec calls it for the type `object` too."""
+    if kind is object:
+        return encoded
     if kind is not Message:
         raise NotImplementedError(f"{kind} cannot be decoded")
     if isinstance(encoded, Message):

@@ -1,12 +1,120 @@
-"""What a node is asked about its audit log, and what it answers.        Floor: model (pure)."""
+"""The lines of the audit log, searches in it, and recent requests.        Floor: model (pure)."""
 
+import enum
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
+from mys3d.messages import Message, verbatim
+from mys3d.messages.wire import with_sentence, without_sentence
 from mys3d.model.names import Instant
 
 REFUSED_KEY: Final = "AccessDenied"  # the code of a key that DeleteObjects may not remove
+
+
+class Decision(enum.StrEnum):
+    """The values are stored in the audit log: never change one."""
+
+    ALLOWS = "allows"
+    DENIES = "denies"
+    DOES_NOT_ALLOW = "does not allow"  # only of a source of permissions
+    DOES_NOT_APPLY = "does not apply"  # only of a statement
+
+
+class Ruling(msgspec.Struct, frozen=True):
+    """What one source of permissions, or one statement of a policy, decided."""
+
+    decision: Decision
+    reason: Message
+
+
+class Reasons(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The explanation of an access decision."""
+
+    is_allowed: bool
+    permission: str  # as policies name it: an action
+    resource: str  # its ARN
+    sources: tuple[Ruling, ...]
+    statements: tuple[Ruling, ...] = ()  # of the bucket's policy, in its order
+    change: Message | None = None  # what would allow the request; None: it is allowed
+    document: dict[str, object] | None = None  # to be pasted: one more statement, or a first policy
+    own_statements: tuple[Ruling, ...] = ()  # of the policies of the user, its groups and its access key
+    commands: tuple[Message, ...] = ()  # that make the change, as far as any can; each has its call as a remedy
+
+    def records(self) -> tuple[object, ...]:
+        """What the audit log stores beside the sentences, from which no remedy could be recovered."""
+        reasons = (each.reason for each in (*self.sources, *self.statements, *self.own_statements))
+        return tuple(map(without_sentence, filter(None, (*reasons, self.change, *self.commands))))
+
+    def with_records(self, records: Sequence[object]) -> "Reasons":
+        """Give stored sentences their `records` again. A line of an older release has none."""
+        remaining = iter(records)
+
+        def restore(sentence: Message) -> Message:
+            return with_sentence(next(remaining, None), str(sentence))
+
+        def restore_all(rulings: tuple[Ruling, ...]) -> tuple[Ruling, ...]:
+            return tuple(Ruling(each.decision, restore(each.reason)) for each in rulings)
+
+        return replace(
+            self,
+            sources=restore_all(self.sources),
+            statements=restore_all(self.statements),
+            own_statements=restore_all(self.own_statements),
+            change=None if self.change is None else restore(self.change),
+            commands=tuple(map(restore, self.commands)),
+        )
+
+
+class Key(msgspec.Struct, omit_defaults=True):
+    """One of the keys of DeleteObjects."""
+
+    key: str
+    version: str = ""
+    code: str = ""  # of its error; empty: it was removed
+
+
+class Line(msgspec.Struct, omit_defaults=True, rename={"remote": "from"}):
+    """One line of the audit log. Its messages are stored as their sentences."""
+
+    at: str = ""
+    operation: str = ""
+    request: str = ""
+    user: str = ""  # empty: the request was not signed, or its key or signature was refused
+    access_key: str = ""
+    remote: str = ""
+    bucket: str = ""
+    key: str = ""
+    version: str = ""
+    status: int = 0
+    code: str = ""
+    message: Message | None = None
+    agent: str = ""
+    keys: Sequence[Key] = ()
+    fields: Mapping[str, object] = {}
+    why: Reasons | None = None
+    records: Sequence[object] = ()  # of `why`, if there is room for them
+    is_claimed: bool = False  # the request named `access_key`, but did not prove that it has it
+    keys_count: int = 0  # of this line and the others like it of its request; 0: there are no others
+    is_shortened: bool = False  # `fields` or `why` were too long
+    left_out: int = 0  # so many events have no line of their own. It stays the last field: a check looks for it there
+
+
+class FoundLine(Line):
+    """A line that was read from the log of a node."""
+
+    digest: str = ""
+    node: str = ""
+
+
+def _as_stored(kind: type, value: object) -> object:
+    return verbatim(value) if kind is Message and isinstance(value, str) else value
+
+
+decode_line: Final = msgspec.json.Decoder(FoundLine, dec_hook=_as_stored).decode
+"""Read a stored line. Its sentences stay `verbatim`, which costs little."""
 
 
 class Question(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -1,7 +1,7 @@
 """May this caller do that, and why?        Floor: policy (pure). Called by: operations.
 
-Law: a decision depends on its arguments alone. It is made once for each object and action that a request touches. Each
-source of rights allows, denies or says nothing: one that denies wins over all that allow, and what none allows is
+Invariant: a decision depends on its arguments alone. It is made once for each object and action that a request touches.
+Each source of rights allows, denies or says nothing: one that denies wins over all that allow, and what none allows is
 refused. Policies are evaluated once, in counted steps, and their rulings stay with the decision. Its trace is what the
 same sources return when it is read, so it costs nothing until it is read and cannot differ from the decision.
 Source: S3 User Guide, "Access control list (ACL) overview", "Mapping of ACL permissions and access policy permissions",
@@ -10,17 +10,21 @@ Source: S3 User Guide, "Access control list (ACL) overview", "Mapping of ACL per
 
 import enum
 from collections.abc import Callable, Mapping
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
+from mys3d.messages import Message, Value
+from mys3d.messages.catalogue import entry_of
+from mys3d.messages.records import placeholders
 from mys3d.model.access import ROOT_ACCOUNT
 from mys3d.model.acl import ALL_USERS, AUTHENTICATED_USERS, Acl, Grants, Ownership, Permission
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import AccessKey, UserId
 from mys3d.policy.facts import Context, Identity, Principal, facts_of, unclaimed, work_of
 from mys3d.policy.language import Policy, Request, Statement
+from mys3d.policy.origins import Origin
 from mys3d.policy.work import Steps, finish
 
 ANONYMOUS: Final = Principal(AccessKey(""), UserId(""), is_root=False)
@@ -79,8 +83,8 @@ class Rulings(msgspec.Struct, frozen=True):
 
     of_bucket: Statement | None = None  # the statement that decides. None: none applies
     is_restricted: bool = False  # that statement allows, and RestrictPublicBuckets keeps the policy to its owner
-    own: tuple[str, Statement] | None = None  # of the caller's policies: where it is from, and the statement
-    limit: str | None = None  # the first limit that the request is beyond
+    own: tuple[Origin, Statement] | None = None  # of the caller's policies: where it is from, and the statement
+    limit: Origin | None = None  # the first limit that the request is beyond
 
 
 _NO_RULINGS: Final = Rulings()
@@ -98,7 +102,14 @@ class Finding(msgspec.Struct, frozen=True):
     """What one source of rights says."""
 
     effect: Effect | None  # None: it neither allows nor denies
-    reason: str  # in a source: a text with names of `_names_in` in braces
+    message_id: str  # it gets its values from `_values_of`, and only when a decision is explained
+
+
+class Explained(NamedTuple):
+    """A finding with its reason."""
+
+    effect: Effect | None
+    reason: Message
 
 
 Source = Callable[[Principal, str, Resource, Context, Rulings], Finding]
@@ -138,17 +149,18 @@ class Verdict(msgspec.Struct, frozen=True):
         return named_action(self.action, self.context)
 
     @property
-    def trace(self) -> tuple[Finding, ...]:
+    def trace(self) -> tuple[Explained, ...]:
         """What each source of rights said."""
-        return self.told({})
+        return self.explained({})
 
-    def told(self, users: Mapping[str, str], mismatches: str = "") -> tuple[Finding, ...]:
+    def explained(self, users: Mapping[str, str], mismatches: tuple[Message, ...] = ()) -> tuple[Explained, ...]:
         """What each source of rights said, with the names of users by their ids. Evaluates no policy.
 
         `mismatches`: why each statement of the bucket's policy does not apply, as far as that is known.
         """
-        names = _names_in(self, users) | {"mismatches": mismatches and f": {mismatches}"}
-        return tuple(Finding(each.effect, each.reason.format_map(names)) for each in self._findings())
+        values = _values_of(self, users)
+        values["mismatches"] = Message("reasons.mismatches", mismatches=mismatches) if mismatches else ""
+        return tuple(Explained(each.effect, _reason_of(each, values)) for each in self._findings())
 
     def _findings(self) -> list[Finding]:
         return [source(self.principal, self.action, self.resource, self.context, self.rulings) for source in SOURCES]
@@ -234,18 +246,18 @@ def is_abroad(principal: Principal, bucket: Bucket | None) -> bool:
     return principal.account != ROOT_ACCOUNT
 
 
-_ROOT: Final = Finding(Effect.ALLOW, "root may do anything")
-_OWNER: Final = Finding(Effect.ALLOW, "{user} owns the bucket {bucket}")
-_WRITERS: Final = Finding(None, "someone else owns the object, and decides who may see and change its grants")
-_SIGNED: Final = Finding(Effect.ALLOW, "{action} concerns no existing bucket, and the request is signed")
-_LISTED: Final = Finding(Effect.ALLOW, "anyone may list buckets, and sees only those that it owns")
-_UNSIGNED: Final = Finding(None, "{action} needs a signed request")
-_STRANGER: Final = Finding(None, "the bucket {bucket} belongs to {owner}, not to {user}")
-_HEAD: Final = Finding(Effect.ALLOW, "{user} is the head of its account")
-_CLUSTER: Final = Finding(None, "the cluster belongs to root, and {user} needs a policy that allows {action}")
-_SNAPSHOTS: Final = Finding(None, "snapshots belong to root, and {user} needs a policy that allows {action}")
-_FOREIGN: Final = Finding(Effect.DENY, "the cluster belongs to root, and {user} is in the account of someone else")
-_MEMBER: Final = Finding(None, "{user} is a member of an account, and may do what policies allow")
+_ROOT: Final = Finding(Effect.ALLOW, "reasons.root")
+_OWNER: Final = Finding(Effect.ALLOW, "reasons.owner")
+_WRITERS: Final = Finding(None, "reasons.object-of-another")
+_SIGNED: Final = Finding(Effect.ALLOW, "reasons.signed")
+_LISTED: Final = Finding(Effect.ALLOW, "reasons.anyone-lists")
+_UNSIGNED: Final = Finding(None, "reasons.needs-signature")
+_STRANGER: Final = Finding(None, "reasons.not-owner")
+_HEAD: Final = Finding(Effect.ALLOW, "reasons.account-head")
+_CLUSTER: Final = Finding(None, "reasons.cluster-needs-policy")
+_SNAPSHOTS: Final = Finding(None, "reasons.snapshots-need-policy")
+_FOREIGN: Final = Finding(Effect.DENY, "reasons.not-in-root-account")
+_MEMBER: Final = Finding(None, "reasons.account-member")
 
 
 def _ownership(principal: Principal, action: str, resource: Resource, _: Context, __: Rulings) -> Finding:
@@ -299,17 +311,15 @@ OF_OBJECTS: Final[Mapping[str, Permission]] = {
     "s3:PutObjectAcl": Permission.WRITE_ACP,
 }
 
-_NO_LISTS: Final = Finding(None, "the bucket {bucket} enforces its owner (BucketOwnerEnforced), so no grant counts")
-_NO_GRANTS: Final = Finding(None, "{action} concerns no existing bucket, so no grant counts")
-_NOT_BY_GRANTS: Final = Finding(None, "no grant can allow {action}")
-_NOT_GRANTABLE: Final = Finding(None, "no grant allows {action}: only the owner of the bucket may do it")
-_OTHERS_UPLOAD: Final = Finding(None, "a grant does not reach the uploads of others, and {initiator} began this one")
-_OWN_LIST: Final = Finding(Effect.ALLOW, "{user} owns the object, and may always see and change its grants")
-_GRANTED: Final = Finding(Effect.ALLOW, "a grant on the {kind} gives {user} {permission}")
-_NOT_GRANTED: Final = Finding(None, "no grant on the {kind} gives {user} {permission}, which {action} needs")
-_NOT_PUBLIC: Final = Finding(
-    None, "no grant on the {kind} gives {user} {permission}, which {action} needs; grants to the public are ignored"
-)
+_NO_LISTS: Final = Finding(None, "reasons.acls-disabled")
+_NO_GRANTS: Final = Finding(None, "reasons.no-bucket-for-acl")
+_NOT_BY_GRANTS: Final = Finding(None, "reasons.not-by-acl")
+_NOT_GRANTABLE: Final = Finding(None, "reasons.not-grantable")
+_OTHERS_UPLOAD: Final = Finding(None, "reasons.upload-of-another")
+_OWN_LIST: Final = Finding(Effect.ALLOW, "reasons.object-owner")
+_GRANTED: Final = Finding(Effect.ALLOW, "reasons.granted")
+_NOT_GRANTED: Final = Finding(None, "reasons.not-granted")
+_NOT_PUBLIC: Final = Finding(None, "reasons.public-grants-ignored")
 
 
 def _grants(principal: Principal, action: str, resource: Resource, _: Context, __: Rulings) -> Finding:
@@ -349,15 +359,15 @@ def _grantees(principal: Principal, bucket: Bucket) -> tuple[str, ...]:
     return (principal.user, *everyone) if is_ignored else (principal.user, AUTHENTICATED_USERS, *everyone)
 
 
-_NO_BUCKET: Final = Finding(None, "{action} concerns no existing bucket, so no policy of one counts")
-_NOT_BY_BUCKETS: Final = Finding(None, "no bucket policy can allow {action}")
-_NO_POLICY: Final = Finding(None, "the bucket {bucket} has no policy")
-_SILENT: Final = Finding(None, "no statement of the bucket's policy applies{mismatches}")
-_ALLOWED: Final = Finding(Effect.ALLOW, "{statement} of the bucket's policy allows {action}")
-_DENIED: Final = Finding(Effect.DENY, "{statement} of the bucket's policy denies {action}")
-_REPAIR: Final = Finding(None, "who owns a bucket may always repair its policy, so no statement denies it")
-_RESTRICTED: Final = Finding(None, "the bucket's policy is public, and RestrictPublicBuckets keeps it to its owner")
-_OUTSIDER: Final = Finding(None, "{statement} of the bucket's policy allows {action}, but only its owner's account may")
+_NO_BUCKET: Final = Finding(None, "reasons.no-bucket-for-policy")
+_NOT_BY_BUCKETS: Final = Finding(None, "reasons.not-by-bucket-policy")
+_NO_POLICY: Final = Finding(None, "reasons.no-bucket-policy")
+_SILENT: Final = Finding(None, "reasons.bucket-policy-silent")
+_ALLOWED: Final = Finding(Effect.ALLOW, "reasons.bucket-policy-allows")
+_DENIED: Final = Finding(Effect.DENY, "reasons.bucket-policy-denies")
+_REPAIR: Final = Finding(None, "reasons.owner-repairs-policy")
+_RESTRICTED: Final = Finding(None, "reasons.public-policy-restricted")
+_OUTSIDER: Final = Finding(None, "reasons.owner-account-only")
 _OF_POLICIES: Final = frozenset(("s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3:DeleteBucketPolicy"))
 
 
@@ -425,15 +435,15 @@ def _request(
     )
 
 
-_NOTHING_ATTACHED: Final = Finding(None, "no policy is attached to {user}")
-_USER_SILENT: Final = Finding(None, "no statement of the policies of {user} applies")
-_USER_ALLOWED: Final = Finding(Effect.ALLOW, "{own_statement} allows {action}")
-_USER_DENIED: Final = Finding(Effect.DENY, "{own_statement} denies {action}")
-_ABROAD: Final = Finding(None, "{own_statement} allows {action}, which the account of {bucket} has to allow too")
-_KEPT_HOME: Final = Finding(Effect.DENY, "{bucket} is another account's, and no policy of {user} allows {action}")
-_UNLIMITED: Final = Finding(None, "nothing limits what {user} may do with this access key")
-_WITHIN: Final = Finding(None, "{action} is within what the user and its access key are limited to")
-_BEYOND: Final = Finding(Effect.DENY, "{limit} does not allow {action}")
+_NOTHING_ATTACHED: Final = Finding(None, "reasons.no-user-policy")
+_USER_SILENT: Final = Finding(None, "reasons.user-policies-silent")
+_USER_ALLOWED: Final = Finding(Effect.ALLOW, "reasons.user-policy-allows")
+_USER_DENIED: Final = Finding(Effect.DENY, "reasons.user-policy-denies")
+_ABROAD: Final = Finding(None, "reasons.cross-account")
+_KEPT_HOME: Final = Finding(Effect.DENY, "reasons.cross-account-not-allowed")
+_UNLIMITED: Final = Finding(None, "reasons.no-limits")
+_WITHIN: Final = Finding(None, "reasons.within-limits")
+_BEYOND: Final = Finding(Effect.DENY, "reasons.beyond-limit")
 
 
 def _user_policies(principal: Principal, _: str, resource: Resource, __: Context, rulings: Rulings) -> Finding:
@@ -449,15 +459,15 @@ def _user_policies(principal: Principal, _: str, resource: Resource, __: Context
     return _ABROAD if is_guest else _USER_ALLOWED
 
 
-def _own_statement(identity: Identity, request: Request) -> Steps[tuple[str, Statement] | None]:
+def _own_statement(identity: Identity, request: Request) -> Steps[tuple[Origin, Statement] | None]:
     """The statement that decides, as within one policy, and where it is from."""
     allowed = None
-    for place, policy in identity.rights:
+    for origin, policy in identity.rights:
         statement = yield from policy.deciding(request)
         if statement is not None and statement.is_deny:
-            return place, statement
+            return origin, statement
         if statement is not None and allowed is None:
-            allowed = place, statement
+            allowed = origin, statement
     return allowed
 
 
@@ -469,12 +479,12 @@ def _limits(principal: Principal, _: str, __: Resource, ___: Context, rulings: R
     return _WITHIN if rulings.limit is None else _BEYOND
 
 
-def _limit(identity: Identity, request: Request) -> Steps[str | None]:
+def _limit(identity: Identity, request: Request) -> Steps[Origin | None]:
     """The first limit that a request is beyond."""
-    for place, policy in identity.limits:
+    for origin, policy in identity.limits:
         statement = yield from policy.deciding(request)
         if statement is None or statement.is_deny:
-            return place
+            return origin
     return None
 
 
@@ -497,20 +507,29 @@ def named_action(action: str, context: Context) -> str:
 SOURCES: tuple[Source, ...] = (_ownership, _grants, _policy, _user_policies, _limits)
 
 
-def _names_in(verdict: Verdict, users: Mapping[str, str]) -> dict[str, str]:
-    """What the texts of findings may name."""
+def _reason_of(finding: Finding, values: Mapping[str, Value]) -> Message:
+    """The record gets only the values that its sentence shows, so that it discloses no more than the sentence."""
+    entry = entry_of(finding.message_id)
+    assert entry is not None, f"{finding.message_id} is not in the catalogue"
+    shown = placeholders(entry.en)
+    return Message(finding.message_id, **{name: value for name, value in values.items() if name in shown})
+
+
+def _values_of(verdict: Verdict, users: Mapping[str, str]) -> dict[str, Value]:
+    """All values that the reason of a finding may have."""
     principal, action, resource = verdict.principal, verdict.action, verdict.resource
-    rulings = verdict.rulings
+    rulings, unsigned = verdict.rulings, Message("reasons.unsigned-request")
     needed = OF_OBJECTS.get(action) or OF_BUCKETS.get(action)
     return {
         "action": action,
-        "user": "an unsigned request" if principal == ANONYMOUS else users.get(principal.actor, principal.actor),
+        "user": unsigned if principal == ANONYMOUS else users.get(principal.actor, principal.actor),
         "bucket": "" if resource.bucket is None else resource.bucket.name,
         "owner": "" if resource.bucket is None else users.get(resource.bucket.owner, resource.bucket.owner),
-        "kind": "object" if action in OF_OBJECTS else "bucket",
+        "kind": Message("reasons.the-object" if action in OF_OBJECTS else "reasons.the-bucket"),
         "permission": "" if needed is None else needed.value,
-        "initiator": users.get(resource.initiator or "", resource.initiator or "an unsigned request"),
+        "initiator": users.get(resource.initiator, resource.initiator) if resource.initiator else unsigned,
         "statement": "" if rulings.of_bucket is None else rulings.of_bucket.name,
-        "own_statement": "" if rulings.own is None else f"{rulings.own[1].name} of {rulings.own[0]}",
-        "limit": rulings.limit or "",
+        "own_statement": "" if rulings.own is None else rulings.own[1].name,
+        "origin": "" if rulings.own is None else rulings.own[0].in_sentence,
+        "limit": "" if rulings.limit is None else rulings.limit.in_sentence,
     }

@@ -20,6 +20,7 @@ from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.model.sessions import Session
 from mys3d.policy import minio_facts
 from mys3d.policy.language import CLAIMED, Policy
+from mys3d.policy.origins import Origin
 from mys3d.policy.wildcards import Facts
 
 
@@ -27,8 +28,8 @@ class Identity(msgspec.Struct, frozen=True):
     """What is attached to a user, its groups and its access key: policies, each with where it is from."""
 
     name: str  # of the user, as in `${aws:username}`; of a role, with its session: role/session
-    rights: tuple[tuple[str, Policy], ...] = ()
-    limits: tuple[tuple[str, Policy], ...] = ()  # what one of them does not allow is refused
+    rights: tuple[tuple[Origin, Policy], ...] = ()
+    limits: tuple[tuple[Origin, Policy], ...] = ()  # what one of them does not allow is refused
     path: str = "/"  # before its name in ARNs
     tags: tuple[tuple[str, str], ...] = ()
 

@@ -1,21 +1,22 @@
 """Why a decision is what it is, and the smallest change to it.        Floor: policy (pure). Called by: audit, admin.
 
-Law: a change is only proposed after the same sources of rights have allowed the request with it. What nothing can
-allow is said to be so. An explanation has a budget: beyond it, only what decided is told.
+Invariant: a change is only proposed after the same sources of rights have allowed the request with it. What nothing can
+allow is said to be so. An explanation has a budget: beyond it, only what decided is reported.
 """
 
 import json
-import shlex
 from collections.abc import Iterator, Mapping
 from itertools import groupby, islice
 from operator import itemgetter
 from typing import Any, Final, NamedTuple
 
-import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
+from mys3d.messages import Message, verbatim
 from mys3d.model.access import ReadyMade
+from mys3d.model.audit import Decision, Reasons, Ruling
+from mys3d.policy import remedies
 from mys3d.policy.decide import (
     ANONYMOUS,
     Attached,
@@ -30,47 +31,33 @@ from mys3d.policy.facts import Identity, arn_of
 from mys3d.policy.language import EVERYONE, Policy, PolicyFault, Request, Statement, parse_policy
 from mys3d.policy.minio import places_of
 from mys3d.policy.of_buckets import check_of_bucket
+from mys3d.policy.origins import Origin
 from mys3d.policy.ready_made import text_of
-from mys3d.policy.remedies import attaching, opening, rewriting, taking
 from mys3d.policy.stored import stored
 from mys3d.policy.work import Budget, Exhausted
 
 _VERSION: Final = "2012-10-17"
 _ESCAPES: Final = str.maketrans({"*": "${*}", "?": "${?}", "$": "${$}"})  # a key means itself
-_EFFECTS: Final = {Effect.ALLOW: "allows", Effect.DENY: "denies", None: "does not allow"}
+_EFFECTS: Final = {Effect.ALLOW: Decision.ALLOWS, Effect.DENY: Decision.DENIES, None: Decision.DOES_NOT_ALLOW}
 _NONE: Final = Policy(())
-_TOO_LARGE: Final = "the policies are too large to search for a change that would allow it"
+_TOO_LARGE: Final = Message("remedies.too-large")
 _READY: Final = (ReadyMade.READ_ONLY, ReadyMade.WRITE_ONLY, ReadyMade.READ_WRITE)  # the least first
 
 
-class Said(msgspec.Struct, frozen=True):
-    """What one source of rights, or one statement of a policy, decided."""
+class _Evaluated(NamedTuple):
+    """What one statement decided."""
 
-    decision: str  # allows, denies, does not allow; of a statement also: does not apply
-    reason: str
-
-
-class Reasons(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A decision in words. `document` is to be pasted: one more statement, or a first policy."""
-
-    is_allowed: bool
-    permission: str  # as policies name it: an action
-    resource: str  # its ARN
-    sources: tuple[Said, ...]
-    statements: tuple[Said, ...] = ()  # of the bucket's policy, in its order
-    change: str = ""  # what would allow it
-    document: dict[str, Any] | None = None
-    own_statements: tuple[Said, ...] = ()  # of the policies of the user, its groups and its access key
-    commands: tuple[str, ...] = ()  # that make the change, as far as there are some
+    ruling: Ruling
+    mismatch: Message | None  # in short, why it does not apply; None: it applies
 
 
 class _Change(NamedTuple):
     """A change, and the decision that it leads to."""
 
-    words: str
+    steps: tuple[Message, ...]
     document: dict[str, Any] | None
     verdict: Verdict
-    commands: tuple[str, ...] = ()
+    commands: tuple[Message, ...] = ()
     added: dict[str, Any] | None = None  # a statement for the policy of the bucket
 
 
@@ -78,8 +65,8 @@ class _Freed(NamedTuple):
     """A decision without all that denies it, and what has to be done for that."""
 
     verdict: Verdict
-    obstacles: tuple[str, ...]
-    commands: tuple[str, ...]
+    steps: tuple[Message, ...]
+    commands: tuple[Message, ...]
     removed: tuple[int, ...]  # places of statements in the policy of the bucket
 
 
@@ -90,75 +77,82 @@ def explain(verdict: Verdict, users: Mapping[str, str]) -> Reasons:
     place = verdict.resource.name if bucket is None else bucket.name
     where = f"arn:aws:s3:::{place}" + (f"/{key}" if key else "") if place else verdict.resource.arn or "*"
     budget = Budget(limits.reasons_work_max)
-    statements: list[tuple[Said, str]] = []
-    own: list[tuple[Said, str]] = []
+    statements: list[_Evaluated] = []
+    own: list[_Evaluated] = []
     try:
         statements += islice(_statements(verdict, budget), limits.audit_statements_max)
         own += islice(_own_statements(verdict, budget), limits.audit_statements_max)
-        change, document, commands = ("", None, ()) if verdict.is_allowed else _change(verdict, name, where, budget)
+        change, document, commands = (None, None, ()) if verdict.is_allowed else _change(verdict, name, where, budget)
     except Exhausted:
-        change, document, commands = "" if verdict.is_allowed else _TOO_LARGE, None, ()
-    told = verdict.told(users, ", ".join(mismatch for _, mismatch in statements))
+        change, document, commands = None if verdict.is_allowed else _TOO_LARGE, None, ()
+    findings = verdict.explained(users, tuple(each.mismatch for each in statements if each.mismatch))
     return Reasons(
         verdict.is_allowed,
         verdict.permission,
         where,
-        tuple(Said(_EFFECTS[found.effect], found.reason) for found in told),
-        tuple(said for said, _ in statements),
+        tuple(Ruling(_EFFECTS[each.effect], each.reason) for each in findings),
+        tuple(each.ruling for each in statements),
         change,
         document,
-        tuple(said for said, _ in own),
+        tuple(each.ruling for each in own),
         commands,
     )
 
 
-def _statements(verdict: Verdict, budget: Budget) -> Iterator[tuple[Said, str]]:
+def _statements(verdict: Verdict, budget: Budget) -> Iterator[_Evaluated]:
     attached = verdict.resource.attached
     if attached is not None:
         request = request_of(verdict.principal, verdict.action, verdict.resource, verdict.context)
-        yield from _said(attached.policy, request, "", budget)
+        yield from _rulings(attached.policy, request, None, budget)
 
 
-def _own_statements(verdict: Verdict, budget: Budget) -> Iterator[tuple[Said, str]]:
+def _own_statements(verdict: Verdict, budget: Budget) -> Iterator[_Evaluated]:
     """First of what limits the caller, then of what gives it rights."""
     identity = verdict.principal.identity
     if identity is not None:
         request = own_request_of(verdict.principal, verdict.action, verdict.resource, verdict.context)
-        for place, policy in (*identity.limits, *identity.rights):
-            yield from _said(policy, request, f" of {place}", budget)
+        for origin, policy in (*identity.limits, *identity.rights):
+            yield from _rulings(policy, request, origin, budget)
 
 
-def _said(policy: Policy, request: Request, place: str, budget: Budget) -> Iterator[tuple[Said, str]]:
-    """Of each statement: what it says, and in short why it does not apply."""
+def _rulings(policy: Policy, request: Request, origin: Origin | None, budget: Budget) -> Iterator[_Evaluated]:
+    """`origin`: None for the policy of the bucket."""
     for statement, part in _mismatches(policy, request, budget):
+        name = verbatim(statement.name)
+        if origin is not None:
+            name = Message("reasons.statement-of", statement=statement.name, origin=origin.in_sentence)
         if part is None:
-            yield Said("denies" if statement.is_deny else "allows", f"{statement.name}{place}"), ""
+            yield _Evaluated(Ruling(Decision.DENIES if statement.is_deny else Decision.ALLOWS, name), None)
         else:
             shown = part[: limits.audit_text_chars_max]
-            said = Said("does not apply", f"{statement.name}{place}: its {shown} does not fit the request")
-            yield said, f"{statement.name} by its {shown}"
+            ruling = Ruling(Decision.DOES_NOT_APPLY, Message("reasons.does-not-apply", statement=name, part=shown))
+            yield _Evaluated(ruling, Message("reasons.mismatch", statement=statement.name, part=shown))
 
 
 def _change(
     verdict: Verdict, name: str, where: str, budget: Budget
-) -> tuple[str, dict[str, Any] | None, tuple[str, ...]]:
+) -> tuple[Message, dict[str, Any] | None, tuple[Message, ...]]:
     """The smallest change that would allow a refused request: in words, as a document, and as commands."""
     if verdict.resource.bucket is None and verdict.principal == ANONYMOUS:
-        return "sign the request with an access key: mys3d key create USER", None, ()
+        return Message("remedies.sign-request"), None, ()
     freed = _freed(verdict, name, budget)
     if freed.verdict.is_allowed:
-        return ", and ".join(freed.obstacles), None, _commands(verdict, freed, None)
+        return _joined(freed.steps), None, _commands(verdict, freed, None)
     additions = list(_additions(freed.verdict, name, where, budget))
     found = next((each for each in additions if each.verdict.is_allowed), None)
     if found is not None:
-        return ", and ".join([*freed.obstacles, found.words]), found.document, _commands(verdict, freed, found)
+        return _joined(freed.steps + found.steps), found.document, _commands(verdict, freed, found)
     if is_abroad(verdict.principal, verdict.resource.bucket):
-        return f"a policy of {name} has to allow it, and the policy of the bucket too", None, ()
+        return Message("remedies.both-accounts", user=name), None, ()
     if verdict.resource.bucket is None:
-        return "nothing allows it to a member of someone's account: take a user of root's account", None, ()
+        return Message("remedies.root-account-only"), None, ()
     if additions:
-        return "no policy of the bucket can allow it: see what its public access block restricts", None, ()
-    return "only the owner of the bucket may do it", None, ()
+        return Message("remedies.public-access-blocked"), None, ()
+    return Message("remedies.owner-only"), None, ()
+
+
+def _joined(steps: tuple[Message, ...]) -> Message:
+    return steps[0] if len(steps) == 1 else Message("remedies.all", steps=steps)
 
 
 def _mismatches(policy: Policy, request: Request, budget: Budget) -> Iterator[tuple[Statement, str | None]]:
@@ -169,44 +163,54 @@ def _mismatches(policy: Policy, request: Request, budget: Budget) -> Iterator[tu
         yield min(parts, key=lambda pair: (pair[1] is not None, pair[1] == "Action", pair[1] == "Resource"))
 
 
-def _commands(verdict: Verdict, freed: _Freed, change: _Change | None) -> tuple[str, ...]:
+def _commands(verdict: Verdict, freed: _Freed, change: _Change | None) -> tuple[Message, ...]:
     """What changes the policy of the bucket comes last, since it is one command for all of it."""
     found = [*freed.commands, *(() if change is None else change.commands)]
     added = None if change is None else change.added
     bucket, attached = verdict.resource.bucket, verdict.resource.attached
     if bucket is not None and (freed.removed or added is not None):
-        found.append(rewriting(bucket, "" if attached is None else attached.policy.text, freed.removed, added))
+        text = "" if attached is None else attached.policy.text
+        found.append(remedies.rewrite_bucket_policy(bucket, text, freed.removed, added))
     return tuple(found)
 
 
 def _freed(verdict: Verdict, name: str, budget: Budget) -> _Freed:
     """The same decision without all that denies it. What a command takes away, it takes away as a whole."""
-    principal, resource, obstacles, commands = verdict.principal, verdict.resource, [], []
+    principal, resource, steps, commands = verdict.principal, verdict.resource, [], []
     removed: tuple[int, ...] = ()
     if resource.bucket is not None and resource.attached is not None:
         request = request_of(principal, verdict.action, resource, verdict.context)
         policy = resource.attached.policy
         removed = _denying(policy, request, budget)
         if removed:
-            obstacles.append(f"remove or narrow {_named(policy, removed)} in the policy of {resource.bucket.name}")
+            steps.append(
+                Message(
+                    "remedies.narrow-bucket-policy", statements=_named(policy, removed), bucket=resource.bucket.name
+                )
+            )
             resource = replace(resource, attached=replace(resource.attached, policy=_without(policy, removed)))
     if principal.identity is not None:
         request = own_request_of(principal, verdict.action, resource, verdict.context)
-        rights: list[tuple[str, Policy]] = []
-        for place, policy in principal.identity.rights:
+        rights: list[tuple[Origin, Policy]] = []
+        for origin, policy in principal.identity.rights:
             denying = _denying(policy, request, budget)
             if denying:
-                obstacles.append(f"remove or narrow {_named(policy, denying)} in {place}")
-                commands.append(taking(place, verdict, name))
+                steps.append(
+                    Message("remedies.narrow-policy", statements=_named(policy, denying), origin=origin.in_sentence)
+                )
+                commands.append(remedies.lift(origin, principal, name))
             if not denying or not commands[-1]:
-                rights.append((place, _without(policy, denying) if denying else policy))
-        beyond = [place for place, policy in principal.identity.limits if not _allows(policy, request, budget)]
-        obstacles += [f"let {place} allow {verdict.permission}" for place in beyond]
-        commands += [taking(place, verdict, name) for place in beyond]
+                rights.append((origin, _without(policy, denying) if denying else policy))
+        beyond = [origin for origin, policy in principal.identity.limits if not _allows(policy, request, budget)]
+        steps += [
+            Message("remedies.widen-limit", origin=origin.in_sentence, permission=verdict.permission)
+            for origin in beyond
+        ]
+        commands += [remedies.lift(origin, principal, name) for origin in beyond]
         within = tuple(each for each in principal.identity.limits if each[0] not in beyond)
         principal = replace(principal, identity=replace(principal.identity, rights=tuple(rights), limits=within))
     after = budget.finish(deciding(principal, verdict.action, resource, verdict.context))
-    return _Freed(after, tuple(obstacles), tuple(dict.fromkeys(filter(None, commands))), removed)
+    return _Freed(after, tuple(steps), tuple(dict.fromkeys(filter(None, commands))), removed)
 
 
 def _denying(policy: Policy, request: Request, budget: Budget) -> tuple[int, ...]:
@@ -242,25 +246,26 @@ def _additions(verdict: Verdict, name: str, where: str, budget: Budget) -> Itera
         yield from _by_bucket(verdict, name, where, budget)
     if verdict.principal.session:
         policy, role = policy_of(_statement(verdict, where)), _own_name(verdict, name).partition("/")[0]
-        after, text = _with_own(verdict, name, json.dumps(policy), budget), shlex.quote(json.dumps(policy))
-        command = f"aws iam put-role-policy --role-name {role} --policy-name own --policy-document {text}"
-        yield _Change(f"give the role {role} this policy", policy, after, (command,))
+        after = _with_own(verdict, name, json.dumps(policy), budget)
+        command = remedies.attach_to_role(role, json.dumps(policy))
+        yield _Change((Message("remedies.give-role-policy", role=role),), policy, after, (command,))
     if is_user:
         policy = policy_of(_statement(verdict, where))
         after = _with_own(verdict, name, json.dumps(policy), budget)
-        own = _Change(f"give {name} this policy", policy, after, (attaching(name, policy),))
+        command = remedies.attach_document(name, json.dumps(policy))
+        own = _Change((Message("remedies.give-policy", name=name),), policy, after, (command,))
         yield own
         for first in (*fitting, own) if is_abroad(verdict.principal, bucket) else ():  # both accounts have to allow it
             for then in _by_bucket(first.verdict, name, where, budget):
-                words, commands = f"{first.words}, and {then.words}", (*first.commands, *then.commands)
-                yield _Change(words, then.document, then.verdict, commands, then.added)
+                steps, commands = first.steps + then.steps, first.commands + then.commands
+                yield _Change(steps, then.document, then.verdict, commands, then.added)
 
 
 def _fitting(verdict: Verdict, name: str, bucket: str, budget: Budget) -> Iterator[_Change]:
     """Ready-made policies, the least first."""
     for ready in _READY:
-        command = f"mys3d user attach {shlex.quote(name)} {ready} --bucket {bucket}"
-        yield _Change(command, None, _with_own(verdict, name, text_of(ready, [bucket]), budget), (command,))
+        command = remedies.attach_level(name, ready, bucket)
+        yield _Change((command,), None, _with_own(verdict, name, text_of(ready, [bucket]), budget), (command,))
 
 
 def _by_bucket(verdict: Verdict, name: str, where: str, budget: Budget) -> Iterator[_Change]:
@@ -275,24 +280,23 @@ def _by_bucket(verdict: Verdict, name: str, where: str, budget: Budget) -> Itera
         check_of_bucket(added, f"arn:aws:s3:::{bucket.name}")
     except PolicyFault:
         return
-    words = f"add this statement to the policy of {bucket.name}" if attached else f"give {bucket.name} this policy"
-    opened = "" if name else opening(bucket)
-    if opened:
-        words = f"turn off BlockPublicPolicy in the public access block of {bucket.name}, and {words}"
+    step = Message("remedies.add-statement" if attached else "remedies.give-policy", name=bucket.name)
+    opened = None if name else remedies.allow_public_policy(bucket)
+    steps = (Message("remedies.allow-public-policy", bucket=bucket.name), step) if opened else (step,)
     names = {EVERYONE, verdict.principal.user, arn_of(verdict.principal, _own_name(verdict, name)) or EVERYONE} - {""}
     before = attached or Attached(_NONE, frozenset(names), name)
     after = replace(before, policy=Policy(before.policy.statements + added.statements))
     resource = replace(verdict.resource, attached=after)
     decided = budget.finish(deciding(verdict.principal, verdict.action, resource, verdict.context))
     yield _Change(
-        words, statement if attached else policy_of(statement), decided, (opened,) if opened else (), statement
+        steps, statement if attached else policy_of(statement), decided, (opened,) if opened else (), statement
     )
 
 
 def _with_own(verdict: Verdict, name: str, text: str, budget: Budget) -> Verdict:
     """Decide again with one more policy of the user."""
     identity = verdict.principal.identity or Identity(name)
-    more = replace(identity, rights=(*identity.rights, ("", stored(text))))
+    more = replace(identity, rights=(*identity.rights, (Origin("origin.user-policy", "proposed"), stored(text))))
     principal = replace(verdict.principal, identity=more)
     return budget.finish(deciding(principal, verdict.action, verdict.resource, verdict.context))
 

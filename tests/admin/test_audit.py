@@ -50,9 +50,7 @@ async def test_a_reason_is_found_from_every_node(grid: Any) -> None:
     grid[1].ports.audit.note(refused(grid[1].ports, "AB12"))
     for node in grid.nodes:
         found = await audit.why(node.ports, calls.Why(" ab12"))
-        assert [(line["node"], line["user"], line["why"]["permission"]) for line in found.lines] == [
-            ("n2", "bob", "s3:GetObject")
-        ]
+        assert [(line.node, line.user, line.why.permission) for line in found.lines] == [("n2", "bob", "s3:GetObject")]
     assert (await audit.why(grid[0].ports, calls.Why("CD34"))).lines == []
 
 
@@ -60,7 +58,7 @@ async def test_the_lines_of_all_nodes_are_one_list(grid: Any) -> None:
     for number in (0, 1):
         grid[number].ports.audit.note(Event(str(number), "DELETE", "::1", "DeleteObject", BOB, "photos", "k", 204))
     found = await audit.search(grid[0].ports, calls.SearchAudit("photos", "k"))
-    assert ({line["node"] for line in found.lines}, found.away) == ({"n1", "n2"}, [])
+    assert ({line.node for line in found.lines}, found.away) == ({"n1", "n2"}, [])
     assert [each.faults for each in await audit.verify(grid[0].ports)] == [(), ()]
     with pytest.raises(Rejected, match="needs its bucket"):
         await audit.search(grid[0].ports, calls.SearchAudit(key="k"))
@@ -87,7 +85,7 @@ async def test_a_decision_is_tried(grid: Any) -> None:
     assert (await tried("anonymous", "s3:GetObject", source_ip="10.1.2.3")).is_allowed
     assert (await tried("bob", "s3:GetObjectVersion", source_ip="10.1.2.3")).permission == "s3:GetObjectVersion"
     assert not (await tried("bob", "s3:GetObject", source_ip="11.1.2.3")).is_allowed
-    assert (await tried("bob", "mys3d:depart")).change == "give bob this policy"
+    assert str((await tried("bob", "mys3d:depart")).change) == "give bob this policy"
     for wrong in (("eve", "s3:GetObject"), ("bob", "s3:*"), ("bob", "s3:GetObjcet"), ("bob", "iam:CreateUser")):
         with pytest.raises(Rejected):
             await tried(*wrong)
@@ -108,7 +106,9 @@ async def test_a_decision_is_tried_for_a_key_with_limits_and_for_a_role(grid: An
 
     assert (await tried("bob", "s3:PutObject")).is_allowed
     assert (await tried("LIMITED", "s3:GetObject")).is_allowed
-    assert (await tried("LIMITED", "s3:PutObject")).commands == ("mys3d key change LIMITED --drop-limits",)
-    assert "another account" in (await tried(role, "s3:PutObject")).sources[3].reason
+    assert tuple(map(str, (await tried("LIMITED", "s3:PutObject")).commands)) == (
+        "mys3d key change LIMITED --drop-limits",
+    )
+    assert "another account" in str((await tried(role, "s3:PutObject")).sources[3].reason)
     with pytest.raises(Rejected):
         await tried(f"{role}s", "s3:GetObject")

@@ -40,7 +40,7 @@ def test_a_reason_names_the_policy_and_where_it_is_from() -> None:
     caller = identified(rows_of(ann=Rights(FORMAT, 2, boundary=":write-only", groups=("team",)), team=team), CONSIDERED)
     verdict = decide(caller, "s3:GetObject", Resource(name="photos"), Context())
     assert not verdict.is_allowed
-    assert [(each.effect, each.reason) for each in verdict.trace[-2:]] == [
+    assert [(each.effect, str(each.reason)) for each in verdict.trace[-2:]] == [
         (Effect.ALLOW, "Statement[0] of the policy own of the group team allows s3:GetObject"),
         (Effect.DENY, "the boundary write-only does not allow s3:GetObject"),
     ]
@@ -67,7 +67,7 @@ def test_a_caller_with_many_stored_policies_is_read_whole_in_steps_and_as_of_one
         put(name, "Deny" if name == names[-1] else "Allow")
     assert identified_briefly(rows, CONSIDERED) is None
     verdict = decide(finish(identifying(lambda: rows, CONSIDERED)), "s3:CreateBucket", Resource(name="b"), Context())
-    assert verdict.is_denied and "p299 of the policy p299" in str(verdict.trace)
+    assert verdict.is_denied and "p299 of the policy p299" in str(verdict.trace[3].reason)
     steps = identifying(lambda: rows, CONSIDERED)
     assert len(list(islice(steps, 10))) == 10
     put(names[0], "Deny")

@@ -7,6 +7,8 @@ from typing import Any
 import pytest
 
 from mys3d.cli import admin_client
+from mys3d.messages import Message
+from mys3d.policy import remedies
 
 REASONS = {
     "is_allowed": False,
@@ -33,7 +35,7 @@ def ask(mys3d: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
         asked: list[Any] = []
 
         def told(_: Path, *request: Any) -> Any:
-            asked.append(request)
+            asked.append(request[:3])
             return answer
 
         monkeypatch.setattr(admin_client, "ask_any", told)
@@ -80,7 +82,7 @@ def test_a_reason_is_printed_with_what_to_paste(ask: Any) -> None:
         ("InvalidAccessKeyId", "The access key is disabled.", "mys3d key enable BOB"),
         ("InvalidAccessKeyId", "The access key expired at 2026.", "mys3d key change --expires 30d BOB"),
         ("InvalidAccessKeyId", "", "mys3d key create USER"),
-        ("SignatureDoesNotMatch", "... or name the proxy in the setting s3.proxies.", "behind-a-proxy"),
+        ("SignatureDoesNotMatch", str(Message("keys.host-changed", signed="a", proxy="b", host="c")), "behind-a-proxy"),
         ("RequestTimeTooSkewed", "", "set the clock"),
         ("InvalidToken", "No.", "as the message says"),
     ],
@@ -147,3 +149,9 @@ def test_who_may_not_assume_a_role_is_told_to_the_operator(ask: Any) -> None:
     _, message, reason, remedy = ask(found(refused), "why", "AB12").stdout.splitlines()
     assert (message, reason) == ("Not authorized", "  does not allow: there is no such role")
     assert "aws iam update-assume-role-policy" in remedy
+
+
+def test_only_our_own_commands_get_the_directory(ask: Any, tmp_path: Path) -> None:
+    ours, of_aws = str(remedies.attach_document("bob", "mys3d status | a")), str(remedies.attach_to_role("r", "{}"))
+    lines = ask(found(LINE | {"why": REASONS | {"commands": [ours, of_aws]}}), "why", "AB12").stdout.splitlines()
+    assert lines[-3:] == [f'eval "$(mys3d env --data {tmp_path})"', f"{ours} --data {tmp_path}", of_aws]

@@ -5,6 +5,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from mys3d.messages import Message
+from mys3d.messages.wire import to_plain
 from mys3d.model.acl import (
     ALL_USERS,
     AUTHENTICATED_USERS,
@@ -30,6 +32,7 @@ from mys3d.policy.decide import (
     is_owner_or_root,
 )
 from mys3d.policy.facts import Identity
+from mys3d.policy.origins import Origin
 from mys3d.policy.ready_made import parsed, text_of
 from mys3d.policy.reasons import explain
 
@@ -56,7 +59,7 @@ def test_root_may_do_anything(action: str) -> None:
 
 def test_a_refusal_to_read_snapshots_does_not_say_that_the_bucket_is_missing() -> None:
     snapshots = Resource(arn="arn:mys3d:admin:::bucket/photos")
-    reasons = repr(explain(decide(ANN, "mys3d:ReadSnapshot", snapshots, Context()), {}))
+    reasons = repr(to_plain(explain(decide(ANN, "mys3d:ReadSnapshot", snapshots, Context()), {})))
     assert "no grant can allow" in reasons and "no bucket policy can allow" in reasons and "existing" not in reasons
 
 
@@ -170,7 +173,7 @@ def test_a_source_that_denies_wins_over_all_that_allow(monkeypatch: pytest.Monke
     def only_encrypted(
         _principal: Principal, _action: str, _resource: Resource, context: Context, __: object
     ) -> Finding:
-        return Finding(None if context.is_encrypted else Effect.DENY, "{bucket} is used over TLS only")
+        return Finding(None if context.is_encrypted else Effect.DENY, "reasons.no-bucket-policy")
 
     ann = msgspec.structs.replace(ANN, identity=Identity("ann"))
     for sources in ((only_encrypted, *deciding.SOURCES), (*deciding.SOURCES, only_encrypted)):
@@ -178,7 +181,7 @@ def test_a_source_that_denies_wins_over_all_that_allow(monkeypatch: pytest.Monke
         assert decide(ann, "s3:GetObject", Resource(bucket_of("ann")), Context(is_encrypted=True)).is_allowed
         refused = decide(ann, "s3:GetObject", Resource(bucket_of("ann")), Context())
         assert not refused.is_allowed
-        assert Finding(Effect.DENY, "photos is used over TLS only") in refused.trace
+        assert (Effect.DENY, Message("reasons.no-bucket-policy", bucket="photos")) in refused.trace
         monkeypatch.undo()
 
 
@@ -226,7 +229,7 @@ def test_a_source_that_denies_wins_over_all_that_allow(monkeypatch: pytest.Monke
 )
 def test_the_trace_says_why(principal: Principal, action: str, resource: Resource, reasons: list[str]) -> None:
     trace = decide(principal, action, resource, Context()).trace
-    assert [finding.reason for finding in trace][: len(reasons)] == reasons
+    assert [str(finding.reason) for finding in trace][: len(reasons)] == reasons
 
 
 ACTIONS = (
@@ -268,13 +271,15 @@ def test_the_trace_agrees_with_the_decision(
     verdict = decide(principal, action, Resource(bucket, acl=acl), Context())
     effects = [finding.effect for finding in verdict.trace]
     assert verdict.is_allowed is (Effect.ALLOW in effects and Effect.DENY not in effects)
-    assert not any("{" in finding.reason or finding.reason == "" for finding in verdict.trace)
+    assert not any("{" in str(finding.reason) or str(finding.reason) == "" for finding in verdict.trace)
+    for _, reason in verdict.trace:
+        assert all(str(value) in str(reason) for value in reason.values.values()), "it discloses more than its sentence"
 
 
 def rights(*rights: str, limit: str = "") -> Identity:
     """What is attached to someone: texts of policies."""
-    found = tuple((f"policy {at}", parsed(text)) for at, text in enumerate(rights))
-    return Identity("eve", found, (("the limit", parsed(limit)),) if limit else ())
+    found = tuple((Origin("origin.user-policy", str(at)), parsed(text)) for at, text in enumerate(rights))
+    return Identity("eve", found, ((Origin("origin.key-policy"), parsed(limit)),) if limit else ())
 
 
 EVERYTHING = text_of("administrator")
@@ -306,4 +311,4 @@ def test_who_may_administer_the_cluster(principal: Principal, attached: Identity
     verdict = decide(principal, "mys3d:Depart", Resource(arn=CLUSTER), Context())
     assert verdict.is_allowed == is_allowed
     if principal.user == OF_CARL.user and principal.member:
-        assert "take a user of root's account" in explain(verdict, {}).change
+        assert "take a user of root's account" in str(explain(verdict, {}).change)

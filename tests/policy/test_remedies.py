@@ -6,11 +6,13 @@ import shlex
 import pytest
 from msgspec.structs import replace
 
+from mys3d.messages import Message
 from mys3d.model.acl import PublicAccessBlock
 from mys3d.model.names import UserId
 from mys3d.policy import minio
 from mys3d.policy.decide import ANONYMOUS, Attached, Resource, decide
 from mys3d.policy.facts import Context, Identity
+from mys3d.policy.origins import Origin
 from mys3d.policy.ready_made import parsed, text_of
 from mys3d.policy.reasons import explain, policy_of
 from mys3d.policy.stored import Kind, stored
@@ -18,9 +20,9 @@ from tests.policy.test_decide import BOB
 from tests.policy.test_reasons import PHOTOS, attached, statement
 
 
-def pasted(command: str) -> list[str]:
+def pasted(command: Message) -> list[str]:
     """The words of a command, as a shell reads them."""
-    return shlex.split(command)
+    return shlex.split(str(command))
 
 
 def test_a_denial_of_the_bucket_is_taken_out_and_the_rest_of_its_policy_stays() -> None:
@@ -33,7 +35,7 @@ def test_a_denial_of_the_bucket_is_taken_out_and_the_rest_of_its_policy_stays() 
     assert json.loads(last[-1])["Statement"] == [kept]
     alone = Resource(PHOTOS, "k", attached=attached(statement("Deny")))
     found = explain(decide(replace(BOB, user=UserId("ann")), "s3:GetObject", alone, Context()), {})
-    assert found.commands == ("aws s3api delete-bucket-policy --bucket photos",)
+    assert tuple(map(str, found.commands)) == ("aws s3api delete-bucket-policy --bucket photos",)
 
 
 def test_a_bucket_policy_from_minio_is_rewritten_with_its_meaning() -> None:
@@ -48,33 +50,34 @@ def test_a_bucket_policy_from_minio_is_rewritten_with_its_meaning() -> None:
 @pytest.mark.parametrize(
     ("place", "command"),
     [
-        ("the policy own of the user", "mys3d user detach bob own"),
-        ("the policy own of the group team", "mys3d group detach team own"),
-        ("the policy own of the account", None),
+        (Origin("origin.user-policy", "own"), "mys3d user detach bob own"),
+        (Origin("origin.user-policy", "a of the group b"), "mys3d user detach bob 'a of the group b'"),
+        (Origin("origin.group-policy", "own", "team"), "mys3d group detach team own"),
+        (Origin("origin.account-policy", "own"), None),
     ],
 )
-def test_what_denies_is_taken_away_where_a_command_can(place: str, command: str | None) -> None:
+def test_what_denies_is_taken_away_where_a_command_can(place: Origin, command: str | None) -> None:
     text = '{"Statement": {"Effect": "Deny", "Action": "*", "Resource": "*"}}'
     denied = replace(BOB, identity=Identity("bob", ((place, parsed(text)),)))
     found = explain(decide(denied, "s3:GetObject", Resource(PHOTOS, "k"), Context()), {})
     attach = "mys3d user attach bob read-only --bucket photos"
-    assert found.commands == ((attach,) if command is None else (command, attach))
-    assert found.change == f"remove or narrow Statement[0] in {place}, and {attach}"
+    assert tuple(map(str, found.commands)) == ((attach,) if command is None else (command, attach))
+    assert str(found.change) == f"remove or narrow Statement[0] in {place.message}, and {attach}"
 
 
 @pytest.mark.parametrize(
     ("place", "command"),
     [
-        ("the boundary small", "mys3d user limit bob --none"),
-        ("the policy of the access key", "mys3d key change BK --drop-limits"),
-        ("the access key, which was disabled,", "mys3d key enable BK"),
+        (Origin("origin.boundary", "small"), "mys3d user limit bob --none"),
+        (Origin("origin.key-policy"), "mys3d key change BK --drop-limits"),
+        (Origin("origin.disabled-key"), "mys3d key enable BK"),
     ],
 )
-def test_what_limits_is_taken_away(place: str, command: str) -> None:
-    own, small = ("", parsed(text_of("administrator"))), parsed(text_of("write-only"))
+def test_what_limits_is_taken_away(place: Origin, command: str) -> None:
+    own, small = (Origin("origin.user-policy", "all"), parsed(text_of("administrator"))), parsed(text_of("write-only"))
     limited = replace(BOB, identity=Identity("bob", (own,), ((place, small),)))
     found = explain(decide(limited, "s3:GetObject", Resource(PHOTOS, "k"), Context()), {})
-    assert found.commands == (command,)
+    assert tuple(map(str, found.commands)) == (command,)
 
 
 def test_a_right_to_no_bucket_is_given_by_a_policy_of_its_own() -> None:

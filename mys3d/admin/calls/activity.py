@@ -1,26 +1,34 @@
 """Calls that show what happened: refusals, the audit log, requests and load.        Floor: admin (pure)."""
 
 import enum
-from typing import Annotated, Any
+from typing import Annotated
 
 import msgspec
-from msgspec import Meta
+from msgspec import UNSET, Meta, UnsetType
 
 from mys3d import limits
 from mys3d.admin.calls.table import AnyNode, Request, Right, call
 from mys3d.health.states import Chart
-from mys3d.model.audit import Served
+from mys3d.model.audit import FoundLine, Reasons, Removed, Served
+
+
+class AuditLines(msgspec.Struct, frozen=True):
+    """Lines of all nodes, the newest first."""
+
+    lines: list[FoundLine]
+    away: list[str]  # names of members that did not answer, or run software without an audit log
+    is_cut: bool = False
 
 
 @call("why", Right.READ)
-class Why(Request[Any], frozen=True):
+class Why(Request[AuditLines], frozen=True):
     """Say why a request to S3 was refused, and what would allow it."""
 
     request: Annotated[str, Meta(min_length=1, description="The request id of the response, as in x-amz-request-id.")]
 
 
 @call("audit", Right.READ)
-class SearchAudit(Request[Any], frozen=True):
+class SearchAudit(Request[AuditLines], frozen=True):
     """Say who changed, deleted or was refused what, on all nodes, the newest first."""
 
     bucket: Annotated[str, Meta(description="Only requests about this bucket.")] = ""
@@ -33,13 +41,27 @@ class SearchAudit(Request[Any], frozen=True):
     ] = 100
 
 
+class AuditCheck(msgspec.Struct, frozen=True):
+    """What one node found in its files. Release 0.2 sends no fields after `error`."""
+
+    name: str
+    lines_count: int = 0
+    faults: tuple[str, ...] = ()
+    newest: str = ""
+    error: str = ""  # why it did not answer; empty: it did
+    oldest: str | UnsetType = UNSET  # this and the following as in `model.audit.Answer`
+    complete_since: str | UnsetType = UNSET
+    removed: tuple[Removed, ...] | UnsetType = UNSET
+    left_out_count: int | UnsetType = UNSET
+
+
 @call("audit-verify", Right.READ)
-class VerifyAudit(Request[Any], frozen=True):
+class VerifyAudit(Request[list[AuditCheck]], frozen=True):
     """Read the audit logs of all nodes, and find removed and changed lines."""
 
 
 @call("policy-simulate", Right.READ)
-class Simulate(Request[Any], frozen=True):
+class Simulate(Request[Reasons], frozen=True):
     """Say whether a user may do something, and why."""
 
     user: Annotated[

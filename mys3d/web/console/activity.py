@@ -6,6 +6,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import RecentRequests, SearchAudit, Shown
+from mys3d.model.audit import Line, Served
 from mys3d.registry.users import called
 from mys3d.web.console.audit_sentences import sentence_of
 from mys3d.web.console.frame import Visit, page
@@ -48,6 +49,10 @@ async def show_requests(visit: Visit) -> Response:
         template,
         found=found,
         shown=shown.value,
-        sentence=partial(sentence_of, visit),
+        sentence=partial(_sentence_of_request, visit),
         called=partial(called, visit.visitor.ports.registry.view()),
     )
+
+
+def _sentence_of_request(visit: Visit, served: Served) -> str:
+    return sentence_of(visit, Line(operation=served.operation, bucket=served.bucket, key=served.key))

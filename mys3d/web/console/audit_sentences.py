@@ -6,17 +6,18 @@ own is shown by its description or name, with what it concerns. Names and keys a
 
 import re
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from markupsafe import Markup, escape
 
 from mys3d import limits
 from mys3d.admin.calls import CALLS
 from mys3d.model.access import DISABLED
+from mys3d.model.audit import Line
 from mys3d.web.console.frame import Visit
 from mys3d.web.console.permissions import NO_OWN_BUCKETS, describe
 
-Line = Mapping[str, Any]
+Fields = Mapping[str, object]  # of the request that a line is about, in any API
 
 # Operations with spaces between them. `{object}` and `{bucket}` are those of the line; other names are of `_ALIASES`
 # or of its fields.
@@ -122,7 +123,7 @@ _NAME: Final = re.compile(r"{(\w+)}")
 
 def sentence_of(visit: Visit, line: Line) -> Markup:
     """What a line of the audit log, or a recent request, tried to do."""
-    operation, fields = str(line.get("operation", "")), line.get("fields") or {}
+    operation, fields = line.operation, line.fields
     if operation == "DeleteObjects":
         return _of_deleted_keys(visit, line)
     if operation == "rights" and (changes := _of_permissions(visit, fields)):
@@ -138,9 +139,9 @@ def sentence_of(visit: Visit, line: Line) -> Markup:
     return _filled("{words}: {about}", words=escape(words), about=about) if about else escape(words)
 
 
-def _special(visit: Visit, line: Line, fields: Line) -> str:
+def _special(visit: Visit, line: Line, fields: Fields) -> str:
     """The sentence of an operation whose fields change its meaning. Empty: this is none."""
-    match line.get("operation"), fields.get("state") or fields.get("act"):
+    match line.operation, fields.get("state") or fields.get("act"):
         case "key-change", "disabled":
             return visit.t("Disable the access key {access_key}")
         case "key-change", "enabled":
@@ -157,25 +158,23 @@ def _special(visit: Visit, line: Line, fields: Line) -> str:
             return visit.t("Replace the node {node}")
         case "depart", "stay":
             return visit.t("Return the node {node} to service")
-        case operation, _ if str(operation).startswith("GetBucket") and operation not in _BY_OPERATION:
+        case operation, _ if operation.startswith("GetBucket") and operation not in _BY_OPERATION:
             return visit.t("Read a setting of {bucket} ({operation})")
-        case operation, _ if (
-            str(operation).startswith(("PutBucket", "DeleteBucket")) and operation not in _BY_OPERATION
-        ):
+        case operation, _ if operation.startswith(("PutBucket", "DeleteBucket")) and operation not in _BY_OPERATION:
             return visit.t("Change a setting of {bucket} ({operation})")
     return ""
 
 
 def _value(line: Line, name: str) -> str:
-    fields = line.get("fields") or {}
+    fields = line.fields
     if name == "object":
-        return "/".join(filter(None, (line.get("bucket"), line.get("key") or fields.get("key"))))
+        return "/".join(filter(None, (line.bucket, line.key or _text(fields.get("key") or ""))))
     if name == "fields":
         return ", ".join(f"{field} = {_text(value)}" for field, value in fields.items())
     if name in ("bucket", "operation"):
-        return str(line.get(name, ""))
+        return line.bucket if name == "bucket" else line.operation
     value = next((fields[field] for field in _ALIASES.get(name, (name,)) if fields.get(field)), "")
-    return _text(value or (line.get("user", "") if name == "owner" else ""))
+    return _text(value or (line.user if name == "owner" else ""))
 
 
 def _text(value: object) -> str:
@@ -192,8 +191,8 @@ def _filled(text: str, **values: str) -> Markup:
 
 
 def _of_deleted_keys(visit: Visit, line: Line) -> Markup:
-    keys = [each["key"] for each in line.get("keys", ())]
-    count, bucket = line.get("keys_count") or len(keys), line.get("bucket", "")
+    keys = [each.key for each in line.keys]
+    count, bucket = line.keys_count or len(keys), line.bucket
     if not keys:
         return _filled(visit.t("Delete objects in {bucket}"), bucket=bucket)
     if count == 1:
@@ -209,7 +208,7 @@ def _of_deleted_keys(visit: Visit, line: Line) -> Markup:
     return _filled(text, bucket=bucket, keys=", ".join(shown + ["…"] * (count > len(shown))))
 
 
-def _of_permissions(visit: Visit, fields: Line) -> list[Markup]:
+def _of_permissions(visit: Visit, fields: Fields) -> list[Markup]:
     """A sentence for each change of a call that changes the permissions of a user or group."""
     name, buckets = _text(fields.get("user") or fields.get("group", "")), _listed(fields, "buckets")
 
@@ -244,7 +243,7 @@ def _of_permissions(visit: Visit, fields: Line) -> list[Markup]:
     return [_filled(text, name=name, what=what) for text, what in changes if what]
 
 
-def _listed(fields: Line, name: str) -> list[str]:
+def _listed(fields: Fields, name: str) -> list[str]:
     """A list that was too long for its line has become text."""
     value = fields.get(name, [])
     return [str(each) for each in value] if isinstance(value, list) else [str(value)]

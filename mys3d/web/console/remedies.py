@@ -1,63 +1,74 @@
-"""Commands that allow what was refused, as calls of a page.        Floor: web (pure). Called by: why.
+"""The remedies that the button of the page "why" carries out.
 
-Law: what a button does is what the command beside it does. A command that is not known here stays text to paste.
+Invariant: a remedy comes back from the browser, so it proves nothing. Only the kinds of change that `policy.remedies`
+proposes are accepted, and each runs with the permissions of the visitor. Any other one stays a command to paste.
 """
 
-import shlex
-from collections.abc import Mapping
 from typing import Final, NamedTuple
 
+import msgspec
+
 from mys3d import limits
-from mys3d.admin.calls import ChangeKey, ChangeRights, KeyState, Request
+from mys3d.admin.calls import ChangeKey, ChangeRights, KeyState
+from mys3d.messages import Remedy
 from mys3d.s3.xml import write
-
-
-class S3Change(NamedTuple):
-    """A request to S3 about a bucket."""
-
-    permission: str
-    method: str
-    bucket: str
-    about: str  # the part of the query that says which document
-    body: bytes = b""
-
 
 _BLOCK: Final = ("BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets")
 
 
-def deed_of(command: str) -> Request[object] | S3Change | None:
-    """What a command of `policy.remedies` does. None: no single call does it."""
-    if len(command) > limits.console_command_chars_max:
+class S3Change(NamedTuple):
+    """A request to S3 that replaces or deletes a configuration of a bucket."""
+
+    operation: str
+    method: str
+    bucket: str
+    subresource: str  # the part of the query that says which configuration
+    body: bytes = b""
+
+
+Change = ChangeKey | ChangeRights | S3Change
+
+
+def form_value(remedy: Remedy) -> str:
+    return msgspec.json.encode(remedy).decode()
+
+
+def change_in(value: str) -> Change | None:
+    """The request for a `form_value`. None: the console does not make this change."""
+    if len(value) > limits.console_remedy_chars_max:
         return None
     try:
-        words = shlex.split(command)
-    except ValueError:
+        return _change_for(*msgspec.json.decode(value, type=tuple[str, dict[str, object]]))
+    except (msgspec.DecodeError, RecursionError):
         return None
-    match words:
-        case ["mys3d", "key", "change", key, "--drop-limits"]:
-            return ChangeKey(key, drop_limits=True)
-        case ["mys3d", "key", "enable", key]:
-            return ChangeKey(key, KeyState.ENABLED)
-        case ["mys3d", "user", "limit", user, "--none"]:
-            return ChangeRights(user=user, boundary="")
-        case ["mys3d", "user", "detach", user, policy]:
-            return ChangeRights(user=user, detach=(policy,))
-        case ["mys3d", "group", "detach", group, policy]:
-            return ChangeRights(group=group, detach=(policy,))
-        case ["mys3d", "user", "attach", user, policy, "--bucket", bucket]:
-            return ChangeRights(user=user, attach=(policy,), buckets=(bucket,))
-        case ["echo", text, "|", "mys3d", "user", "attach", user, policy, "--file", "-"]:
-            return ChangeRights(user=user, attach=(policy,), text=text)
-        case ["aws", "s3api", "put-bucket-policy", "--bucket", bucket, "--policy", text]:
-            return S3Change("s3:PutBucketPolicy", "PUT", bucket, "policy", text.encode())
-        case ["aws", "s3api", "delete-bucket-policy", "--bucket", bucket]:
-            return S3Change("s3:DeleteBucketPolicy", "DELETE", bucket, "policy")
-        case ["aws", "s3api", "put-public-access-block", "--bucket", bucket, _, fields]:
-            said = dict(each.split("=", 1) for each in fields.split(",") if "=" in each)
-            return S3Change("s3:PutBucketPublicAccessBlock", "PUT", bucket, "publicAccessBlock", _block_of(said))
+
+
+def _change_for(call: str, fields: dict[str, object]) -> Change | None:
+    """Raises msgspec.ValidationError."""
+    match call, fields:
+        case "key-change", _:
+            key = msgspec.convert(fields, ChangeKey)
+            proposed = ChangeKey(key.access_key, drop_limits=True), ChangeKey(key.access_key, KeyState.ENABLED)
+            return key if key in proposed else None
+        case "rights", _:
+            rights = msgspec.convert(fields, ChangeRights)
+            return rights if _is_proposed(rights) else None
+        case "PutBucketPolicy", {"Bucket": str(bucket), "Policy": str(text)}:
+            return S3Change(call, "PUT", bucket, "policy", text.encode())
+        case "DeleteBucketPolicy", {"Bucket": str(bucket)}:
+            return S3Change(call, "DELETE", bucket, "policy")
+        case "PutPublicAccessBlock", {"Bucket": str(bucket), "PublicAccessBlockConfiguration": dict(block)}:
+            settings = {name: "true" if block.get(name) else "false" for name in _BLOCK}
+            return S3Change(call, "PUT", bucket, "publicAccessBlock", write("PublicAccessBlockConfiguration", settings))
     return None
 
 
-def _block_of(said: Mapping[str, str]) -> bytes:
-    fields = {name: said[name] for name in _BLOCK if said.get(name) in ("true", "false")}
-    return write("PublicAccessBlockConfiguration", fields)
+def _is_proposed(change: ChangeRights) -> bool:
+    """Other changes, such as an access level for all buckets, have pages with their own warnings."""
+    user = change.user
+    if change.attach:
+        is_narrow = bool(change.text) != bool(change.buckets)
+        return is_narrow and change == ChangeRights(user, "", change.attach[:1], (), change.buckets[:1], change.text)
+    if change.detach:
+        return change == ChangeRights(user, change.group, detach=change.detach[:1])
+    return change == ChangeRights(user, boundary="")

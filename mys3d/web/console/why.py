@@ -1,23 +1,24 @@
 """Why a request was refused, and who may do what.        Floor: web. Called by: frame.
 
-Law: reasons are for those who may see them. Everyone else learns of a request of their own what S3 answered and which
-permission it needs, which does not depend on whether an object exists.
+Invariant: reasons are for those who may see them. Everyone else learns of a request of their own what S3 answered and
+which permission it needs, which does not depend on whether an object exists.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from functools import partial
 from http import HTTPStatus
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
 from quart import Response
 
-from mys3d.admin.calls import ChangeRights, Request, SearchAudit, Simulate, Why, call_of
+from mys3d.admin.calls import ChangeRights, SearchAudit, Simulate, Why, call_of
 from mys3d.errors import Rejected, S3Error
-from mys3d.model.audit import Question
+from mys3d.messages import Message
+from mys3d.model.audit import Line, Question, Reasons, decode_line
 from mys3d.model.names import UserId
 from mys3d.policy.of_buckets import SPELLED
-from mys3d.policy.reasons import Reasons
 from mys3d.registry import queries
 from mys3d.s3.errors import CATALOGUE
 from mys3d.s3.table import TABLE
@@ -26,36 +27,10 @@ from mys3d.web.console.audit_sentences import sentence_of
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.permissions import loss_of_text, lost_policies
-from mys3d.web.console.remedies import S3Change, deed_of
+from mys3d.web.console.remedies import Change, S3Change, change_in, form_value
 
 _REFUSALS_SHOWN: Final = 8
 _STEPS_MAX: Final = 20  # that one button takes
-
-
-class Line(msgspec.Struct, frozen=True, rename={"remote": "from"}):
-    """What this page shows of a line of the audit log."""
-
-    at: str = ""
-    operation: str = ""
-    request: str = ""
-    user: str = ""
-    access_key: str = ""
-    remote: str = ""
-    bucket: str = ""
-    key: str = ""
-    status: int = 0
-    code: str = ""
-    message: str = ""
-    why: Reasons | None = None
-    fields: dict[str, Any] = {}
-    keys: list[dict[str, str]] = []
-    keys_count: int = 0
-
-    @property
-    def said(self) -> str:
-        """What S3 answered."""
-        known = CATALOGUE.get(self.code)
-        return self.message or ("" if known is None else known.message)
 
 
 @page("/why")
@@ -75,7 +50,7 @@ async def _of_request(visit: Visit, number: str) -> Response:
         lacking = "" if line is None or row is None else visit.visitor.lacks(row.action, line.bucket, line.key)
         return await _drawn(visit, line=line, request=number, lacking=lacking)
     found = await visit.visitor.ask(Why(number))
-    line = msgspec.convert(found.lines[0], Line) if found.lines else None
+    line = found.lines[0] if found.lines else None
     why = None if line is None else line.why
     asks = {} if line is None or why is None else _question_of(line, why)
     return await _drawn(visit, line=line, request=number, why=why, away=found.away, asks=asks)
@@ -96,10 +71,10 @@ async def _own(visit: Visit, number: str) -> Line | None:
     ports, session = visit.visitor.ports, visit.visitor.session
     found = await ports.audit.find(Question(request=number, only_refused=True, limit=1))
     user = queries.user(ports.registry.view(), UserId(visit.visitor.principal.actor))
-    for line in (msgspec.json.decode(text, type=Line) for text in found.lines):
+    for line in map(decode_line, found.lines):
         is_own_key = line.access_key in {visit.visitor.access_key, session.key} - {""}
         if is_own_key or (user is not None and line.user == user.name):
-            return replace(line, message="", why=None, fields={})
+            return replace(line, message=None, why=None, records=(), fields={})
     return None
 
 
@@ -112,49 +87,60 @@ async def _of_question(visit: Visit) -> Response:
     return await _drawn(visit, why=why, asks=asks)
 
 
-async def _simulated(visit: Visit, asks: dict[str, str], remote: str) -> Any:
+async def _simulated(visit: Visit, asks: dict[str, str], remote: str) -> Reasons:
     """Raises as `Visitor.ask`."""
     place = f"s3://{asks['bucket']}/{asks['key']}" if asks["key"] else f"s3://{asks['bucket']}"
     return await visit.visitor.ask(Simulate(asks["user"] or "anonymous", asks["action"], place, remote))
 
 
-async def _drawn(visit: Visit, **values: Any) -> Response:
-    found: dict[str, Any] = {
-        "line": None,
-        "request": "",
-        "why": None,
-        "away": [],
-        "lacking": "",
-        "asks": {"user": visit.given.get("user", "")},
-        "fault": "",
-    }
+async def _drawn(visit: Visit, line: Line | None = None, why: Reasons | None = None, **values: object) -> Response:
+    defaults = {"request": "", "away": [], "lacking": "", "asks": {"user": visit.given.get("user", "")}, "fault": ""}
     lately = None if values else await asked(visit, SearchAudit(refused=True, limit=_REFUSALS_SHOWN))
-    why = values.get("why")
     commands = () if why is None else why.commands
-    deeds = [deed_of(command) for command in commands]
+    changes = _changes_of(commands)
     return visit.show(
         "access_why.html",
-        **found | values,
-        commands=commands,
-        effects=[_effect_of(visit, deed) for deed in deeds if deed is not None] if None not in deeds else [],
-        missing=_missing(visit, deeds),
+        HTTPStatus.OK,
+        **defaults | values,
+        line=line,
+        details="" if line is None else _details(visit, line),
+        why=why,
+        # A command without its call was stored as text, and is pasted exactly as it was stored.
+        commands=[visit.say(each) if each.remedies else str(each) for each in commands],
+        remedies=list(changes),
+        effects=[_effect_of(visit, change) for change in changes.values()],
+        missing=_missing(visit, changes.values()),
         lately=[] if lately is None else lately.lines,
-        sentence=lambda line: sentence_of(visit, msgspec.to_builtins(line)),
+        sentence=partial(sentence_of, visit),
         users=await user_names(visit),
         buckets=await bucket_names(visit),
         actions=sorted(SPELLED.values()),
     )
 
 
-def _missing(visit: Visit, deeds: Sequence[Request[object] | S3Change | None]) -> str | None:
-    """The permission that the visitor lacks to make these changes; empty: none. None: no page can make them."""
-    if not deeds or None in deeds:
-        return None
-    for deed in deeds:
-        if isinstance(deed, S3Change):
-            lacking = visit.visitor.lacks(deed.permission, deed.bucket)
+def _details(visit: Visit, line: Line) -> str:
+    """The message of the response."""
+    if line.message is not None:
+        return visit.say(line.message)
+    if line.code == "AccessDenied":
+        return visit.t("Access Denied")
+    return CATALOGUE[line.code].message if line.code in CATALOGUE else ""
+
+
+def _changes_of(commands: Sequence[Message]) -> dict[str, Change]:
+    """The changes that the commands make, by their values in a form. Empty unless one button can make them all."""
+    values = [form_value(remedy) for command in commands for remedy in command.remedies]
+    changes = {value: change for value in values if (change := change_in(value)) is not None}
+    return changes if len(changes) == len(commands) <= _STEPS_MAX else {}
+
+
+def _missing(visit: Visit, changes: Iterable[Change]) -> str:
+    """The first permission that the visitor lacks to make these changes. Empty: none."""
+    for change in changes:
+        if isinstance(change, S3Change):
+            lacking = visit.visitor.lacks(TABLE[change.operation].action, change.bucket)
         else:
-            lacking = visit.visitor.lacks(type(deed)) if deed is not None else ""
+            lacking = visit.visitor.lacks(type(change))
         if lacking:
             return lacking
     return ""
@@ -164,46 +150,46 @@ def _missing(visit: Visit, deeds: Sequence[Request[object] | S3Change | None]) -
 async def allow(visit: Visit) -> Response:
     """Make the changes that `why` proposed, and ask again."""
     asks = {name: visit.given.get(name, "") for name in ("user", "action", "bucket", "key")}
-    deeds, effects = [], []
-    for command in visit.listed("command")[:_STEPS_MAX]:
-        deed = deed_of(command)
-        if deed is None:
-            raise S3Error("InvalidArgument", visit.t("The console cannot do this: {command}", command=command))
-        if isinstance(deed, S3Change):
-            await _check_is_current(visit, asks, command)
-        deeds.append(deed)
-        effects.append(_effect_of(visit, deed))
-        if isinstance(deed, ChangeRights) and not visit.visitor.lacks(ChangeRights) and lost_policies(visit, deed):
-            effects.append(loss_of_text(visit, deed))
+    values = visit.listed("remedy")
+    changes = [change for value in values[:_STEPS_MAX] if (change := change_in(value)) is not None]
+    if not changes or len(changes) != len(values):
+        raise FieldError("", visit.t("The console cannot make this change. Check the permission again."))
+    if missing := _missing(visit, changes):  # before the first step, or a Deny could be lifted for nothing
+        raise FieldError("", visit.t("You need the permission {name}.", name=missing), status=HTTPStatus.FORBIDDEN)
+    await _check_are_current(visit, asks, [change for change in changes if isinstance(change, S3Change)])
+    effects = []
+    for change in changes:
+        effects.append(_effect_of(visit, change))
+        if isinstance(change, ChangeRights) and lost_policies(visit, change):
+            effects.append(loss_of_text(visit, change))
     if asks["user"] == "anonymous":
         effects.insert(0, visit.t("Anyone who can reach this cluster can then do this without an access key."))
     visit.confirm(visit.t("Grant this access?"), *effects, button=visit.t("Grant access"))
-    for deed in deeds:
-        if isinstance(deed, S3Change):
-            await visit.visitor.s3(deed.method, deed.bucket, query={deed.about: ""}, body=deed.body)
+    for change in changes:
+        if isinstance(change, S3Change):
+            await visit.visitor.s3(change.method, change.bucket, query={change.subresource: ""}, body=change.body)
         else:
-            await visit.visitor.ask(deed)
+            await visit.visitor.ask(change)
     return visit.go("why", visit.t("The permissions were changed, and checked again."), **asks)
 
 
-async def _check_is_current(visit: Visit, asks: dict[str, str], command: str) -> None:
-    """Raise FieldError unless the command would still be proposed.
+async def _check_are_current(visit: Visit, asks: dict[str, str], changes: Sequence[S3Change]) -> None:
+    """Raise FieldError unless the changes would still be proposed.
 
-    It replaces a whole document of the bucket, and was made from the one that the bucket had at the refusal.
+    Each replaces a whole configuration of the bucket, and was made from the one that the bucket had at the refusal.
     """
+    if not changes:
+        return
     why = await _simulated(visit, asks, visit.given.get("from") or visit.visitor.remote)
-    if command not in why.commands:
+    proposed = _changes_of(why.commands).values()
+    if any(change not in proposed for change in changes):
         text = visit.t("This change may not fit the current settings of the bucket. Check the permission again.")
         raise FieldError("", text, status=HTTPStatus.CONFLICT)
 
 
-def _effect_of(visit: Visit, deed: Request[object] | S3Change) -> str:
+def _effect_of(visit: Visit, change: Change) -> str:
     """A change in the words that the audit log will have for it."""
-    if isinstance(deed, S3Change):
-        is_policy = deed.about == "policy"
-        return sentence_of(
-            visit, {"operation": deed.permission[3:] if is_policy else "PutPublicAccessBlock", "bucket": deed.bucket}
-        )
-    return sentence_of(
-        visit, {"operation": call_of(deed).name, "fields": msgspec.json.decode(msgspec.json.encode(deed))}
-    )
+    if isinstance(change, S3Change):
+        return sentence_of(visit, Line(operation=change.operation, bucket=change.bucket))
+    fields = msgspec.json.decode(msgspec.json.encode(change), type=dict[str, object])
+    return sentence_of(visit, Line(operation=call_of(change).name, fields=fields))

@@ -2,7 +2,10 @@
 
 from typing import Any
 
+from msgspec import convert
+
 from mys3d.admin.calls import CALLS
+from mys3d.model.audit import Line
 from mys3d.web.console import words
 from mys3d.web.console.audit_sentences import TEXTS, sentence_of
 from mys3d.web.console.frame import Visit
@@ -34,7 +37,7 @@ CASES: list[tuple[str, dict[str, Any], str]] = [
 async def test_a_line_says_what_was_tried_on_what(visitor: Visitor) -> None:
     visit = Visit(visitor.parts, visitor, {}, lambda _: [], "", "http", "", "en", "", "", is_part=False)
     for operation, line, expected in CASES:
-        assert sentence_of(visit, {"operation": operation, **line}).striptags().startswith(expected)
+        assert sentence_of(visit, convert({"operation": operation, **line}, Line)).striptags().startswith(expected)
     for name in (*CALLS, "DeleteObjects", "PutObject", "<b>"):
         line = {
             "operation": name,
@@ -42,5 +45,5 @@ async def test_a_line_says_what_was_tried_on_what(visitor: Visitor) -> None:
             "fields": {"name": "<b>", "attach": "<b>"},
             "keys": [{"key": "<b>"}],
         }
-        assert "<b>" not in sentence_of(visit, line)
+        assert "<b>" not in sentence_of(visit, convert(line, Line))
     assert TEXTS - words.french().keys() == set()

@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin.calls import ChangeRights
+from mys3d.admin.calls import ChangeRights, CreateKey, ListUsers
 from mys3d.s3.message import Request
 from mys3d.web.console.replies import Given, Refusal
+from tests.messages.nonsense import nonsense
 
 
 @pytest.fixture
@@ -21,8 +22,8 @@ async def ann(root: Any) -> tuple[str, str]:
     return key, secret
 
 
-def commands_in(html: str) -> list[str]:
-    return [unescape(each) for each in re.findall(r'name="command" value="([^"]*)"', html)]
+def remedies_in(html: str) -> list[str]:
+    return [unescape(each) for each in re.findall(r'name="remedy" value="([^"]*)"', html)]
 
 
 async def test_what_is_missing_is_one_click_away(root: Any, ann: Any) -> None:
@@ -31,11 +32,11 @@ async def test_what_is_missing_is_one_click_away(root: Any, ann: Any) -> None:
     page = await root.get("why?user=ann&action=s3:GetObject&bucket=letters&key=a+b/%C3%BC")
     assert "ann may not do this" in page.text
     assert "the bucket letters belongs to root, not to ann" in page.text
-    commands = commands_in(page.html)
-    assert commands == ["mys3d user attach ann read-only --bucket letters"]
-    question = await root.post("allow", command=commands, **asked)
+    remedies = remedies_in(page.html)
+    assert "mys3d user attach ann read-only --bucket letters" in page.html
+    question = await root.post("allow", remedy=remedies, **asked)
     assert "Give ann the permission Read only in letters" in question.text
-    to = (await root.post("allow", command=commands, confirmed="yes", **asked)).to
+    to = (await root.post("allow", remedy=remedies, confirmed="yes", **asked)).to
     assert "ann may do this" in (await root.get(to)).text
 
 
@@ -43,7 +44,7 @@ async def test_a_question_about_nothing_is_answered_with_what_is_wrong(root: Any
     page = await root.get("why?user=nobody&action=s3:GetObject&bucket=letters")
     assert "nobody" in page.text
     assert 'role="alert"' in page.html
-    assert (await root.post("allow", command="mys3d user delete ann")).status == 400
+    assert (await root.post("allow", remedy='["user-delete", {"user": "ann"}]')).status == 400
 
 
 async def refused_as(root: Any, ann: tuple[str, str]) -> str:
@@ -63,7 +64,7 @@ async def test_an_administrator_reads_why_and_allows_it(root: Any, ann: Any) -> 
     assert "Download letters/secret.txt" in page.text
     assert "belongs to root, not to ann" in page.text
     form = {name: unescape(text) for name, text in re.findall(r'type="hidden" name="(\w+)" value="([^"]*)"', page.html)}
-    form |= {"command": commands_in(page.html), "confirmed": "yes"}
+    form |= {"remedy": remedies_in(page.html), "confirmed": "yes"}
     assert "ann may do this" in (await root.get((await root.post("allow", **form)).to)).text
 
 
@@ -88,7 +89,7 @@ async def test_nobody_reads_of_the_requests_of_others(root: Any, ann: Any) -> No
 
 
 def form_in(page: Any) -> dict[str, Any]:
-    return {**page.hidden("allow"), "command": commands_in(page.html)}
+    return {**page.hidden("allow"), "remedy": remedies_in(page.html)}
 
 
 @pytest.mark.slow
@@ -119,3 +120,35 @@ async def test_the_question_says_that_an_inline_policy_is_deleted(root: Any, vis
     await visitor.ask(ChangeRights("ann", attach=("by-hand",), text=denial))
     form = form_in(await root.get("why?user=ann&action=s3:GetObject&bucket=letters&key=a"))
     assert "removing it deletes its text" in (await root.post("allow", **form)).text
+
+
+def policy(effect: str, action: str) -> str:
+    return json.dumps({"Statement": {"Effect": effect, "Action": action, "Resource": "*"}})
+
+
+async def test_no_step_is_taken_unless_the_visitor_may_take_them_all(root: Any, visitor: Any) -> None:
+    for name in ("ann", "clerk"):
+        await root.post("create-user", name=name)
+    key = await visitor.ask(CreateKey("ann", policy=policy("Allow", "s3:PutObject")))
+    await visitor.ask(ChangeRights("ann", attach=("closed",), text=policy("Deny", "s3:GetObject")))
+    await visitor.ask(ChangeRights("clerk", attach=("rights",), text=policy("Allow", "mys3d:ChangeRights")))
+    before = await visitor.ask(ListUsers("ann"))
+    form = form_in(await root.get(f"why?user={key.access_key}&action=s3:GetObject&bucket=pictures&key=a"))
+    assert [json.loads(each)[0] for each in form["remedy"]] == ["rights", "key-change", "rights"]
+    await root.sign_in(*await root.new_key("clerk"))
+    answer = await root.post("allow", confirmed="yes", remedy=form["remedy"])
+    assert (answer.status, "mys3d:ChangeKey" in answer.text) == (403, True)
+    assert await visitor.ask(ListUsers("ann")) == before
+
+
+async def test_the_french_page_and_its_button_do_not_depend_on_english(root: Any, visitor: Any, ann: Any) -> None:
+    await visitor.ask(ChangeRights("ann", attach=("closed",), text=policy("Deny", "s3:*")))
+    number = await refused_as(root, ann)
+    await root.sign_in()
+    for query in (f"request={number}", "user=ann&action=s3:GetObject&bucket=letters&key=a"):
+        page = await root.get(f"why?{query}", **{"accept-language": "fr"})
+        with nonsense():
+            again = await root.get(f"why?{query}", **{"accept-language": "fr"})
+        assert (again.text, remedies_in(again.html)) == (page.text, remedies_in(page.html))
+        assert "dans la politique closed de l’utilisateur refuse s3:" in page.text
+        assert len(remedies_in(page.html)) == 2
