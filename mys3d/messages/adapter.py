@@ -65,6 +65,15 @@ def split_refusal(text: str) -> tuple[str, Message]:
     return reason, recognize_refusal(reason, detail)
 
 
+def recognize_with_advice(text: str) -> tuple[Message, Message]:
+    """For a response that has a refusal of the form `what is wrong: what to do` in two fields.
+
+    The first is the record of the whole refusal, but its `str` is only what is wrong.
+    """
+    wrong, _, advice = text.partition(": ")
+    return recognize(text).received_as(wrong), verbatim(advice)
+
+
 @lru_cache(_CACHED_MAX)
 def _recognize(text: str, depth: int) -> Message:
     for pattern in _patterns() if depth else ():

@@ -71,6 +71,11 @@ class Message:
         entry = entry_of(self.id)
         return self._field or ("" if entry is None else entry.field)
 
+    @property
+    def is_empty(self) -> bool:
+        """True for `verbatim("")`, which stands where the JSON of a response has "" for no message."""
+        return self.id == VERBATIM and not self.values.get("text")
+
     def is_a(self, *message_ids: str) -> bool:
         return self.id in message_ids
 
