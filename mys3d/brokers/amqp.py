@@ -15,7 +15,8 @@ from typing import Any, Final
 
 from mys3d import limits
 from mys3d.errors import Unavailable
-from mys3d.model.events import Message
+from mys3d.messages import Message, verbatim
+from mys3d.model import events
 
 _CLOSE_SECONDS: Final = 0.5
 
@@ -37,7 +38,7 @@ class AmqpConnection:
         self._is_ready = False
         self._failure = ""  # why the connection or the channel ended
         self._alarm = ""  # why the broker has stopped reading
-        self._refusal = ""
+        self._refusal: Message | None = None
         self._last_tag = 0
         self._unconfirmed: Final[dict[int, bytes]] = {}  # bodies, by their delivery tags
         self._returned: Final[set[bytes]] = set()
@@ -50,10 +51,10 @@ class AmqpConnection:
         )
         self._expect(lambda: self._is_ready)
 
-    def publish(self, messages: Sequence[Message]) -> None:
+    def publish(self, messages: Sequence[events.Message]) -> None:
         """Return when all are confirmed. Raises Declined, Unavailable."""
         self._expect(lambda: not self._unconfirmed)  # of a call that an alarm interrupted
-        self._refusal = ""
+        self._refusal = None
         properties = self._pika.BasicProperties(content_type="application/json", delivery_mode=2)
         for _, body in messages:
             if body not in self._confirmed:
@@ -82,12 +83,12 @@ class AmqpConnection:
     def _expect(self, is_done: Callable[[], bool]) -> None:
         self._run(lambda: is_done() or bool(self._failure), limits.event_seconds)
         if self._failure:
-            raise Unavailable(self._failure)
+            raise Unavailable(verbatim(self._failure))
         if is_done():
             return
         if self._alarm:
-            raise Declined(f"the broker blocks publishers: {self._alarm}")
-        raise Unavailable(f"the broker did not answer within {limits.event_seconds:.0f} s")
+            raise Declined(Message("connection.broker-blocks", cause=self._alarm))
+        raise Unavailable(Message("connection.broker-timeout", seconds=limits.event_seconds))
 
     def _run(self, is_done: Callable[[], bool], seconds: float) -> bool:
         """Run the library's loop, which each callback stops. False: the time is up."""
@@ -122,7 +123,7 @@ class AmqpConnection:
     def _on_return(self, _channel: object, method: Any, _properties: object, body: bytes) -> None:
         """The broker returns an unroutable message first, and then acknowledges it."""
         self._returned.add(body)
-        self._refusal = f"no queue takes the routing key {self._routing_key}: {method.reply_text}"
+        self._refusal = Message("connection.unroutable", key=self._routing_key, cause=method.reply_text)
 
     def _on_confirm(self, frame: Any) -> None:
         method = frame.method
@@ -134,7 +135,7 @@ class AmqpConnection:
             elif isinstance(method, self._pika.spec.Basic.Ack):
                 self._confirmed[body] = None
             else:
-                self._refusal = "the broker rejected the message (nack): its queue is full or unavailable"
+                self._refusal = Message("connection.nack")
         while len(self._confirmed) > 2 * limits.changes_dropped_max:  # their events were skipped or dropped meanwhile
             del self._confirmed[next(iter(self._confirmed))]
         self._loop.stop()

@@ -16,10 +16,11 @@ from urllib.parse import unquote, urlsplit
 from mys3d import limits
 from mys3d.brokers.amqp import AmqpConnection
 from mys3d.errors import Unavailable
-from mys3d.model.events import Message
+from mys3d.messages import Message, verbatim
+from mys3d.model import events
 from mys3d.model.targets import FORMS, Kind, Target
 
-Publish = Callable[[Sequence[Message]], None]
+Publish = Callable[[Sequence[events.Message]], None]
 Client = Callable[[Target, str], AbstractContextManager[Publish]]  # takes the secret
 
 _HEARTBEAT_SECONDS: Final = 60  # of AMQP, whatever the broker proposes; MQTT's default is the same
@@ -72,7 +73,7 @@ def _redis(target: Target, secret: str) -> Iterator[Publish]:
         protocol=2,
     ) as client:
 
-        def publish(messages: Sequence[Message]) -> None:
+        def publish(messages: Sequence[events.Message]) -> None:
             batch = client.pipeline()
             for message in messages:
                 if target.option("type") == "stream":
@@ -111,7 +112,7 @@ def _kafka(target: Target, secret: str) -> Iterator[Publish]:
         """A producer that fails to start would leave its sockets open."""
         return starting.enter_context(closing(kafka.KafkaProducer.DEFAULT_CONFIG["kafka_client"](**settings)))
 
-    def publish(messages: Sequence[Message]) -> None:
+    def publish(messages: Sequence[events.Message]) -> None:
         sent = [producer.send(target.option("topic"), each.body, each.key.encode()) for each in messages]
         for each in sent:
             each.get(limits.event_seconds)
@@ -120,7 +121,7 @@ def _kafka(target: Target, secret: str) -> Iterator[Publish]:
         try:
             producer = _producer(kafka, network, target, secret)
         except kafka.errors.KafkaTimeoutError as error:  # the library gives no cause
-            raise Unavailable("cannot connect: check the address, the certificate and the password") from error
+            raise Unavailable(Message("connection.broker-unreachable")) from error
         starting.pop_all()
     try:
         yield publish
@@ -165,13 +166,13 @@ def _mqtt(target: Target, secret: str) -> Iterator[Publish]:
         while count > 0:
             fault = client.loop()
             if refusals := [each for each in answers if each.is_failure]:
-                raise Unavailable(f"the broker refused: {refusals[0]}")
+                raise Unavailable(Message("connection.broker-refused", cause=str(refusals[0])))
             if fault or time.monotonic() > deadline:
-                raise Unavailable(paho.error_string(fault) if fault else "the broker did not answer in time")
+                raise Unavailable(verbatim(paho.error_string(fault)) if fault else Message("connection.broker-late"))
             count -= len(answers)
             answers.clear()
 
-    def publish(messages: Sequence[Message]) -> None:
+    def publish(messages: Sequence[events.Message]) -> None:
         for message in messages:
             client.publish(target.option("topic"), message.body, qos=1)
         expect(len(messages))
@@ -195,7 +196,7 @@ def _nats(target: Target, secret: str) -> Iterator[Publish]:
     async def note(error: Exception) -> None:
         errors.append(error)
 
-    async def publish(messages: Sequence[Message]) -> None:
+    async def publish(messages: Sequence[events.Message]) -> None:
         stream = client.jetstream(timeout=limits.event_seconds) if target.option("jetstream") == "on" else client
         for message in messages:
             await stream.publish(subject, message.body)

@@ -17,8 +17,9 @@ import trio
 from mys3d import limits
 from mys3d.brokers.amqp import Declined
 from mys3d.brokers.clients import CLIENTS, Client, Publish
-from mys3d.errors import Unavailable
-from mys3d.model.events import Message
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message, verbatim
+from mys3d.model import events
 from mys3d.model.targets import Kind, Target
 
 _STEPS: Final = 3  # connect, send, confirm: the libraries limit each by `limits.event_seconds`
@@ -38,10 +39,10 @@ class BrokerPublisher:
         self._is_closed = False
         self._used_at = 0.0
 
-    async def publish(self, target: Target, secret: str, messages: Sequence[Message]) -> None:
+    async def publish(self, target: Target, secret: str, messages: Sequence[events.Message]) -> None:
         with trio.move_on_after(_STEPS * limits.event_seconds):
             return await self._run(partial(self._send, target, secret, messages))
-        raise Unavailable(f"no confirmation within {_STEPS * limits.event_seconds:.0f} s")
+        raise Unavailable(Message("connection.no-confirmation", seconds=_STEPS * limits.event_seconds))
 
     async def aclose(self) -> None:
         self._is_closed = True
@@ -51,7 +52,7 @@ class BrokerPublisher:
     async def _run(self, work: Callable[[], None]) -> None:
         await trio.to_thread.run_sync(work, abandon_on_cancel=True, limiter=self._thread)
 
-    def _send(self, target: Target, secret: str, messages: Sequence[Message]) -> None:
+    def _send(self, target: Target, secret: str, messages: Sequence[events.Message]) -> None:
         if time.monotonic() - self._used_at > limits.event_idle_seconds:
             self._disconnect()
         try:
@@ -61,11 +62,13 @@ class BrokerPublisher:
         except Declined:
             raise
         except ImportError as error:
-            raise Unavailable(f"{error}: run `pip install 'mys3d[{target.kind}]'` on every node") from error
+            raise Unavailable(Message("connection.missing-library", cause=str(error), kind=target.kind)) from error
         except Exception as error:  # noqa: BLE001 (the errors of the libraries have no common base)
             self._disconnect()
             why = str(error) or repr(error)
-            raise Unavailable(why.replace(secret, "...") if secret else why) from None
+            if isinstance(error, Unavailable) and not (secret and secret in why):
+                raise Unavailable(message_of(error)) from None
+            raise Unavailable(verbatim(why.replace(secret, "...") if secret else why)) from None
         finally:
             self._used_at = time.monotonic()
             if self._is_closed:

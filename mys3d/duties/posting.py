@@ -13,7 +13,8 @@ from urllib.parse import urljoin, urlsplit
 
 from mys3d import limits
 from mys3d.errors import Unavailable
-from mys3d.model.events import Message
+from mys3d.messages import Message
+from mys3d.model import events
 from mys3d.model.targets import Target
 from mys3d.ports import HttpRequest, Ports
 
@@ -21,17 +22,16 @@ _SECONDS: Final = re.compile(r"[0-9]{1,9}(\.[0-9]{1,9})?")
 _URL: Final = re.compile(r"[!-~]+")
 _PORTS: Final = {"http": 80, "https": 443}
 _REDIRECTS: Final = (307, 308)  # the others turn a POST into a GET
-_NOT_FOLLOWED: Final = (
-    f": only up to {limits.event_redirects_max} redirects with 307 or 308 to the same scheme, host and port are "
-    "followed, so configure the final address"
-)
 
 
 class Refused(Unavailable):
     """The webhook answered, and did not accept a message."""
 
     def __init__(self, status: int, retry_seconds: float) -> None:
-        super().__init__(f"expected status 2xx, found {status}{_NOT_FOLLOWED if 300 <= status < 400 else ''}")
+        if 300 <= status < 400:
+            super().__init__(Message("connection.webhook-redirects", status=status, most=limits.event_redirects_max))
+        else:
+            super().__init__(Message("connection.webhook-refused", status=status))
         self.status: Final = status
         self.retry_seconds: Final = retry_seconds  # the pause that it asks for; 0: none
 
@@ -42,7 +42,7 @@ class Webhook:
     def __init__(self, ports: Ports) -> None:
         self._ports: Final = ports
 
-    async def publish(self, target: Target, secret: str, messages: Sequence[Message]) -> None:
+    async def publish(self, target: Target, secret: str, messages: Sequence[events.Message]) -> None:
         headers = {"content-type": "application/json", **authorization_of(secret)}
         for _, body in messages:
             await post_to(self._ports, target.address, headers, body, limits.event_seconds, target.authority)

@@ -21,13 +21,14 @@ import httptools
 import trio
 
 from mys3d import limits
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message, verbatim
 from mys3d.ports import HttpAnswer, HttpRequest, Streamed
 from mys3d.web.proxy import PORTS, Proxy, proxy_for
 
 _HEAD: Final = re.compile(r"[A-Z]+ [!-~]+ HTTP/1\.1\r\n(?:[-!#-'*+.0-9A-Z^-z|~]+: [\t -~\x80-\xff]*\r\n)+\r\n")
 _STATUS: Final = re.compile(rb"HTTP/1\.[01] ([0-9]{3})")
-_IS_METADATA: Final = "expected a server, found the address of a metadata service"
+_IS_METADATA: Final = Message("connection.metadata-service")
 _FAULTS: Final = (OSError, ValueError, trio.BrokenResourceError, httptools.HttpParserError, httptools.HttpParserUpgrade)
 # Of Amazon, Google, Alibaba, Azure and Oracle, as their documentation says; the others are link-local.
 _METADATA: Final = frozenset(
@@ -44,9 +45,12 @@ class _Server(NamedTuple):
     authority: str
     proxy: Proxy | None = None
 
-    def __str__(self) -> str:
-        through = "" if self.proxy is None else f" through the proxy {self.proxy.host}:{self.proxy.port}"
-        return f"{self.host}:{self.port}{through}"
+    @property
+    def name(self) -> Message:
+        place = f"{self.host}:{self.port}"
+        if self.proxy is None:
+            return verbatim(place)
+        return Message("connection.through-proxy", server=place, proxy=f"{self.proxy.host}:{self.proxy.port}")
 
 
 @dataclass(slots=True, eq=False)
@@ -73,8 +77,8 @@ class HttpClient:
             try:
                 return await self._send(server, head, request, scope)
             except _FAULTS as error:
-                raise Unavailable(f"{server}: {_reason(error)}") from error
-        raise Unavailable(f"{server}: no answer within {request.seconds:g} s")
+                raise Unavailable(Message("connection.failed", server=server.name, cause=_reason(error))) from error
+        raise Unavailable(Message("connection.timeout", server=server.name, seconds=request.seconds))
 
     async def aclose(self) -> None:
         while self._idle:
@@ -163,7 +167,8 @@ async def _open_tunnel(stream: trio.abc.Stream, server: _Server, proxy: Proxy) -
         head += data
     status = _STATUS.match(head)
     if status is None or not status[1].startswith(b"2"):
-        raise ValueError(f"expected the proxy to open a tunnel, found {status[1].decode() if status else 'no status'}")
+        found = verbatim(status[1].decode()) if status else Message("connection.no-status")
+        raise ValueError(Message("connection.no-tunnel", found=found))
 
 
 async def _refuse_metadata(host: str, port: int) -> None:
@@ -212,12 +217,14 @@ def is_metadata(address: str) -> bool:
     return found.is_link_local or found in _METADATA
 
 
-def _reason(error: BaseException) -> str:
+def _reason(error: BaseException) -> Message:
     """Trio wraps the errors of sockets, and groups those of the addresses of one host."""
     inner = error.exceptions[0] if isinstance(error, BaseExceptionGroup) else error.__cause__
     if inner is not None:
         return _reason(inner)
-    return os.strerror(error.errno) if isinstance(error, ConnectionError) and error.errno else str(error)
+    if isinstance(error, ConnectionError) and error.errno:
+        return verbatim(os.strerror(error.errno))
+    return message_of(error)
 
 
 def _prepared(request: HttpRequest) -> tuple[_Server, bytes]:
@@ -229,11 +236,11 @@ def _prepared(request: HttpRequest) -> tuple[_Server, bytes]:
     except (KeyError, ValueError):
         server = None
     if server is None or not server.host:
-        raise Unavailable("expected a URL like http://HOST/ or https://HOST/")
+        raise Unavailable(Message("connection.invalid-url"))
     try:
         server = server._replace(proxy=proxy_for(server.scheme, server.host, server.port, os.environ))
     except ValueError as error:
-        raise Unavailable(f"{server}: {error}") from error
+        raise Unavailable(Message("connection.failed", server=server.name, cause=message_of(error))) from error
     headers, origin = {"host": parts.netloc.rpartition("@")[2], "user-agent": "mys3d"}, ""
     if server.proxy is not None and server.scheme == "http":  # no tunnel: RFC 9112, 3.2.2
         origin = f"http://{headers['host']}"
@@ -246,7 +253,7 @@ def _prepared(request: HttpRequest) -> tuple[_Server, bytes]:
     target = f"{origin}{parts.path or '/'}{'?' if parts.query else ''}{parts.query}"
     head = f"{request.method} {target} HTTP/1.1\r\n{lines}\r\n"
     if head.count("\n") != len(headers) + 2 or not _HEAD.fullmatch(head):
-        raise Unavailable(f"{server}: the URL or a header has a character that HTTP does not allow")
+        raise Unavailable(Message("connection.invalid-character", server=server.name))
     return server, head.encode("latin-1")
 
 
@@ -306,7 +313,7 @@ class _Exchange:
                         await stream.send_all(memoryview(piece)[start : start + limits.outbound_send_bytes])
                         self._scope.deadline = trio.current_time() + self._request.seconds
             if left:
-                raise ValueError(f"expected a body of {body.length} bytes to send, found {body.length - left}")
+                raise ValueError(Message("connection.short-body", expected=body.length, found=body.length - left))
             self.is_sent = True
 
     async def _receive(self, stream: trio.abc.Stream) -> None:
@@ -316,13 +323,13 @@ class _Exchange:
             if not data:
                 if self._status and not self._headers.keys() & {"content-length", "transfer-encoding"}:
                     return
-                raise trio.BrokenResourceError("the connection was closed before the end of the answer")
+                raise trio.BrokenResourceError(Message("connection.closed-early"))
             if self.received_bytes % limits.outbound_send_bytes + len(data) >= limits.outbound_send_bytes:
                 self._scope.deadline = trio.current_time() + self._request.seconds
             self.received_bytes += len(data)
             self._parser.feed_data(data)
             if len(self._body) > most or self.received_bytes > 2 * most + limits.receive_bytes:  # head and framing
-                raise ValueError(f"expected an answer of at most {most} bytes")
+                raise ValueError(Message("connection.response-too-large", most=most))
 
     def on_message_begin(self) -> None:
         self.keeps_alive = False
