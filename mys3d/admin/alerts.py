@@ -101,7 +101,7 @@ def _mistake(request: calls.SetAlerts) -> str:
         return "a token is one line of ASCII characters"
     if request.label and not LABEL.fullmatch(request.label):
         return "a label has up to 40 letters, digits, spaces, dots and hyphens"
-    return mistake_in_authority(request.authority)
+    return str(mistake_in_authority(request.authority) or "")
 
 
 @handles(calls.ShowAlerts)

@@ -21,7 +21,8 @@ from mys3d.admin.rights import find_user, name_of
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
 from mys3d.duties.usage import Usage
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, message_of
+from mys3d.messages import Message, verbatim
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket, BucketConfiguration
 from mys3d.model.names import NULL_VERSION, BucketName, LogIndex, UserId, parse_bucket_name
@@ -85,7 +86,7 @@ async def add_bucket(ports: Ports, name: str, owner: str = "") -> Bucket:
     try:
         parsed = parse_bucket_name(name)
     except ValueError as error:
-        raise Rejected(Reason.INVALID_COMMAND, str(error)) from error
+        raise Rejected(Reason.INVALID_COMMAND, message_of(error).about("bucket")) from error
     root = await ports.registry.scan(queries.root_credential)
     of_root = UserId("" if root is None else root.access_key)
     user = find_user(ports.registry.view(), owner) if owner else None
@@ -103,7 +104,7 @@ def bucket_of(reader: Reader, name: str) -> Bucket:
 
 
 class _Counting(msgspec.Struct, array_like=True):
-    """Where a count goes on, in the answer of which it is text."""
+    """The state of a count, which the client carries from call to call as a cursor."""
 
     until: LogIndex
     after: bytes
@@ -123,7 +124,7 @@ async def count_contents(ports: Ports, request: calls.CountContents, caller: Aut
     until, _ = queries.applied(ports.registry.view())
     state = _Counting(until, b"", Tally())
     if request.after:
-        state = open_state(request.after, _Counting, bucket, request.prefix)
+        state = decode_cursor(request.after, _Counting, bucket, request.prefix)
     place = Place(bucket.id, request.prefix, state.until)
     while True:
         step = partial(
@@ -143,8 +144,8 @@ async def count_contents(ports: Ports, request: calls.CountContents, caller: Aut
         found.markers_count,
         found.uploads_count,
         found.bytes_count,
-        after="" if is_done else seal_state(state, bucket, request.prefix),
-        confirm=seal_state(Progress(state.until, left), bucket, request.prefix) if is_done else "",
+        after="" if is_done else encode_cursor(state, bucket, request.prefix),
+        confirm=encode_cursor(Progress(state.until, left), bucket, request.prefix) if is_done else "",
         trash_days=bucket.trash_days,
         has_snapshots=bucket.newest_snapshot > 0,
     )
@@ -155,10 +156,10 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
     """Delete for about a second. Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable, OutcomeUnknown: what
     was deleted is deleted, and the same call goes on."""
     if request.with_bucket and request.prefix:
-        raise Rejected(Reason.INVALID_COMMAND, "a bucket is deleted with all that it holds: leave the prefix out")
+        raise Rejected(Reason.INVALID_COMMAND, Message("buckets.prefix-with-deletion"))
     await ports.registry.barrier()
     bucket = bucket_of(ports.registry.view(), request.bucket)
-    state = open_state(request.confirm, Progress, bucket, request.prefix)
+    state = decode_cursor(request.confirm, Progress, bucket, request.prefix)
     whole = needs.to_delete_bucket(bucket) if request.with_bucket else ()
     await authors.check(ports, caller, [needs.to_list(bucket, request.prefix), *whole])
     if request.with_bucket and snapshots.in_use(ports.registry.view(), bucket.id):
@@ -169,12 +170,12 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
         return await delete_page(ports, bucket, page)
 
     removed_count = await resume(ports, bucket, request.prefix, state, delete, repeats=True)
-    why, state.why = state.why, ""  # each answer names the refusals of its own call
+    refused, state.why = verbatim(state.why), ""  # each response has the refusals of its own call
     if not state.is_done:
-        return Emptied(removed_count, state.left_count, seal_state(state, bucket, request.prefix), why)
-    is_deleted = False
+        return Emptied(removed_count, state.left_count, encode_cursor(state, bucket, request.prefix), refused)
+    is_deleted, why = False, refused
     if request.with_bucket and bucket.newest_snapshot > state.until:
-        why = why or "a snapshot was taken after the bucket was counted"
+        why = Message("buckets.newer-snapshot")
     elif request.with_bucket:
         command = DeleteBucketWithSnapshots if bucket.newest_snapshot else DeleteBucket  # as it was checked above
         try:
@@ -183,8 +184,8 @@ async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author 
         except Rejected as refusal:
             if refusal.reason not in (Reason.BUCKET_NOT_EMPTY, Reason.HAS_SNAPSHOTS):
                 raise
-            why = why or "the bucket holds something that came after it was counted"
-    return Emptied(removed_count, state.kept_count, "", why, is_deleted)
+            why = Message("buckets.newer-contents")
+    return Emptied(removed_count, state.kept_count, "", why if refused.is_empty else refused, is_deleted)
 
 
 def _needs_to_remove(ports: Ports, bucket: Bucket, page: contents.Page) -> Iterator[Need]:
@@ -194,24 +195,24 @@ def _needs_to_remove(ports: Ports, bucket: Bucket, page: contents.Page) -> Itera
     yield from (Need("s3:AbortMultipartUpload", Resource(bucket, upload.key)) for upload in page.uploads)
 
 
-def seal_state(state: msgspec.Struct, bucket: Bucket, prefix: str) -> str:
-    """As text that is good for this bucket and prefix alone."""
+def encode_cursor(state: msgspec.Struct, bucket: Bucket, prefix: str) -> str:
+    """Return a cursor with a checksum, by which it is refused for any other bucket or prefix."""
     data = msgspec.msgpack.encode(state)
-    return base64.urlsafe_b64encode(_check(data, bucket, prefix) + data).decode()
+    return base64.urlsafe_b64encode(_checksum(data, bucket, prefix) + data).decode()
 
 
-def open_state(text: str, kind: type[State], bucket: Bucket, prefix: str) -> State:
+def decode_cursor(text: str, kind: type[State], bucket: Bucket, prefix: str) -> State:
     """Raises Rejected INVALID_COMMAND."""
     try:
         data = base64.urlsafe_b64decode(text)
         found = msgspec.msgpack.decode(data[_CHECK_BYTES:], type=kind)
     except ValueError as error:
-        raise Rejected(Reason.INVALID_COMMAND, "expected the text of the last answer") from error
-    if data[:_CHECK_BYTES] != _check(data[_CHECK_BYTES:], bucket, prefix):
-        raise Rejected(Reason.INVALID_COMMAND, "this is not what was counted: count it again")
+        raise Rejected(Reason.INVALID_COMMAND, Message("buckets.invalid-cursor")) from error
+    if data[:_CHECK_BYTES] != _checksum(data[_CHECK_BYTES:], bucket, prefix):
+        raise Rejected(Reason.INVALID_COMMAND, Message("buckets.foreign-cursor"))
     return found
 
 
-def _check(data: bytes, bucket: Bucket, prefix: str) -> bytes:
+def _checksum(data: bytes, bucket: Bucket, prefix: str) -> bytes:
     about = msgspec.msgpack.encode((bucket.id, prefix, data))
     return blake3(about, derive_key_context="mys3d contents of a bucket").digest(length=_CHECK_BYTES)

@@ -57,7 +57,7 @@ async def begin_import(
     if old := members.below(ports.registry.view(), members.IMPORTS):
         raise _refusal(f"an import needs this release on all nodes: upgrade {', '.join(old)} first")
     if mistake := mistake_in_authority(request.authority):
-        raise _refusal(mistake)
+        raise Rejected(Reason.INVALID_COMMAND, mistake)
     options, job = _options_of(request, ports.node), imports.current(ports.registry.view())
     if imports.is_forgetting(ports.registry.view()):
         raise Unavailable("the records of the last import are still being deleted")

@@ -19,14 +19,16 @@ from mys3d.auth.vault import Vault
 from mys3d.duties import probing
 from mys3d.duties.replica_comparison import Kind, compare, compare_bytes
 from mys3d.duties.route import Route, has_customer_key
-from mys3d.errors import Damaged, Reason, Rejected, Unavailable
+from mys3d.errors import Damaged, Reason, Rejected, Unavailable, message_of
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.names import ObjectKey, VersionId
 from mys3d.ports import Ports
 from mys3d.registry import faults, listing, replication, versions
 from mys3d.registry.commands import ResendCopies
 from mys3d.registry.listing import Entry
 from mys3d.registry.replication import Copy, State
-from mys3d.remote.errors import Refused, printable
+from mys3d.remote.errors import Refused, bounded
 from mys3d.s3 import version_ids
 
 
@@ -55,9 +57,9 @@ def _parse(text: str) -> _Cursor:
     try:
         cursor = msgspec.json.decode(text or "{}", type=_Cursor)
     except msgspec.DecodeError as error:
-        raise Rejected(Reason.INVALID_COMMAND, "expected the cursor of the previous answer") from error
+        raise Rejected(Reason.INVALID_COMMAND, Message("replica_differences.invalid-cursor")) from error
     if faults.number(cursor.version or 0) or faults.number(cursor.offset):
-        raise Rejected(Reason.INVALID_COMMAND, "expected the cursor of the previous answer")
+        raise Rejected(Reason.INVALID_COMMAND, Message("replica_differences.invalid-cursor"))
     return cursor
 
 
@@ -85,7 +87,7 @@ class _Page:
             )
         )
         spans, following = self._spans(page, cursor)
-        found: list[tuple[Entry, Copy | None, dict[Kind, str]]] = []
+        found: list[tuple[Entry, Copy | None, dict[Kind, Message]]] = []
         async with trio.open_nursery() as nursery:
             for entry, span in spans:
                 nursery.start_soon(self._compare, entry, span, found)
@@ -125,7 +127,7 @@ class _Page:
         return now == entry.version and self._copy_of(entry) == copy
 
     async def _compare(
-        self, entry: Entry, span: range, found: list[tuple[Entry, Copy | None, dict[Kind, str]]]
+        self, entry: Entry, span: range, found: list[tuple[Entry, Copy | None, dict[Kind, Message]]]
     ) -> None:
         async with self._requests:
             if self._outage is not None:
@@ -139,13 +141,14 @@ class _Page:
             except Unavailable as error:
                 if not isinstance(error, Refused) or error.is_transient:
                     self._outage = error
-                differences = {Kind.UNREADABLE: str(error)}
+                differences = {Kind.UNREADABLE: message_of(error)}
             except (Rejected, Damaged) as error:
-                differences = {Kind.UNREADABLE: f"it cannot be read here: {error}"}
+                cause = message_of(error).received_as(str(error))
+                differences = {Kind.UNREADABLE: Message("replica_differences.unreadable", cause=cause)}
         if differences:
             found.append((entry, copy, differences))
 
-    def _known_differences(self, entry: Entry, copy: Copy | None) -> dict[Kind, str] | None:
+    def _known_differences(self, entry: Entry, copy: Copy | None) -> dict[Kind, Message] | None:
         """What the registry tells. None: the target has to be asked."""
         route, version = self._route, entry.version
         if version.is_replica:
@@ -154,16 +157,16 @@ class _Page:
             return {}
         if copy is not None and copy.has_failed:
             job = replication.job_of(self._registry.view(), route.link.id, copy)
-            return {Kind.FAILED: job.failure if job else ""}
+            return {Kind.FAILED: recognize(job.failure if job else "")}
         if copy is None or copy.sequence or (copy.remote.state is State.PRESENT and copy.remote.edits != version.edits):
-            return {Kind.PENDING: "it waits to be sent"}
+            return {Kind.PENDING: Message("replica_differences.pending")}
         if fault := route.capabilities.fault_of_key(entry.key):
             return {Kind.KEY: fault}
         if copy.remote.state is State.SKIPPED and route.capabilities.obeys_version_ids:
-            return {Kind.MISSING: "it was skipped, because the target already had a later version"}
+            return {Kind.MISSING: Message("replica_differences.skipped")}
         return None
 
-    async def _ask(self, entry: Entry, copy: Copy, span: range) -> dict[Kind, str]:
+    async def _ask(self, entry: Entry, copy: Copy, span: range) -> dict[Kind, Message]:
         route, key, version = self._route, entry.key, entry.version
         version_id = "" if entry.is_latest else route.version_id(key, version.id, copy)
         is_kept = entry.is_latest or (version_id and not version.is_marker)
@@ -180,7 +183,7 @@ class _Page:
             self.result.read_bytes += len(span)
         return differences
 
-    async def _report(self, entry: Entry, copy: Copy | None, differences: dict[Kind, str]) -> None:
+    async def _report(self, entry: Entry, copy: Copy | None, differences: dict[Kind, Message]) -> None:
         route, is_queued = self._route, False
         can_repair = not differences.keys() & {Kind.PENDING, Kind.FAILED, Kind.UNREADABLE}
         if route.remote.site and copy is not None and copy.remote.state is State.SKIPPED:
@@ -197,13 +200,13 @@ class _Page:
                 entry.key, version_ids.of(entry.version), kind, detail, can_repair=can_repair, is_queued=is_queued
             )
 
-    def _add(self, key: str, version: str, kind: Kind, detail: str, *, can_repair: bool, is_queued: bool) -> None:
+    def _add(self, key: str, version: str, kind: Kind, detail: Message, *, can_repair: bool, is_queued: bool) -> None:
         self.result.differences.append(
             ReplicaDifference(
                 key=key,
                 version=version,
                 kind=kind,
-                detail=printable(detail),
+                detail=bounded(detail),
                 can_repair=can_repair,
                 is_queued=is_queued,
             )
@@ -225,11 +228,11 @@ class _Page:
             if not is_covered or versions.newest(self._registry.view(), route.bucket, key) is not None:
                 continue
             if route.rules.copies_deletes(route.link.target, key):
-                self._add(key, "", Kind.EXTRA, "only the target has this key", can_repair=False, is_queued=False)
+                self._add(key, "", Kind.EXTRA, Message("replica_differences.extra"), can_repair=False, is_queued=False)
             else:
                 self.result.retained_count += 1
         if page.get("IsTruncated") is False:
             return None
         if page.get("NextContinuationToken", token) in ("", token):
-            raise Unavailable("the target's listing is not complete, and does not name the next page")
+            raise Unavailable(Message("replica_differences.no-next-page"))
         return _Cursor(token=page["NextContinuationToken"])

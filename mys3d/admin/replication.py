@@ -26,7 +26,9 @@ from mys3d.duties.copying import needs_of, with_authors
 from mys3d.duties.remote_bucket import RemoteBucket
 from mys3d.duties.rotation import check_software
 from mys3d.duties.route import Route
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.capabilities import OPTIONAL, Feature
@@ -38,12 +40,11 @@ from mys3d.registry import buckets, replication, targets, versions
 from mys3d.registry.commands import PutTarget, SetReplication, SetVersioning
 from mys3d.registry.replication import CAPABILITIES, REPLICATION, Job, Plan
 from mys3d.registry.transaction import Reader
-from mys3d.remote.errors import Refused, printable
+from mys3d.remote.errors import Refused, bounded
 from mys3d.s3 import replication as syntax
 from mys3d.s3 import schema, version_ids, xml
 from mys3d.s3.replication import DISABLED, ENABLED, ROOT, ReplicationConfiguration, Rule, Switch
 
-WOULD_CREATE: Final = "the other bucket does not exist, and would be created"  # a note of a dry run
 _FAILURES_MAX: Final = 100  # of one link in one answer
 
 
@@ -59,7 +60,7 @@ async def add(ports: Ports, vault: Vault, request: calls.AddReplication, caller:
         return AddedLink(bucket=bucket.name, target=target.name, notes=notes, capabilities=None)
     if bucket.versioning is not Versioning.ENABLED:
         await ports.registry.propose(SetVersioning(bucket.id, Versioning.ENABLED))
-        notes.append(f"enabled versioning on {bucket.name}")
+        notes.append(Message("replication.versioning-enabled", bucket=bucket.name))
     wanted = syntax.Filter(request.prefix)
     others = [each for each in _rules(ports, bucket) if (each[0], each[1].filter) != (target.name, wanted)]
     rule = Rule(
@@ -89,7 +90,7 @@ async def bucket_named(ports: Ports, name: str) -> Bucket:
 
 async def connect(
     ports: Ports, vault: Vault, bucket: Bucket, request: calls.AddReplication, rules: Replication | None = None
-) -> tuple[Target, list[str]]:
+) -> tuple[Target, list[Message]]:
     """Prepare the other bucket, and define it as a target for this one alone. Also returns notes for the operator.
 
     `rules`: those that will name it; then it is probed at once. Otherwise the leader does that when there are some.
@@ -97,9 +98,7 @@ async def connect(
     check_software(ports.registry.view())
     address, _, other = request.url.rstrip("/").rpartition("/")
     if "://" not in address or not xml.is_holdable(request.prefix) or any(each in other for each in ":?#"):
-        raise Rejected(
-            Reason.INVALID_COMMAND, "expected the other bucket as https://HOST:PORT/BUCKET, and a printable prefix"
-        )
+        raise Rejected(Reason.INVALID_COMMAND, Message("replication.invalid-url"))
     name = request.name or bucket.name
     allowed = f"{ALLOW_WITHOUT}={','.join(sorted(set(request.allow_without)))}"
     options = (f"bucket={other}", f"access-key={request.access_key}", f"region={request.region}", allowed)
@@ -114,16 +113,16 @@ async def connect(
         other,
         target.buckets,
     ):
-        raise Rejected(Reason.NAME_TAKEN, f"there is another target {name}: give this one a name with --name")
+        raise Rejected(Reason.NAME_TAKEN, Message("replication.name-taken", name=name))
     command = PutTarget(target, vault.generation, replaces=former is not None)
     remote = RemoteBucket(ports, target, request.secret, site_of(bucket))
     try:
         if request.dry_run:
-            return target, [] if await _exists(remote) else [WOULD_CREATE]
+            return target, [] if await _exists(remote) else [Message("replication.would-create")]
         notes = await _prepare(remote, bucket)
         capabilities = None if rules is None else await probing.probe(ports, bucket.id, remote, rules)
     except Unavailable as error:
-        raise Rejected(Reason.INVALID_COMMAND, printable(str(error))) from error
+        raise Rejected(Reason.INVALID_COMMAND, bounded(message_of(error))) from error
     await ports.registry.propose(command)
     if capabilities is not None:
         await probing.store(ports, bucket.id, name, capabilities)
@@ -141,7 +140,7 @@ async def _exists(remote: RemoteBucket) -> bool:
     return True
 
 
-async def _prepare(remote: RemoteBucket, bucket: Bucket) -> list[str]:
+async def _prepare(remote: RemoteBucket, bucket: Bucket) -> list[Message]:
     """Create the other bucket if it is missing. Enable its versioning if it is new, or in a mys3d."""
     notes = []
     if not await _exists(remote):
@@ -150,7 +149,7 @@ async def _prepare(remote: RemoteBucket, bucket: Bucket) -> list[str]:
         locks = {} if bucket.lock is None else {"x-amz-bucket-object-lock-enabled": "true"}
         await remote.send("PUT", headers=locks, body=b"" if region == "us-east-1" else place)
         await remote.check()
-        notes.append("created the other bucket")
+        notes.append(Message("replication.created"))
     try:
         if (await remote.client.call("GetBucketVersioning")).get("Status") == ENABLED:
             return notes
@@ -160,8 +159,8 @@ async def _prepare(remote: RemoteBucket, bucket: Bucket) -> list[str]:
             "PUT", query={"versioning": ""}, body=xml.write("VersioningConfiguration", {"Status": ENABLED})
         )
     except Refused as error:
-        return [*notes, printable(f"could not check or enable versioning on the other bucket: {error}")]
-    return [*notes, "enabled versioning on the other bucket"]
+        return [*notes, bounded(Message("replication.remote-versioning-failed", cause=message_of(error)))]
+    return [*notes, Message("replication.remote-versioning-enabled")]
 
 
 def _rules(ports: Ports, bucket: Bucket) -> list[tuple[str, Rule]]:
@@ -183,7 +182,7 @@ async def _store(
             ReplicationConfiguration(role="", rules=tuple(rule for _, rule in rules)), names.__getitem__
         )
     except S3Error as error:
-        raise Rejected(Reason.INVALID_COMMAND, error.message) from error
+        raise Rejected(Reason.INVALID_COMMAND, message_of(error)) from error
     view = ports.registry.view()
     before = REPLICATION.of(view, bucket.id) or Replication()
     await ports.registry.propose(SetReplication(bucket.id, with_authors(view, found, {**dict(before.authors), **new})))
@@ -192,9 +191,11 @@ async def _store(
 async def _replicated(ports: Ports, name: str, target: str) -> tuple[Bucket, Replication]:
     bucket = await bucket_named(ports, name)
     found = REPLICATION.of(ports.registry.view(), bucket.id) or Replication()
+    if not found.targets():
+        raise Rejected(Reason.NO_SUCH_TARGET, Message("replication.not-replicated", bucket=name))
     if target not in found.targets():
-        others = f" to {target}, but to {', '.join(found.targets())}" if found.targets() else ""
-        raise Rejected(Reason.NO_SUCH_TARGET, f"{name} is not replicated{others}")
+        message = Message("replication.other-targets", bucket=name, target=target, others=tuple(found.targets()))
+        raise Rejected(Reason.NO_SUCH_TARGET, message)
     return bucket, found
 
 
@@ -205,7 +206,7 @@ async def route_to(ports: Ports, vault: Vault, bucket_name: str, name: str) -> R
     plan, target = replication.plan(view, bucket.id), targets.target(view, name)
     link = next((each for each in plan.links if each.target == name), None) if plan else None
     if link is None or target is None or not replication.may_use(view, bucket, target):
-        raise Rejected(Reason.NO_SUCH_TARGET, f"{name} was removed, or is no longer for this bucket")
+        raise Rejected(Reason.NO_SUCH_TARGET, Message("replication.link-gone", name=name))
     remote = RemoteBucket(ports, target, secret_of(vault, target), site_of(bucket))
     await remote.check()
     return Route(ports, vault, bucket.id, link, rules, remote)
@@ -231,7 +232,7 @@ def _supported(reader: Reader, bucket: BucketId, name: str) -> TargetCapabilitie
         is_mys3d=known.is_mys3d,
         features={each.value: known.of(each).value for each in Feature if has_key or each is not Feature.KMS},
         allowed_without=[each.value for each in OPTIONAL if target.allows_without(each)],
-        note=known.note,
+        note=recognize(known.note),
     )
 
 
@@ -280,7 +281,7 @@ def _all_progress(reader: Reader, request: calls.ReplicationStatus, now: Instant
                     copied_count=link.copied_count,
                     copied_bytes=link.copied_bytes,
                     skipped_count=link.skipped_count,
-                    trouble=link.trouble,
+                    trouble=recognize(link.trouble),
                     capabilities=_supported(reader, plan.bucket, link.target),
                     failures=[_failure(reader, plan, job) for job in failed],
                 )
@@ -292,6 +293,4 @@ def _failure(reader: Reader, plan: Plan, job: Job) -> FailedCopy:
     found = versions.made_at(reader, plan.bucket, job.key, job.version)
     version = version_ids.text_of(job.version, found is not None and found.is_null)
     is_permanent = job.backoff is not None and job.backoff.retry_at is None
-    return FailedCopy(
-        sequence=job.sequence, key=job.key, version=version, reason=job.failure, is_permanent=is_permanent
-    )
+    return FailedCopy(job.sequence, job.key, version, recognize(job.failure), is_permanent)

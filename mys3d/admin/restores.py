@@ -5,7 +5,6 @@ no second restore. A visitor of the console (`caller`) becomes the author of its
 it may list; each function raises S3Error AccessDenied otherwise.
 """
 
-import shlex
 import time
 from collections.abc import Iterator
 from itertools import count
@@ -13,14 +12,15 @@ from itertools import count
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls.restores import PlanOrRestore, RestoreBlock, RestorePlan, RestoreStatus
-from mys3d.admin.contents import bucket_of, open_state, seal_state
+from mys3d.admin.contents import bucket_of, decode_cursor, encode_cursor
 from mys3d.admin.handlers import handles
 from mys3d.admin.snapshots import snapshot_of
 from mys3d.auth import authors, needs
 from mys3d.auth.vault import Vault
 from mys3d.duties.restores import problem_of
 from mys3d.errors import Reason, Rejected, Unavailable
-from mys3d.messages.units import counted, size
+from mys3d.messages import Message, Remedy, Value, verbatim
+from mys3d.messages.adapter import recognize, recognize_with_advice
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import Instant, LogIndex
@@ -42,19 +42,21 @@ async def restore_snapshot(
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND, and as BeginRestore), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     if old := members.below(ports.registry.view(), members.RESTORES):
-        raise Unavailable(f"snapshots are restored when all nodes run this software: upgrade {', '.join(old)} first")
+        raise Unavailable(Message("restores.old-software", nodes=tuple(old)))
     bucket = bucket_of(ports.registry.view(), request.bucket)
     await authors.check(ports, caller, [needs.to_list(bucket, request.prefix)])
     view = ports.registry.view()
     snapshot = snapshot_of(view, bucket, request.name)
     if request.snapshot_id not in (0, snapshot.id):
-        raise Rejected(Reason.NO_SUCH_SNAPSHOT, f"{request.name} with the id {request.snapshot_id}")
+        raise Rejected(
+            Reason.NO_SUCH_SNAPSHOT, Message("snapshots.replaced", name=request.name, id=request.snapshot_id)
+        )
     scope = RestoreScope(request.prefix, request.is_key, request.keep_new, request.acls)
     undo_name = request.undo_snapshot or _undo_name(view, bucket, ports.clock.now())
     options = (scope, request.skip_blocked, caller, request.planned_count)
     command = BeginRestore(bucket.id, snapshot.name, snapshot.id, undo_name, *options)
     if fault := command.fault():
-        raise Rejected(Reason.INVALID_COMMAND, f"this restore is not valid: {fault}")
+        raise Rejected(Reason.INVALID_COMMAND, Message("restores.invalid", fault=recognize(fault)))
     if request.dry_run:
         return PlanOrRestore.of(await _plan(ports, vault, bucket, snapshot, command, request.after))
     wanted = (snapshot.id, undo_name, scope)
@@ -75,7 +77,7 @@ async def resume_restore(ports: Ports, request: calls.ResumeRestore, caller: Aut
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_RESTORE, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     bucket, job = await _named(ports, request.bucket, 0, caller)
     if job.state is State.CANCELLED:
-        raise Rejected(Reason.INVALID_COMMAND, f"the last restore of {bucket.name} was cancelled: begin another one")
+        raise Rejected(Reason.INVALID_COMMAND, Message("restores.cancelled", bucket=bucket.name))
     await _propose_unless_ended(ports, ResumeRestore(bucket.id, job.id, request.skip_blocked))
     return _status(ports.registry.view(), bucket, job.id)
 
@@ -126,8 +128,6 @@ def _undo_name(reader: Reader, bucket: Bucket, now: Instant) -> str:
 def _status(reader: Reader, bucket: Bucket, job_id: int) -> RestoreStatus:
     job = _job(reader, bucket, job_id)
     scope, undo = job.scope, snapshots.find(reader, bucket.id, job.undo_name)
-    words = ["mys3d", "snapshot", "restore", bucket.name, job.undo_name]
-    words += ["--key" if scope.is_key else "--prefix", scope.prefix] if scope.prefix else []
     return RestoreStatus(
         bucket.name,
         job.id,
@@ -144,11 +144,21 @@ def _status(reader: Reader, bucket: Bucket, job_id: int) -> RestoreStatus:
             for action in Action
             if action not in (Action.KEEP, Action.UNCHANGED)
         },
-        list(job.left_out),
+        [(key, recognize(reason)) for key, reason in job.left_out],
         problem_of(reader, job),
         job.undo_name,
-        shlex.join([*words, "--acls"]) if undo is not None and undo.id == job.id else "",
+        _undo(bucket, job) if undo is not None and undo.id == job.id else verbatim(""),
     )
+
+
+def _undo(bucket: Bucket, job: Restore) -> Message:
+    """A restore is undone by restoring its undo snapshot, in the same scope and with the ACLs."""
+    scope, values = job.scope, {"bucket": bucket.name, "name": job.undo_name, "prefix": job.scope.prefix}
+    if scope.prefix:
+        message = Message("restores.undo-key" if scope.is_key else "restores.undo-prefix", **values)
+    else:
+        message = Message("restores.undo-bucket", **values)
+    return message.with_remedy(Remedy("snapshot-restore", {**values, "is_key": scope.is_key, "acls": True}))
 
 
 async def _plan(
@@ -156,7 +166,7 @@ async def _plan(
 ) -> RestorePlan:
     deadline = ports.clock.monotonic() + limits.contents_call_seconds
     what, about = Comparison(bucket, snapshot.id, command.scope), f"{snapshot.id} {command.scope}"
-    tally = open_state(after, Tally, bucket, about) if after else Tally()
+    tally = decode_cursor(after, Tally, bucket, about) if after else Tally()
     while True:
         await plan_page(ports, vault, what, command.author, tally, skips_blocked=command.skips_blocked)
         if tally.cursor is None or ports.clock.monotonic() >= deadline:
@@ -174,40 +184,49 @@ async def _plan(
         sum(amount.objects_count for action, amount in actions.items() if action.is_write),
         list(_blocks(view, bucket, command, tally)),
         list(_notes(bucket, command, tally)),
-        "" if tally.cursor is None else seal_state(tally, bucket, about),
+        "" if tally.cursor is None else encode_cursor(tally, bucket, about),
     )
 
 
 def _blocks(reader: Reader, bucket: Bucket, command: BeginRestore, tally: Tally) -> Iterator[RestoreBlock]:
     trial = command.apply(Overlay(reader), Moment(LogIndex(queries.applied(reader)[0] + 1), queries.now(reader)))
     if isinstance(trial, Rejected):
-        text, _, remedy = trial.detail.partition(": ")
-        yield RestoreBlock("cannot-begin", text, remedy)
-    objects_count, bytes_count = tally.growth
-    for excess in quotas.excesses(reader, bucket.id, objects_count, bytes_count):
-        user = None if excess.user is None else users.called(reader, excess.user)
-        whose, words = ("the bucket", bucket.name) if user is None else (user, f"--user {shlex.quote(user)}")
-        if excess.unit == "bytes":
-            added, most, option = size(bytes_count), size(excess.most), f"--size {excess.needed}"
-        else:
-            added, most, option = counted(objects_count, "object"), f"{excess.most:,}", f"--objects {excess.needed}"
-        text = f"the restore adds {added}, which exceeds the quota of {whose}, {most}; what snapshots hold counts too"
-        needed = (excess.needed, 0) if excess.unit == "bytes" else (0, excess.needed)
-        yield RestoreBlock("quota", text, f"raise it to at least `mys3d quota {words} {option}`", *needed)
+        yield RestoreBlock("cannot-begin", *recognize_with_advice(trial.detail))
+    for excess in quotas.excesses(reader, bucket.id, *tally.growth):
+        yield _quota_block(reader, bucket, excess, tally)
     for kind, (blocked_count, first) in () if command.skips_blocked else tally.blocked.items():
-        text = f"{counted(blocked_count, 'object')} cannot be restored, such as {first.key}: {first.reason}"
-        yield RestoreBlock(kind, text, "correct that, or leave them out with --skip-blocked")
+        text = Message("restores.blocked", count=blocked_count, key=first.key, cause=recognize(first.reason))
+        yield RestoreBlock(kind, text, Message("restores.correct-or-skip"))
 
 
-def _notes(bucket: Bucket, command: BeginRestore, tally: Tally) -> Iterator[str]:
+def _quota_block(reader: Reader, bucket: Bucket, excess: quotas.Excess, tally: Tally) -> RestoreBlock:
+    objects_count, bytes_count = tally.growth
+    is_users = excess.user is not None
+    name = bucket.name if excess.user is None else users.called(reader, excess.user)
+    values: dict[str, Value] = {"name": name, "most": excess.most, "needed": excess.needed}
+    if excess.unit == "bytes":
+        text = Message("restores.user-bytes" if is_users else "restores.bucket-bytes", added=bytes_count, **values)
+        remedy = Message("restores.raise-user-bytes" if is_users else "restores.raise-bucket-bytes", **values)
+        return RestoreBlock("quota", text, remedy, needed_bytes=excess.needed)
+    text = Message("restores.user-objects" if is_users else "restores.bucket-objects", added=objects_count, **values)
+    remedy = Message("restores.raise-user-objects" if is_users else "restores.raise-bucket-objects", **values)
+    return RestoreBlock("quota", text, remedy, needed_objects=excess.needed)
+
+
+def _notes(bucket: Bucket, command: BeginRestore, tally: Tally) -> Iterator[Message]:
     for blocked_count, first in tally.blocked.values() if command.skips_blocked else ():
-        yield f"it skips {counted(blocked_count, 'object')}, such as {first.key}: {first.reason}"
+        yield Message("restores.skips", count=blocked_count, key=first.key, cause=recognize(first.reason))
     if tally.locked_count:
-        yield f"the bucket keeps {counted(tally.locked_count, 'locked version')} below what is restored or deleted"
+        yield Message("restores.locked-versions", count=tally.locked_count)
     rules = bucket.lock
     if rules is not None and rules.mode is not None and tally.growth[0]:
-        period = counted(rules.days, "day") if rules.days else counted(rules.years, "year")
-        yield f"restored objects get the bucket's default retention, {rules.mode} for {period}; an undo cannot end it"
+        yield Message(
+            "restores.retention-days" if rules.days else "restores.retention-years",
+            mode=rules.mode,
+            count=rules.days or rules.years,
+        )
     if tally.losing_grants_count:
-        why = "the bucket's settings forbid" if command.scope.with_acls else "they lack now; --acls restores those"
-        yield f"the ACLs of {counted(tally.losing_grants_count, 'object')} come back without the grants that {why}"
+        yield Message(
+            "restores.forbidden-grants" if command.scope.with_acls else "restores.revoked-grants",
+            count=tally.losing_grants_count,
+        )

@@ -64,7 +64,7 @@ def _mistake(request: calls.SetBackupSchedule) -> str:
         is_url(request.bucket_url, "http", "https") if request.destination.startswith("s3:") else not request.bucket_url
     ):
         return "an s3:// destination, and no other, needs the http[s]:// URL of its bucket"
-    return mistake_in_authority(request.authority)
+    return str(mistake_in_authority(request.authority) or "")
 
 
 async def _test_and_put(

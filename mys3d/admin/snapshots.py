@@ -13,7 +13,7 @@ from mys3d.admin.handlers import handles
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
 from mys3d.errors import Reason, Rejected, S3Error
-from mys3d.messages.units import span
+from mys3d.messages import Message
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.snapshot_schedules import Schedule, fault_of_manual_name
@@ -34,8 +34,8 @@ async def create_snapshot(ports: Ports, request: calls.CreateSnapshot) -> Snapsh
     await ports.registry.barrier()
     bucket = bucket_of(ports.registry.view(), request.bucket)
     if (existing := snapshots.find(ports.registry.view(), bucket.id, request.name)) is not None:
-        age = span(max(0, ports.clock.now() - existing.created_at) / 1000)
-        raise Rejected(Reason.NAME_TAKEN, f"{bucket.name} already has the snapshot {request.name}, taken {age} ago")
+        age = max(0, ports.clock.now() - existing.created_at) / 1000
+        raise Rejected(Reason.NAME_TAKEN, Message("snapshots.exists", bucket=bucket.name, name=request.name, age=age))
     await ports.registry.propose(CreateSnapshot(bucket.id, request.name))
     return _info(bucket, snapshot_of(ports.registry.view(), bucket, request.name))
 
@@ -77,7 +77,7 @@ async def delete_snapshot(ports: Ports, request: calls.DeleteSnapshot) -> Snapsh
     bucket = bucket_of(ports.registry.view(), request.bucket)
     snapshot = snapshot_of(ports.registry.view(), bucket, request.name)
     if request.id not in (0, snapshot.id):
-        raise Rejected(Reason.NO_SUCH_SNAPSHOT, f"{request.name} with the id {request.id}")
+        raise Rejected(Reason.NO_SUCH_SNAPSHOT, Message("snapshots.replaced", name=request.name, id=request.id))
     await ports.registry.propose(DeleteSnapshot(bucket.id, snapshot.name, snapshot.id))
     return _info(bucket, snapshot)
 

@@ -23,7 +23,9 @@ from mys3d.auth.targets import seal, secret_of
 from mys3d.auth.vault import Vault
 from mys3d.duties.events import discard_oldest, publisher_for
 from mys3d.duties.remote_bucket import RemoteBucket
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
+from mys3d.messages import Message, verbatim
+from mys3d.messages.adapter import recognize
 from mys3d.model.authors import Author
 from mys3d.model.changes import Dropped, Stream
 from mys3d.model.targets import INTERNAL, EventBacklog, Kind, Target, mistake
@@ -32,7 +34,7 @@ from mys3d.registry import dropped_events, outbox, targets
 from mys3d.registry.codec import FORMAT
 from mys3d.registry.commands import AcknowledgeDropped, PutTarget, RemoveTarget
 from mys3d.registry.events import queue_of
-from mys3d.remote.errors import printable
+from mys3d.remote.errors import bounded
 from mys3d.s3.dates import iso_date
 from mys3d.s3.events import trial_message
 from mys3d.s3.notification import arns_of
@@ -49,7 +51,7 @@ async def add(ports: Ports, vault: Vault, request: calls.AddTarget) -> TargetInf
     target = target_of(ports, vault, request)
     if request.dry_run:
         if trouble := await _trouble_with(ports, vault, target):
-            raise Rejected(Reason.INVALID_COMMAND, printable(trouble))
+            raise Rejected(Reason.INVALID_COMMAND, bounded(trouble))
         return _shown(ports, target)
     await ports.registry.propose(PutTarget(target, vault.generation, request.replace))
     return _shown(ports, targets.target(ports.registry.view(), target.name) or target)
@@ -61,9 +63,9 @@ def _stored_secret(ports: Ports, vault: Vault, request: calls.AddTarget) -> str:
     if former is None or request.name in INTERNAL or former.kind is not request.kind:
         raise Rejected(Reason.NO_SUCH_TARGET, request.name)
     if request.secret:
-        raise Rejected(Reason.INVALID_COMMAND, "give a new secret or keep the stored one, not both")
+        raise Rejected(Reason.INVALID_COMMAND, Message("targets.two-secrets"))
     if not former.is_at(request.address, request.authority, _options_of(request)):
-        raise Rejected(Reason.INVALID_COMMAND, "a stored secret is not sent to another server: give it again")
+        raise Rejected(Reason.INVALID_COMMAND, Message("targets.secret-not-sent"))
     return secret_of(vault, former)
 
 
@@ -112,7 +114,7 @@ async def _receiver(ports: Ports, name: str) -> Target:
     if target is None or name in INTERNAL:
         raise Rejected(Reason.NO_SUCH_TARGET, name)
     if target.kind is Kind.S3:
-        raise Rejected(Reason.INVALID_COMMAND, f"{target.name} receives replicas, and no events")
+        raise Rejected(Reason.INVALID_COMMAND, Message("targets.takes-no-events", name=target.name))
     return target
 
 
@@ -123,7 +125,7 @@ async def skip(ports: Ports, request: calls.SkipEvents, caller: Author | None = 
     The answer is the only copy of the messages, and they tell of objects in any bucket.
     """
     if caller is not None and not caller.is_root:
-        raise S3Error("AccessDenied", "These events tell of objects in any bucket. Use: mys3d target skip")
+        raise S3Error("AccessDenied", Message("targets.skip-needs-root"))
     skipped = await discard_oldest(ports, queue_of(await _receiver(ports, request.name)), request.count)
     return SkippedEvents(name=request.name, messages=[each.body.decode() for each in skipped])
 
@@ -149,20 +151,20 @@ def _loss(dropped: Dropped | None) -> DroppedEvents | None:
 async def try_out(ports: Ports, vault: Vault, request: calls.TryTarget) -> TriedTarget:
     """Raises as `_receiver`."""
     target = await _receiver(ports, request.name)
-    return TriedTarget(name=target.name, trouble=await _trouble_with(ports, vault, target))
+    return TriedTarget(name=target.name, trouble=await _trouble_with(ports, vault, target) or verbatim(""))
 
 
-async def _trouble_with(ports: Ports, vault: Vault, target: Target) -> str:
-    """Send a test event, or ask for the bucket of a replication target. Empty: it worked."""
+async def _trouble_with(ports: Ports, vault: Vault, target: Target) -> Message | None:
+    """Send a test event, or ask for the bucket of a replication target. None: it worked."""
     try:
         if target.kind is Kind.S3:
             await RemoteBucket(ports, target, secret_of(vault, target), _NO_SITE).check()
-            return ""
+            return None
         async with aclosing(publisher_for(ports, target)) as publisher:
             await publisher.publish(target, secret_of(vault, target), [trial_message(ports.clock.now())])
     except Unavailable as error:
-        return str(error)
-    return ""
+        return message_of(error)
+    return None
 
 
 async def ensure_webhook(ports: Ports, vault: Vault, name: str, address: str, token: str) -> None:
@@ -186,27 +188,27 @@ def _waiting(ports: Ports, target: Target) -> EventBacklog | None:
     if found is None:
         return None
     seconds = max(0, ports.clock.now() - found.oldest_at) // 1000
-    return EventBacklog(name=target.name, events_count=found.count, oldest_seconds=seconds, trouble=found.trouble)
+    return EventBacklog(target.name, found.count, seconds, recognize(found.trouble))
 
 
-def _mistake_in_trust(request: calls.AddTarget) -> str:
+def _mistake_in_trust(request: calls.AddTarget) -> Message | None:
     if request.kind is Kind.S3 and not request.secret:
-        return "a target of kind s3 needs the secret of its access key"
+        return Message("targets.needs-secret")
     if not request.secret.isprintable():
-        return "a secret is one line without control characters"
+        return Message("targets.control-in-secret")
     return mistake_in_authority(request.authority)
 
 
-def mistake_in_authority(authority: str) -> str:
-    """What is wrong with the certificates to trust. Empty: nothing."""
+def mistake_in_authority(authority: str) -> Message | None:
+    """What is wrong with the certificates to trust. None: nothing."""
     if "PRIVATE KEY" in authority:
-        return "the CA file contains a private key: give a file with only certificates"
+        return Message("targets.private-key")
     if authority:
         try:
             ssl.create_default_context(cadata=authority)
         except (ssl.SSLError, TypeError):  # the latter for text that is not ASCII
-            return "expected certificates in PEM format as the authority"
-    return ""
+            return Message("targets.not-pem")
+    return None
 
 
 def _shown(ports: Ports, target: Target) -> TargetInfo:

@@ -17,7 +17,8 @@ from mys3d.admin.handlers import handles
 from mys3d.admin.usage import used_by
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
-from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.errors import Reason, Rejected, S3Error, message_of
+from mys3d.messages import Message
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketName, Instant, ObjectKey, UserId, VersionId, parse_bucket_name
@@ -102,8 +103,13 @@ async def undo_object(ports: Ports, request: calls.UndoObject, caller: Author | 
         start = item.row_key if request.id else b""
         found = next(trash.entries(reader, Scope(item.bucket, item.key, is_exact=True), start), None)
         if found is None or (request.id and found.item != item):
-            which = f" with the id {request.id}" if request.id else ""
-            raise Rejected(Reason.NOT_IN_TRASH, f"the trash of {request.bucket} has no {request.key}{which}")
+            message = Message(
+                "trash.no-version" if request.id else "trash.no-key",
+                bucket=request.bucket,
+                key=request.key,
+                id=request.id,
+            )
+            raise Rejected(Reason.NOT_IN_TRASH, message)
         return found, undo_of(reader, found.item)
 
     await ports.registry.barrier()
@@ -130,12 +136,12 @@ async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author 
     await ports.registry.barrier()
     bucket = await _check_listing(ports, caller, request.bucket, request.prefix)
     found, start = await ports.registry.scan(look)
-    refused: dict[Item, str] = {}
+    refused: dict[Item, Message] = {}
     for entry, _ in found:
         try:
             await _check_undo(ports, caller, bucket, entry)
         except S3Error as refusal:
-            refused[entry.item] = refusal.message
+            refused[entry.item] = message_of(refusal)
     if not request.only_list:
         refused |= await undo_all(ports, [command for each, command in found if each.item not in refused])
     return Undone([_shown(each) for each, _ in found if each.item not in refused], list(refused.values()), start.hex())
@@ -161,11 +167,11 @@ async def undo_bucket(ports: Ports, request: calls.UndoBucket, caller: Author | 
     await ports.registry.barrier()
     bucket = await ports.registry.scan(partial(_deleted, words=request.bucket))
     if bucket is None:
-        raise Rejected(Reason.NOT_IN_TRASH, f"there is no deleted bucket {request.bucket}")
+        raise Rejected(Reason.NOT_IN_TRASH, Message("trash.no-bucket", bucket=request.bucket))
     try:
         name = parse_bucket_name(request.name) if request.name else bucket.name
     except ValueError as error:
-        raise Rejected(Reason.INVALID_COMMAND, str(error)) from error
+        raise Rejected(Reason.INVALID_COMMAND, message_of(error).about("name")) from error
     needed = [needs.to_list(bucket, ""), Need("s3:CreateBucket", Resource(name=name))]
     await authors.check(ports, caller, needed)
     root = await ports.registry.scan(queries.root_credential)
@@ -194,7 +200,7 @@ def _in_use(reader: Reader, words: str) -> Bucket:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND)."""
     found = _named(reader, words)
     if deleted_buckets.find(reader, found.id) is not None:
-        raise Rejected(Reason.INVALID_COMMAND, f"the bucket {words} was deleted: restore it first")
+        raise Rejected(Reason.INVALID_COMMAND, Message("trash.bucket-deleted", bucket=words))
     return found
 
 
@@ -207,7 +213,7 @@ def _start(after: str) -> bytes:
     try:
         return bytes.fromhex(after)
     except ValueError as error:
-        raise Rejected(Reason.INVALID_COMMAND, "expected `after` of the last answer") from error
+        raise Rejected(Reason.INVALID_COMMAND, Message("trash.invalid-cursor")) from error
 
 
 def _shown(entry: Entry) -> Trashed:

@@ -14,6 +14,7 @@ from mys3d.admin.contents import bucket_of
 from mys3d.admin.handlers import handles
 from mys3d.admin.rights import find_user
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.usage import Held, Quota
 from mys3d.ports import Ports
@@ -80,7 +81,7 @@ def _of_all_users(reader: Reader) -> list[Used]:
 async def set_quota(ports: Ports, request: calls.SetQuota) -> Used:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_USER, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     if bool(request.bucket) == bool(request.user):
-        raise Rejected(Reason.INVALID_COMMAND, "expected either a bucket or a user")
+        raise Rejected(Reason.INVALID_COMMAND, Message("buckets.bucket-or-user"))
     await ports.registry.barrier()
     view, wanted = ports.registry.view(), Quota(request.bytes_max, request.objects_max)
     quota = None if wanted == Quota() else wanted
@@ -88,7 +89,7 @@ async def set_quota(ports: Ports, request: calls.SetQuota) -> Used:
     if request.bucket:
         command = LimitBucket(bucket_of(view, request.bucket).id, quota)
     elif request.user == "root" and queries.find_user(view, request.user) is None:
-        raise Rejected(Reason.INVALID_COMMAND, "root has no quota: limit its buckets")
+        raise Rejected(Reason.INVALID_COMMAND, Message("buckets.root-has-no-quota"))
     else:
         command = LimitUser(find_user(view, request.user).id, quota)
     if fault := command.fault():  # a number that is too large could not even be encoded

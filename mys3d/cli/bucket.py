@@ -180,5 +180,5 @@ def _empty(
         echo(json_of(replace(done, removed_count=removed_count)))
     else:
         echo(f"{removed_count} deleted{', and the bucket' if done.is_bucket_deleted else ''}")
-    if done.kept_because:
+    if not done.kept_because.is_empty:
         raise Failure(f"not everything was deleted: {done.kept_because}", "look again, and repeat this", Exit.REFUSED)

@@ -28,6 +28,7 @@ OUTCOMES: Final[dict[str, _Outcome]] = {
     "registry.snapshots-being-removed": _Outcome(Exit.REFUSED),
     "registry.snapshots-reserved": _Outcome(Exit.REFUSED),
     "registry.too-many-snapshots": _Outcome(Exit.REFUSED),
+    "snapshots.exists": _Outcome(Exit.REFUSED),
     "reason.no-such-user": _Outcome(hint="mys3d user list"),
     "reason.user-exists": _Outcome(hint="mys3d user list"),
     "reason.user-owns-buckets": _Outcome(hint="mys3d bucket list"),
@@ -52,11 +53,9 @@ OUTCOMES: Final[dict[str, _Outcome]] = {
 def refused(reason: str, message: Message) -> Failure:
     """The failure for a `Rejected` of a node."""
     code, hint = OUTCOMES.get(message.id) or OUTCOMES.get(reason, _Outcome())
-    if message.is_a("general.verbatim"):
-        is_of_snapshot = reason == Reason.NAME_TAKEN and "snapshot" in str(message)
-        if is_of_snapshot or reason in (Reason.STILL_NEEDED, Reason.NO_SUCH_MEMBER, Reason.DISKS_UNFIT):
-            sentence, _, hint = str(message).partition(": ")
-            return Failure(sentence, hint, Exit.REFUSED if is_of_snapshot else code, reason=reason)
+    if message.is_a("general.verbatim") and reason in (Reason.STILL_NEEDED, Reason.NO_SUCH_MEMBER, Reason.DISKS_UNFIT):
+        sentence, _, hint = str(message).partition(": ")
+        return Failure(sentence, hint, code, reason=reason)
     return Failure(message, hint, code, reason=reason)
 
 

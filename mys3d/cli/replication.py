@@ -96,7 +96,7 @@ def replicate_add(
     request = calls.AddReplication(secret=secret, authority=ca_file.read() if ca_file else "", **given)
     made = call(data_directory(data), request, limits.replication_call_seconds)
     done = f"{made.bucket} is replicated to the target {made.target}; to follow it: mys3d replicate status"
-    echo(*[json_of(made)] if as_json else [*made.notes, *_capability_lines(made, ""), with_data(done)])
+    echo(*[json_of(made)] if as_json else [*map(str, made.notes), *_capability_lines(made, ""), with_data(done)])
 
 
 @replicate.command("status")
@@ -113,7 +113,7 @@ def replicate_status(context: click.Context, after: int, data: str | None, as_js
     found = call(data_directory(data), calls.ReplicationStatus(bucket, after))
     lines = [line for each in found for line in lines_of(each)] or ["nothing is replicated"]
     echo(*[json_of(found)] if as_json else lines)
-    context.exit(Exit.DEGRADED if any(each.trouble or each.failed_count for each in found) else Exit.OK)
+    context.exit(Exit.DEGRADED if any(each.is_failing for each in found) else Exit.OK)
 
 
 def lines_of(link: calls.LinkProgress) -> Iterator[str]:
@@ -127,7 +127,7 @@ def lines_of(link: calls.LinkProgress) -> Iterator[str]:
     words += [f"{link.skipped_count} skipped for a later version"] if link.skipped_count else []
     yield f"{link.bucket} -> {link.target}: {'; '.join(words)}"
     yield from _capability_lines(link, "  ")
-    if link.trouble:
+    if not link.trouble.is_empty:
         yield f"  cannot send: {link.trouble}"
     for each in link.failures:
         yield f"  {each.sequence}  {each.key!r}  {each.version}  {each.reason}"
@@ -162,7 +162,7 @@ def _capability_lines(link: calls.ProbedLink, indent: str) -> Iterator[str]:
         yield f"{indent}  objects with user metadata fail, and are not sent (--allow-without metadata sends them)"
     if any(features.get(each, Support.YES) != Support.YES for each in (*KEY_SHAPES, Feature.NESTED_KEYS)):
         yield f"{indent}  keys of a form that is not listed as supported fail, and are not sent"
-    if capabilities.note:
+    if not capabilities.note.is_empty:
         yield f"{indent}{capabilities.note}"
 
 

@@ -204,7 +204,7 @@ def plan_lines(plan: RestorePlan) -> Iterator[str]:
         yield f"  the present state will be kept as the snapshot {plan.undo_snapshot}"
         for block in plan.blocks:
             yield f"  blocked: {block.text}"
-            yield f"    -> {with_data(block.remedy)}"
+            yield f"    -> {with_data(str(block.remedy))}"
 
 
 def _amount_line(words: str, amount: Amount) -> str:
@@ -270,7 +270,7 @@ def status_lines(status: RestoreStatus) -> Iterator[str]:
         yield f"    -> {with_data(problem.remedy)}"
     elif status.state is State.RUNNING:
         yield with_data(f"to follow it: mys3d snapshot restore-status {status.bucket} --wait")
-    if status.undo_command:
+    if not status.undo_command.is_empty:
         directory = named_directory()  # `with_data` would take the end of a key for the end of a sentence
         when = "" if status.state in (State.DONE, State.CANCELLED) else " once it has ended"
         yield f"to undo it{when}: {status.undo_command}{'' if directory is None else f' {data_words(directory)}'}"

@@ -58,7 +58,7 @@ def target_add(
     request = calls.AddTarget(kind=Kind(kind), secret=secret, authority=authority, **given)
     options = {name: value for name, _, value in (each.partition("=") for each in request.options)}
     if wrong := mistake(request.name, request.kind, request.address, options):  # the audit log would keep a password
-        raise Failure(wrong, "mys3d target add --help", Exit.USAGE)
+        raise Failure(str(wrong), "mys3d target add --help", Exit.USAGE)
     made = call(data_directory(data), request)
     echo(*[json_of(made)] if as_json else _lines(made))
 
@@ -79,8 +79,8 @@ def target_list(data: str | None, as_json: bool) -> None:
 def target_test(data: str | None, as_json: bool, name: str) -> None:
     """Send an s3:TestEvent to a target."""
     tried = call(data_directory(data), calls.TryTarget(name))
-    if trouble := tried.trouble:
-        raise Failure(f"{name} did not accept the event: {trouble}", "mys3d target list", Exit.UNREACHABLE)
+    if not tried.trouble.is_empty:
+        raise Failure(f"{name} did not accept the event: {tried.trouble}", "mys3d target list", Exit.UNREACHABLE)
     echo_result(tried, as_json, f"{name} accepted the event")
 
 
@@ -125,7 +125,7 @@ def target_remove(yes: bool, data: str | None, as_json: bool, name: str) -> None
 def backlog_line(waiting: EventBacklog) -> str:
     age = span(waiting.oldest_seconds)
     line = f"events waiting for {waiting.name}: {waiting.events_count}, the oldest for {age}"
-    return f"{line}; {waiting.trouble}" if waiting.trouble else line
+    return line if waiting.trouble.is_empty else f"{line}; {waiting.trouble}"
 
 
 def _dropped_line(dropped: calls.DroppedEvents) -> str:

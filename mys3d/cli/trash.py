@@ -152,8 +152,7 @@ def undo(
         for each in page.objects:
             words = f"{each.key}  {size(each.size)}, written {local_time(each.modified_at)}"
             echo(json_of(each) if as_json else words)
-        for sentence in page.refused:
-            echo(sentence, err=True)
+        echo(*map(str, page.refused), err=True)
     echo(f"{'would restore' if dry_run else 'restored'} {_count(count)}", err=as_json)
     if refused_count:
         raise Failure(f"{_count(refused_count)} could not be restored", f"mys3d trash list {name}", Exit.REFUSED)

@@ -20,7 +20,8 @@ from mys3d.duties.remote_bucket import ENCRYPTION, encryption_headers, version_i
 from mys3d.duties.replica_comparison import compare
 from mys3d.duties.route import Blocked, Route, Unsupported, has_customer_key, is_given_up, is_there
 from mys3d.duties.uploading import Upload, has_uneven_parts, retained_until
-from mys3d.errors import S3Error, Unavailable
+from mys3d.errors import S3Error, Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.capabilities import Feature, Support
@@ -29,7 +30,6 @@ from mys3d.model.locks import Lock
 from mys3d.model.names import VersionId
 from mys3d.model.objects import Edits, Replica, Version
 from mys3d.model.replication import Replication, ReplicationRule, origin_of
-from mys3d.model.targets import ALLOW_WITHOUT
 from mys3d.policy.decide import Resource
 from mys3d.ports import HttpAnswer
 from mys3d.registry import buckets, members, versions
@@ -86,7 +86,7 @@ class Copying:
         self.known = copy.remote
         self._route, self._job, self._copy, self._save = route, job, copy, save
         self._remote, self._registry = route.remote, route.ports.registry
-        self._refused_tags = ""  # why, unless the operator accepts copies without them
+        self._refused_tags: Message | None = None  # why, unless the operator accepts copies without them
 
     async def run(self) -> Remote | None:
         """None: the copy is deleted, or no longer wanted. Raises Unavailable, Rejected, OutcomeUnknown."""
@@ -96,7 +96,7 @@ class Copying:
             return None
         version = self._version(self._job.version)
         if version is None:
-            raise Blocked("it was deleted, and that change is not read yet")
+            raise Blocked(Message("replication.deletion-unread"))
         if self.known.state is not State.ABSENT:
             await self._check_allowed(version)
             await self._edit(version)
@@ -114,12 +114,12 @@ class Copying:
         route = self._route
         bucket = buckets.bucket_by_id(self._registry.view(), route.bucket)
         if bucket is None:
-            raise Blocked("its bucket was deleted")
+            raise Blocked(Message("replication.bucket-deleted"))
         needed = _needs_to_send(bucket, self._job.key, version)
         try:
             await authors.check(route.ports, route.rules.author_for(route.link.target), needed)
         except S3Error as refusal:
-            raise Blocked(refusal.message) from refusal
+            raise Blocked(message_of(refusal)) from refusal
 
     def _version(self, version: VersionId) -> Version | None:
         return versions.made_at(self._registry.view(), self._route.bucket, self._job.key, version)
@@ -136,21 +136,20 @@ class Copying:
             older = self._version(version_id) if each.remote.state is State.ABSENT else None
             can_come = older is not None and (self._remote.site or not has_customer_key(older))
             if can_come and not is_given_up(view, self._route.link.id, each):
-                raise Blocked("it waits for an older version of its key")
+                raise Blocked(Message("replication.waits-for-version"))
 
     def _check_sendable(self, version: Version, rule: ReplicationRule) -> None:
         """Raise Blocked if nothing of this version may be sent."""
         route = self._route
         if has_customer_key(version) and not self._remote.site:
-            raise Unsupported("it is encrypted with a customer's key, so only a mys3d can take it")
+            raise Unsupported(Message("replication.customer-key"))
         route.check_key(self._job.key)
         is_protected = version.sealing is None or self._encryption(version, rule) or self._remote.site
         if not is_protected and not self._remote.target.allows_without(Feature.ENCRYPTION):
             feature = Feature.KMS if _key_id(version, rule) else Feature.ENCRYPTION
-            description = "encryption with the KMS key of the rule" if feature is Feature.KMS else "encryption"
-            raise _not_sent(route.capabilities.lack_of(feature, description), Feature.ENCRYPTION)
+            raise _not_sent(route.capabilities.lack_of(feature), Feature.ENCRYPTION)
         if version.content.metadata and route.omits(Feature.METADATA) and route.lacks(Feature.METADATA):
-            raise _not_sent(route.capabilities.lack_of(Feature.METADATA, "metadata"), Feature.METADATA)
+            raise _not_sent(route.capabilities.lack_of(Feature.METADATA), Feature.METADATA)
 
     def _encryption(self, version: Version, rule: ReplicationRule) -> dict[str, str]:
         """The headers that ask for it. Empty: the version needs none, or the target has not proven it."""
@@ -199,14 +198,14 @@ class Copying:
         """Raise Unsupported if the copy lacks tags or a lock, and note that they are still to be sent."""
         route, lock = self._route, version.lock or Lock()
         if version.content.tags and (route.lacks(Feature.TAGS) or self._refused_tags):
-            lack = self._refused_tags or route.capabilities.lack_of(Feature.TAGS, "tags")
+            lack = self._refused_tags or route.capabilities.lack_of(Feature.TAGS)
             self.known = replace(self.known, edits=replace(self.known.edits, tags=_NOT_SENT))
             failure = _incomplete(lack, Feature.TAGS)
         else:
             failure = None
         if (lock.is_held or lock.is_retained(route.ports.clock.now())) and route.lacks(Feature.LOCKS):
             self.known = replace(self.known, edits=replace(self.known.edits, retention=_NOT_SENT, hold=_NOT_SENT))
-            failure = _incomplete(route.capabilities.lack_of(Feature.LOCKS, "object lock"), Feature.LOCKS)
+            failure = _incomplete(route.capabilities.lack_of(Feature.LOCKS), Feature.LOCKS)
         if failure is not None:
             raise failure
 
@@ -214,7 +213,7 @@ class Copying:
         """The newest version is never given up: the later one may be deleted there before it arrives here."""
         newest = versions.newest(self._registry.view(), self._route.bucket, self._job.key)
         if newest is not None and newest.id == self._job.version:
-            raise Blocked("the target has a later version of this key")
+            raise Blocked(Message("replication.superseded"))
         return Remote(State.SKIPPED)
 
     async def _store(self, version: Version, rule: ReplicationRule, edits: Edits) -> str:
@@ -233,7 +232,7 @@ class Copying:
                 self.known = replace(self.known, edits=self._edits_of_upload(version, edits), upload=upload)
                 await self._save(self.known)
             if self._version(version.id) is None or not route.is_current():
-                raise Blocked("the version or the rules have changed")
+                raise Blocked(Message("replication.changed"))
             await self._check_allowed(version)
 
         is_uneven = not self._remote.site and has_uneven_parts(self._registry.view(), version)
@@ -287,7 +286,7 @@ class Copying:
 
     def _note_refused_tags(self, error: Refused) -> None:
         if not self._remote.target.allows_without(Feature.TAGS):
-            self._refused_tags = f"the target refuses these tags ({error.code})"
+            self._refused_tags = Message("replication.tags-refused", code=error.code)
 
     async def _confirm_encryption(self, answer: HttpAnswer, feature: Feature) -> None:
         """Remove a copy that the target stored unencrypted, although the probe had found that it encrypts."""
@@ -302,8 +301,8 @@ class Copying:
         try:
             await self._unless_gone("DELETE", query)
         except Unavailable as error:
-            raise Unsupported(f"the target stored it unencrypted: delete that copy, which failed ({error})") from error
-        raise _not_sent("the target stored it unencrypted, and that copy was deleted", Feature.ENCRYPTION)
+            raise Unsupported(Message("replication.plaintext-stays", cause=message_of(error))) from error
+        raise _not_sent(Message("replication.plaintext-deleted"), Feature.ENCRYPTION)
 
     async def _head(self, query: dict[str, str]) -> Mapping[str, str] | None:
         """The headers of a copy. None: there is none, or the access key may not read it."""
@@ -350,8 +349,8 @@ class Copying:
         """A change of a noncurrent copy must not be dropped silently where that copy may exist."""
         capabilities = self._route.capabilities
         if self.known.version and capabilities.of(Feature.VERSIONS) is Support.UNPROVEN:
-            lack = capabilities.lack_of(Feature.VERSIONS, "versions")
-            raise Unsupported(f"{lack}: give its key s3:GetBucketVersioning and s3:DeleteObjectVersion")
+            lack = capabilities.lack_of(Feature.VERSIONS)
+            raise Unsupported(Message("replication.needs-permissions", lack=lack))
 
     async def _send_edits(self, version: Version, query: dict[str, str]) -> None:
         route, lock, sent = self._route, version.lock or Lock(), self.known.edits
@@ -391,8 +390,8 @@ class Copying:
         if fault := route.capabilities.fault_of_key(key):  # the request would reach another object
             if self.known.state is State.PRESENT and is_copied:  # it was sent before the probe
                 if not route.capabilities.changes_key(key):
-                    raise Unsupported("its deletion is not sent: the target has not proven that it keeps such keys")
-                log.warning("replication.deletion_not_sent", target=route.link.target, key=key, why=fault)
+                    raise Unsupported(Message("replication.deletion-not-sent"))
+                log.warning("replication.deletion_not_sent", target=route.link.target, key=key, why=str(fault))
             return
         if not is_copied:
             # A copy without an id has replaced the version beneath. MinIO gives none to a key that ends with a slash.
@@ -489,13 +488,9 @@ def _key_id(version: Version, rule: ReplicationRule) -> str:
     return rule.key_id if version.sealing is not None and version.sealing.method == Method.NAMED else ""
 
 
-def _allowing(feature: Feature) -> str:
-    return f"repeat replicate add with --{ALLOW_WITHOUT} {feature}"
+def _not_sent(lack: Message, feature: Feature) -> Unsupported:
+    return Unsupported(Message("replication.not-sent", lack=lack, feature=feature))
 
 
-def _not_sent(lack: str, feature: Feature) -> Unsupported:
-    return Unsupported(f"{lack}: to copy such objects anyway, {_allowing(feature)}")
-
-
-def _incomplete(lack: str, feature: Feature) -> Unsupported:
-    return Unsupported(f"its bytes were copied, but {lack}: to accept that, {_allowing(feature)}")
+def _incomplete(lack: Message, feature: Feature) -> Unsupported:
+    return Unsupported(Message("replication.incomplete", lack=lack, feature=feature))

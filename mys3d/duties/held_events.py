@@ -16,7 +16,8 @@ import trio
 from mys3d import limits
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
-from mys3d.errors import S3Error
+from mys3d.errors import S3Error, message_of
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.changes import Noted
 from mys3d.model.events import Rule
@@ -99,5 +100,5 @@ class Holds:
         try:
             await authors.check(self._ports, document.author, needs_of(bucket, rules))
         except S3Error as refusal:
-            return rules, f"the events of {bucket.name} wait. {refusal.message}"
+            return rules, str(Message("targets.events-held", bucket=bucket.name, cause=message_of(refusal)))
         return rules, ""

@@ -18,7 +18,8 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.remote_bucket import ENCRYPTION, RemoteBucket, encryption_headers, is_temporary, version_in
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.model.capabilities import KEY_SHAPES, Capabilities, Feature, Support
 from mys3d.model.names import BucketId, Instant
 from mys3d.model.replication import Replication
@@ -71,7 +72,7 @@ async def probe(ports: Ports, bucket: BucketId, remote: RemoteBucket, rules: Rep
     try:
         results = await experiments.run(versioning)
     except Unavailable as error:
-        raise Unavailable(f"could not find out what the target supports: {error}") from error
+        raise Unavailable(Message("replication.probe-failed", cause=message_of(error))) from error
     await remote.check()  # the refusals prove nothing if the key or the bucket ended meanwhile
     before = CAPABILITIES.of(ports.registry.view(), bucket, remote.target.name) or Capabilities(Instant(0), 0)
     if not before.is_mys3d:  # this needs megabytes, so it is learned from the first such object
@@ -199,8 +200,12 @@ class _Experiments:
                 refusals.append(error)
             else:
                 return True
-        needs = "" if self._clock_offset_ms is None else " with a short retention (s3:PutObjectRetention)"
-        self.note = printable(f"could not write a probe object under {self._shared_prefix}{needs}: {refusals[0]}")
+        note = Message(
+            "replication.probe-denied" if self._clock_offset_ms is None else "replication.locked-probe-denied",
+            prefix=self._shared_prefix,
+            cause=message_of(refusals[0]),
+        )
+        self.note = printable(str(note))
         return False
 
     async def _keeps_metadata(self) -> bool:
@@ -299,7 +304,10 @@ class _Experiments:
             left = []
         failures += [await self._delete(*each) for each in left if each not in self._written]
         if reasons := list(filter(None, failures)):
-            self.note = printable(f"{len(reasons)} tiny objects remain under {self._shared_prefix}: {reasons[0]}")
+            note = Message(
+                "replication.probes-remain", count=len(reasons), prefix=self._shared_prefix, cause=reasons[0]
+            )
+            self.note = printable(str(note))
 
     async def _leftovers(self, *, is_versioned: bool) -> list[tuple[str, str]]:
         operation = "ListObjectVersions" if is_versioned else "ListObjectsV2"
@@ -313,13 +321,13 @@ class _Experiments:
         is_probe = key.startswith(self._shared_prefix) and _RUN_ID.match(key, len(self._shared_prefix)) is not None
         return (is_probe and age_seconds > limits.replication_probe_stale_seconds) or key.startswith(self._prefix)
 
-    async def _delete(self, key: str, version: str) -> str:
-        """Return why it failed; empty: it is gone."""
+    async def _delete(self, key: str, version: str) -> Message | None:
+        """Return why it failed; None: it is gone."""
         try:
             await _with_retries(partial(self._remote.send, "DELETE", key, {"versionId": version} if version else {}))
         except Refused as error:
-            return "" if error.status == 404 else str(error)
-        return ""
+            return None if error.status == 404 else message_of(error)
+        return None
 
 
 def _clock_offset_ms(answer: HttpAnswer, now: Instant) -> int:

@@ -8,6 +8,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.encryption import Method
 from mys3d.model.targets import Target
 from mys3d.ports import HttpAnswer, Ports, Streamed
@@ -18,12 +19,10 @@ from mys3d.s3 import replicas
 from mys3d.s3.signer import path_of
 
 ENCRYPTION: Final = "x-amz-server-side-encryption"
-NOT_S3: Final = "this address is not an S3 endpoint; the console has another port"
 _NOTHING: Final[Mapping[str, str]] = {}
 _ID_CHARS_MAX: Final = 1024  # S3 User Guide, "Version IDs"
 _QUOTA_CODES: Final = ("QuotaExceeded", "XMinioAdminBucketQuotaExceeded")
 _GARAGE_QUOTA: Final = "quota is reached"  # in the message of a 403 AccessDenied
-_ADVICE: Final = {403: "check the access key, its secret and its right s3:ListBucket", 404: "create it"}
 
 
 class RemoteBucket:
@@ -47,14 +46,20 @@ class RemoteBucket:
             if is_like_web_server(error.status) and not error.region:
                 await self._require_s3()
             region = error.region or (await self._expected_region() if error.status == 400 else "")
-            is_elsewhere = region not in ("", self.client.region)
-            advice = f"its region is {region}, not {self.client.region}" if is_elsewhere else _ADVICE.get(error.status)
-            raise Unavailable(f"{error} for the bucket {self._bucket}{f': {advice}' if advice else ''}") from error
+            raise Unavailable(self._diagnosis(error, region)) from error
         self.site = answer.headers.get(replicas.REPLICA_HEADER, "")
         if not self.site and answer.headers.get("content-type", "").startswith("text/html"):
             await self._require_s3()
         if self.site == self._own_site:
-            raise Unavailable("the target is this same bucket, or was restored from its backup")
+            raise Unavailable(Message("remote.same-bucket"))
+
+    def _diagnosis(self, error: Refused, region: str) -> Message:
+        about = {"response": error.summary, "bucket": self._bucket}
+        if region not in ("", self.client.region):
+            return Message("remote.wrong-region", region=region, given=self.client.region, **about)
+        if error.status in (401, 403):
+            return Message("remote.bucket-denied" if error.status == 403 else "remote.bucket-unauthorized", **about)
+        return Message("remote.bucket-missing" if error.status == 404 else "remote.bucket-refused", **about)
 
     async def _require_s3(self) -> None:
         """The answer to a HEAD has no body, so only a GET tells a store from a web server. Raises Unavailable."""
@@ -65,7 +70,7 @@ class RemoteBucket:
                 raise
             is_s3 = bool(error.code)
         if not is_s3:
-            raise Unavailable(NOT_S3)
+            raise Unavailable(Message("remote.not-s3"))
 
     async def _expected_region(self) -> str:
         """Garage names its region only in the body of an error, and the answer to a HEAD has no body."""
@@ -90,7 +95,7 @@ class RemoteBucket:
 
 def is_temporary(error: Refused) -> bool:
     """True when the target is busy, failing or full. Such a refusal says nothing about the request."""
-    return error.is_transient or error.status > 501 or error.code in _QUOTA_CODES or _GARAGE_QUOTA in str(error)
+    return error.is_transient or error.status > 501 or error.code in _QUOTA_CODES or _GARAGE_QUOTA in error.summary
 
 
 def encryption_headers(key_id: str) -> dict[str, str]:
@@ -103,7 +108,7 @@ def encryption_headers(key_id: str) -> dict[str, str]:
 def checked_id(text: str) -> str:
     """The id of a version or an upload. Raises Unavailable."""
     if len(text.encode()) > _ID_CHARS_MAX:
-        raise Unavailable(f"the target gave an id of {len(text)} characters, expected at most {_ID_CHARS_MAX}")
+        raise Unavailable(Message("remote.long-id", count=len(text), most=_ID_CHARS_MAX))
     return text
 
 

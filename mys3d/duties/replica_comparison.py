@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 from mys3d import limits
 from mys3d.duties.remote_bucket import ENCRYPTION, version_in
 from mys3d.duties.route import Route
+from mys3d.messages import Message
 from mys3d.model.body import PartsBody
 from mys3d.model.capabilities import Feature, Support
 from mys3d.model.names import ObjectKey
@@ -40,7 +41,7 @@ class Kind(enum.StrEnum):
 
 
 class Comparison(NamedTuple):
-    differences: dict[Kind, str]
+    differences: dict[Kind, Message]
     version: str = ""  # the id of what the target showed
     is_proven: bool = False  # without differences, its bytes and tags are known to be the same
 
@@ -56,9 +57,11 @@ async def compare(route: Route, key: ObjectKey, version: Version, version_id: st
     except Refused as error:
         if error.status not in (404, 405):  # the latter: it is a delete marker
             raise
-        return Comparison({} if version.is_marker else {Kind.MISSING: "the target does not have it"}, is_proven=True)
+        return Comparison(
+            {} if version.is_marker else {Kind.MISSING: Message("replica_differences.missing")}, is_proven=True
+        )
     if version.is_marker:
-        return Comparison({Kind.EXTRA: "it is deleted here, and the target has a current object"})
+        return Comparison({Kind.EXTRA: Message("replica_differences.not-deleted")})
     differences = dict(_of_head(route, version, answer))
     if tags := await _of_tags(route, key, version, version_id):
         differences[Kind.TAGS] = tags
@@ -66,17 +69,17 @@ async def compare(route: Route, key: ObjectKey, version: Version, version_id: st
     return Comparison(differences, version_in(answer), is_proven)
 
 
-def _of_head(route: Route, version: Version, answer: HttpAnswer) -> Iterator[tuple[Kind, str]]:
+def _of_head(route: Route, version: Version, answer: HttpAnswer) -> Iterator[tuple[Kind, Message]]:
     size, allows_without = answer.headers.get("content-length"), route.remote.target.allows_without
     if size != str(version.length):
-        yield Kind.SIZE, f"expected {version.length} bytes, found {size}"
+        yield Kind.SIZE, Message("replica_differences.size", expected=version.length, found=str(size))
     elif etag_of(answer) != version.etag and _has_comparable_etag(route, version, answer):
-        yield Kind.ETAG, f"expected the ETag {version.etag}, found {etag_of(answer)}"
+        yield Kind.ETAG, Message("replica_differences.etag", expected=version.etag, found=etag_of(answer))
     if version.sealing is not None and ENCRYPTION not in answer.headers and not allows_without(Feature.ENCRYPTION):
-        yield Kind.ENCRYPTION, "it is encrypted here, and not at the target"
+        yield Kind.ENCRYPTION, Message("replica_differences.encryption")
     needs_metadata = route.capabilities.has(Feature.METADATA) or not allows_without(Feature.METADATA)
     if needs_metadata and (names := _different_headers(version, answer.headers)):
-        yield Kind.METADATA, f"these headers differ: {', '.join(names)}"
+        yield Kind.METADATA, Message("replica_differences.headers", names=tuple(names))
 
 
 def _has_comparable_etag(route: Route, version: Version, answer: HttpAnswer) -> bool:
@@ -104,19 +107,21 @@ def _decoded(value: str) -> str:
     return decode_words(value).strip()
 
 
-async def _of_tags(route: Route, key: ObjectKey, version: Version, version_id: str) -> str:
+async def _of_tags(route: Route, key: ObjectKey, version: Version, version_id: str) -> Message | None:
     here = dict(version.content.tags)
     if not route.capabilities.has(Feature.TAGS):
-        return route.capabilities.lack_of(Feature.TAGS, "tags") if here and route.lacks(Feature.TAGS) else ""
+        return route.capabilities.lack_of(Feature.TAGS) if here and route.lacks(Feature.TAGS) else None
     answer = await route.remote.send("GET", key, {"tagging": "", **_query(version_id)})
     listed = (await route.remote.client.parse("GetObjectTagging", answer)).get("TagSet", ())
     there = {each.get("Key", ""): each.get("Value", "") for each in listed}
     is_accepted = not there and route.remote.target.allows_without(Feature.TAGS)  # the target refused these
-    return "" if there == here or is_accepted else f"the tags differ: {len(here)} here, {len(there)} at the target"
+    if there == here or is_accepted:
+        return None
+    return Message("replica_differences.tags", here=len(here), there=len(there))
 
 
-async def compare_bytes(route: Route, key: ObjectKey, version: Version, version_id: str, span: range) -> str:
-    """Say how these bytes of a copy differ; empty: they do not. Raises Unavailable, Rejected, Damaged."""
+async def compare_bytes(route: Route, key: ObjectKey, version: Version, version_id: str, span: range) -> Message | None:
+    """Say how these bytes of a copy differ; None: they do not. Raises Unavailable, Rejected, Damaged."""
     source, step = await route.open(version), limits.replication_verify_range_bytes
     for start in span[::step]:
         stop = min(start + step, span.stop)
@@ -124,5 +129,5 @@ async def compare_bytes(route: Route, key: ObjectKey, version: Version, version_
         answer = await route.remote.client.send("GET", key, _query(version_id), headers, answer_bytes_max=2 * step)
         pieces = source.read(start, stop)
         if answer.body != b"".join([bytes(piece) async for piece in pieces]):
-            return f"the bytes from {start} to {stop - 1} differ"
-    return ""
+            return Message("replica_differences.bytes", first=start, last=stop - 1)
+    return None

@@ -28,6 +28,7 @@ from mys3d.duties.duty import NEVER, Duty
 from mys3d.duties.remote_bucket import RemoteBucket
 from mys3d.duties.route import Blocked, Route
 from mys3d.errors import Damaged, OutcomeUnknown, Rejected, S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.meters import Counter, Gauge
 from mys3d.model.names import BucketId, Instant, ObjectKey
 from mys3d.model.replication import Replication, site_of
@@ -183,7 +184,7 @@ class Replicator:
         bucket = buckets.bucket_by_id(view, due.bucket)
         try:
             if bucket is None or due.target is None or not replication.may_use(view, bucket, due.target):
-                raise Unavailable(f"the target {link.target} was removed, or is no longer for this bucket")
+                raise Unavailable(Message("replication.target-gone", name=link.target))
             await authors.check(self._ports, due.rules.author_for(link.target), ())
             remote = RemoteBucket(self._ports, due.target, secret_of(self._vault, due.target), site_of(bucket))
             await remote.check()
@@ -342,7 +343,7 @@ class _Turn:
         except RowDamaged:
             raise
         except Exception as error:  # one object must not take down each leader in turn
-            failure = f"an internal error ({type(error).__name__}): see the log of the leader"
+            failure = str(Message("replication.internal-error", kind=type(error).__name__))
             if failure != job.failure:
                 log.exception("replication.error", bucket=route.bucket, version=job.version)
             wait = backoff.after(self._registry.view(), error, job, circumstances, route.ports.clock.now())

@@ -6,7 +6,6 @@ obeys them. Another store that has not is taken to hold only the version of each
 
 from collections.abc import Iterator
 from itertools import accumulate, islice
-from typing import Final
 
 import msgspec
 
@@ -15,6 +14,7 @@ from mys3d.auth.vault import Vault
 from mys3d.duties import probing
 from mys3d.duties.remote_bucket import RemoteBucket
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.capabilities import Capabilities, Feature, Support
 from mys3d.model.encryption import Method
 from mys3d.model.names import BucketId, Instant, ObjectKey, VersionId
@@ -26,8 +26,6 @@ from mys3d.ports import Ports
 from mys3d.registry import faults, listing, replicas, replication, targets, versions
 from mys3d.registry.replication import CAPABILITIES, Copy, Link, State
 from mys3d.registry.transaction import Reader
-
-_NESTED: Final = "a key beside keys that continue it after a slash"
 
 
 class Blocked(Unavailable):
@@ -134,17 +132,17 @@ class Route(msgspec.Struct, frozen=True):
             raise Unsupported(fault)
         if capabilities.has(Feature.NESTED_KEYS) or self._occupies(key):
             return
-        lack, view = capabilities.lack_of(Feature.NESTED_KEYS, _NESTED), self.ports.registry.view()
+        lack, view = capabilities.lack_of(Feature.NESTED_KEYS), self.ports.registry.view()
         if self._has_children(key):
-            raise Unsupported(f"{lack}, and there are such keys: rename the object, and delete its versions")
+            raise Unsupported(Message("replication.key-has-children", lack=lack))
         for parent in accumulate(key.split("/")[:-1], lambda above, name: f"{above}/{name}"):
             if self._occupies(ObjectKey(parent)):
-                raise Unsupported(f"{lack}: rename this object or {parent!r}, and delete its versions")
+                raise Unsupported(Message("replication.key-has-parent", lack=lack, parent=parent))
             copies = self.neighbours(ObjectKey(parent), faults.NUMBER_STOP, older=True)
             if any(
                 each.remote.state is State.ABSENT and not is_given_up(view, self.link.id, each) for _, each in copies
             ):
-                raise Blocked(f"it waits for the key {parent!r}")
+                raise Blocked(Message("replication.waits-for-key", parent=parent))
 
     def _occupies(self, key: ObjectKey) -> bool:
         """True when the target holds something under this key."""

@@ -18,6 +18,7 @@ from mys3d import limits
 from mys3d.duties.remote_bucket import RemoteBucket, checked_id
 from mys3d.engine.hashing import off_loop
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import PartsBody
 from mys3d.model.capabilities import Feature
 from mys3d.model.locks import Lock
@@ -92,7 +93,7 @@ class Upload(msgspec.Struct, frozen=True):
         for number in range(1, body.parts_count + 1):
             part = queries.part(self.ports.registry.view(), body, number)
             if part is None:
-                raise Unavailable("the object was deleted while it was sent")
+                raise Unavailable(Message("replication.deleted-while-sent"))
             yield part, range(start, start := start + self._length(part))
 
     async def _begin(self) -> str:
@@ -101,7 +102,7 @@ class Upload(msgspec.Struct, frozen=True):
             headers |= {"x-amz-checksum-algorithm": each.algorithm, "x-amz-checksum-type": checksums.shown_kind(each)}
         upload = (await self.remote.client.call("CreateMultipartUpload", Key=self.key, headers=headers)).get("UploadId")
         if not upload:
-            raise Unavailable("the target began an upload and gave it no id")
+            raise Unavailable(Message("replication.no-upload-id"))
         return checked_id(upload)
 
     async def _parts_there(self, upload: str) -> dict[str, str]:

@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
+from mys3d.messages import Message
 from mys3d.model.names import Instant
 
 
@@ -48,7 +49,7 @@ class KeyShape(NamedTuple):
     """Keys that stores which treat them as paths may refuse, or store under another key."""
 
     pattern: re.Pattern[str]
-    description: str
+    description: Message
     samples: tuple[str, ...]  # {} stands for the prefix of the probe objects
 
 
@@ -60,16 +61,27 @@ _TRAILING_SLASH: Final = re.compile(r"/\Z")
 # MinIO stores the key `a/` as `a__XLDIR__`, and SeaweedFS keeps the versions of `a` in `a.versions/`.
 _RESERVED_NAME: Final = re.compile(r"__XLDIR__\Z|\.versions/")
 KEY_SHAPES: Final[Mapping[Feature, KeyShape]] = {
-    Feature.LEADING_SLASH: KeyShape(_LEADING_SLASH, "keys that begin with a slash", ("/{}",)),
-    Feature.DOUBLE_SLASH: KeyShape(_DOUBLE_SLASH, "keys with two slashes in a row", ("{}//a",)),
-    Feature.DOT_SEGMENTS: KeyShape(_DOT_SEGMENT, "keys with . or .. as a segment", ("{}/./a", "{}/b/../c")),
-    Feature.BACKSLASH: KeyShape(_BACKSLASH, "keys with a backslash", ("{}\\a",)),
-    Feature.TRAILING_SLASH: KeyShape(_TRAILING_SLASH, "keys that end with a slash", ("{}/",)),
+    Feature.LEADING_SLASH: KeyShape(_LEADING_SLASH, Message("replication.feature-leading-slash"), ("/{}",)),
+    Feature.DOUBLE_SLASH: KeyShape(_DOUBLE_SLASH, Message("replication.feature-double-slash"), ("{}//a",)),
+    Feature.DOT_SEGMENTS: KeyShape(_DOT_SEGMENT, Message("replication.feature-dot-segments"), ("{}/./a", "{}/b/../c")),
+    Feature.BACKSLASH: KeyShape(_BACKSLASH, Message("replication.feature-backslash"), ("{}\\a",)),
+    Feature.TRAILING_SLASH: KeyShape(_TRAILING_SLASH, Message("replication.feature-trailing-slash"), ("{}/",)),
     Feature.RESERVED_NAMES: KeyShape(
         _RESERVED_NAME,
-        "keys that end with __XLDIR__ or contain .versions/",
+        Message("replication.feature-reserved-names"),
         ("{}__XLDIR__", "{}.versions/a"),
     ),
+}
+# The features without which a copy can fail.
+_DESCRIPTIONS: Final = {
+    Feature.VERSIONS: Message("replication.feature-versions"),
+    Feature.TAGS: Message("replication.feature-tags"),
+    Feature.METADATA: Message("replication.feature-metadata"),
+    Feature.ENCRYPTION: Message("replication.feature-encryption"),
+    Feature.KMS: Message("replication.feature-kms"),
+    Feature.LOCKS: Message("replication.feature-locks"),
+    Feature.NESTED_KEYS: Message("replication.feature-nested-keys"),
+    **{feature: shape.description for feature, shape in KEY_SHAPES.items()},
 }
 
 
@@ -93,18 +105,18 @@ class Capabilities(msgspec.Struct, frozen=True, array_like=True):
     def with_result(self, feature: Feature, support: Support) -> "Capabilities":
         return replace(self, results=tuple((dict(self.results) | {feature.value: support}).items()))
 
-    def lack_of(self, feature: Feature, description: str) -> str:
+    def lack_of(self, feature: Feature) -> Message:
         """The beginning of a reason for a failure."""
-        verb = "does not support" if self.of(feature) is Support.NO else "has not proven that it supports"
-        return f"the target {verb} {description}"
+        is_refuted, description = self.of(feature) is Support.NO, _DESCRIPTIONS[feature]
+        return Message("replication.unsupported" if is_refuted else "replication.unproven", feature=description)
 
     def changes_key(self, key: str) -> bool:
         """True when the target was seen to refuse or change keys of this form."""
         return any(shape.pattern.search(key) and self.of(each) is Support.NO for each, shape in KEY_SHAPES.items())
 
-    def fault_of_key(self, key: str) -> str:
-        """Why no request may name this key. Empty: the target keeps it as it is."""
+    def fault_of_key(self, key: str) -> Message | None:
+        """Why no request may name this key. None: the target keeps it as it is."""
         for feature, shape in KEY_SHAPES.items():
             if shape.pattern.search(key) and not self.has(feature):
-                return f"{self.lack_of(feature, shape.description)}: rename the object, and delete its versions"
-        return ""
+                return Message("replication.unsafe-key", lack=self.lack_of(feature))
+        return None

@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 
 import msgspec
 
+from mys3d.messages import Message
 from mys3d.model.capabilities import OPTIONAL, Feature
 from mys3d.model.names import Instant
 
@@ -103,36 +104,38 @@ class EventBacklog(msgspec.Struct, frozen=True):
     name: str
     events_count: int
     oldest_seconds: int
-    trouble: str  # empty: the last delivery did not fail
+    trouble: Message  # empty: the last delivery did not fail
 
 
-def mistake(name: str, kind: Kind, address: str, options: Mapping[str, str]) -> str:
-    """What is wrong with the definition of a target. Empty: nothing."""
+def mistake(name: str, kind: Kind, address: str, options: Mapping[str, str]) -> Message | None:
+    """What is wrong with the definition of a target. None: nothing."""
     form = FORMS[kind]
     if not NAME.fullmatch(name):
-        return "the name of a target has 1 to 64 letters, digits, dots, hyphens and underscores"
+        return Message("targets.invalid-name")
     known = (*form.required, *form.optional)
     if unknown := [each for each in options if each not in known]:
-        return f"a target of kind {kind} has no option {unknown[0]}; it has: {', '.join(known) or 'none'}"
+        if not known:
+            return Message("targets.no-options", kind=kind, option=unknown[0])
+        return Message("targets.unknown-option", kind=kind, option=unknown[0], known=known)
     if missing := [each for each in form.required if not options.get(each)]:
-        return f"a target of kind {kind} needs the option {missing[0]}"
+        return Message("targets.missing-option", kind=kind, option=missing[0])
     if wrong := [each for each in options if each in CHOICES and options[each] not in CHOICES[each]]:
-        return f"the option {wrong[0]} is {' or '.join(CHOICES[wrong[0]])}"
+        return Message("targets.invalid-choice", option=wrong[0], choices=CHOICES[wrong[0]])
     if any(each not in OPTIONAL for each in options.get(ALLOW_WITHOUT, "").split(",") if each):
-        return f"the option {ALLOW_WITHOUT} is a list, separated by commas, of: {', '.join(OPTIONAL)}"
+        return Message("targets.invalid-features", option=ALLOW_WITHOUT, choices=OPTIONAL)
     if not all(value.isprintable() for value in options.values()):
-        return "an option contains a control character"
+        return Message("targets.control-in-option")
     return mistake_in_address(address, form)
 
 
-def mistake_in_address(address: str, form: Form) -> str:
-    """Empty: nothing is wrong with it."""
-    expected = f"expected an address such as {' or '.join(f'{scheme}://HOST:PORT' for scheme in form.schemes)}"
+def mistake_in_address(address: str, form: Form) -> Message | None:
+    """None: nothing is wrong with it."""
+    expected = Message("targets.invalid-address", plain=form.schemes[0], secure=form.schemes[1])
     try:
         parts = urlsplit(address)
         is_whole = bool((parts.hostname or "").encode("idna")) and parts.port != 0
     except ValueError:
         return expected
     if parts.username is not None:
-        return "addresses are shown and logged: give the user as an option, and the password as the secret"
-    return "" if is_whole and parts.scheme in form.schemes and _ADDRESS.fullmatch(address) else expected
+        return Message("targets.password-in-address")
+    return None if is_whole and parts.scheme in form.schemes and _ADDRESS.fullmatch(address) else expected

@@ -16,6 +16,7 @@ from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
 from mys3d.auth.vault import Vault
 from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.messages import Message
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketId
@@ -95,7 +96,7 @@ async def plan_page(
 
     def read(reader: Reader) -> tuple[list[Difference], str | None]:
         if all(each.id != what.snapshot for each in snapshots.of_bucket(reader, what.bucket.id)):
-            raise Rejected(Reason.NO_SUCH_SNAPSHOT, "it was deleted while the plan was made")
+            raise Rejected(Reason.NO_SUCH_SNAPSHOT, Message("restores.snapshot-deleted"))
         return restore_plans.page(reader, what, tally.cursor or "")
 
     differences, tally.cursor = await ports.registry.scan(read)

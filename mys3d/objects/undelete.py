@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 
 from mys3d import limits
-from mys3d.errors import Rejected
+from mys3d.errors import Rejected, message_of
+from mys3d.messages import Message
 from mys3d.objects.proposals import propose_all
 from mys3d.ports import Ports
 from mys3d.registry import queries
@@ -18,11 +19,11 @@ def undo_of(reader: Reader, item: Item) -> UndoObject:
     return UndoObject(item, None if visible is None else visible.id)
 
 
-async def undo_all(ports: Ports, commands: Sequence[UndoObject]) -> dict[Item, str]:
+async def undo_all(ports: Ports, commands: Sequence[UndoObject]) -> dict[Item, Message]:
     """Returns why some were refused. Raises Unavailable, OutcomeUnknown."""
     outcomes = await propose_all(ports, commands, limits.undos_together_max)
     return {
-        command.item: outcome.detail or f"{command.item.key}: {outcome.reason}"
+        command.item: message_of(outcome).received_as(outcome.detail or f"{command.item.key}: {outcome.reason}")
         for command, outcome in zip(commands, outcomes, strict=True)
         if isinstance(outcome, Rejected)
     }

@@ -3,6 +3,8 @@
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
+from mys3d.messages import Message
+
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
@@ -18,17 +20,17 @@ class Address:
     authority: str = ""  # PEM of the only certificate authorities to trust. Empty: those of the system
 
 
-def split_url(url: str, expected: str) -> tuple[str, str, str]:
+def split_url(url: str, expected: Message | str) -> tuple[str, str, str]:
     """Return endpoint, bucket and prefix; an s3:// URL has no endpoint. A ValueError begins with `expected`."""
     try:
         parts = urlsplit(url)
         is_valid = parts.scheme in ("http", "https", "s3") and bool(parts.hostname) and parts.port != 0
     except ValueError:  # its text would quote the beginning of a password that has a slash
-        raise ValueError(f"{expected}, found a host or a port that is not valid") from None
+        raise ValueError(Message("remote.invalid-host", expected=expected)) from None
     if "@" in parts.netloc:
-        raise ValueError(f"{expected}, without a user or a password: addresses are shown and logged")
+        raise ValueError(Message("remote.password-in-url", expected=expected))
     is_aws = parts.scheme == "s3"
     bucket, _, prefix = (url.partition("://")[2] if is_aws else parts.path).strip("/").partition("/")
     if not is_valid:
-        raise ValueError(f"{expected}, found {url}")
+        raise ValueError(Message("remote.invalid-url", expected=expected, found=Message("remote.found-url", url=url)))
     return "" if is_aws else f"{parts.scheme}://{parts.netloc}", bucket, f"{prefix}/" if prefix else ""

@@ -21,6 +21,7 @@ from mys3d import limits
 from mys3d.backoff import backoff_delay
 from mys3d.engine.hashing import off_loop
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.ports import Clock, Entropy, Http, HttpAnswer, HttpRequest, Streamed
 from mys3d.remote.address import Address, Credentials
 from mys3d.remote.errors import ChecksumMismatch, Refused
@@ -122,13 +123,13 @@ class S3Client:
         while True:
             page = await self.call(operation, **{**encoding, **parameters, **position})  # type: ignore[arg-type] # no option
             if "IsTruncated" not in page:
-                raise Unavailable(f"the target's answer to {operation} does not say whether the listing is complete")
+                raise Unavailable(Message("remote.listing-unclear", operation=operation))
             yield page
             if not page["IsTruncated"]:
                 return
             following = {name: page[field] for name, field in _NEXT_PAGE[operation].items() if page.get(field)}
             if following in ({}, position):
-                raise Unavailable(f"the target's answer to {operation} is truncated, and does not name the next page")
+                raise Unavailable(Message("remote.no-next-page", operation=operation))
             position = following
 
     async def send(
@@ -157,7 +158,7 @@ class S3Client:
         request = HttpRequest(method, url, given, body, seconds, answer_bytes_max, self.address.authority)
         answer = await self._with_retries(request)
         if is_completion and not (await self.parse("CompleteMultipartUpload", answer)).get("ETag"):
-            raise Unavailable("the target completed an upload without an ETag")
+            raise Unavailable(Message("remote.completed-without-etag"))
         if method == "PUT" and key and query.keys() <= {"uploadId", "partNumber"} and "x-amz-copy-source" not in given:
             _check_upload(answer, base64.b64decode(given["content-md5"]).hex() if checks_etag else "")
         return answer
@@ -227,7 +228,7 @@ async def _checksums(method: str, body: bytes | Streamed, given: Mapping[str, st
 def _check_upload(answer: HttpAnswer, md5: str) -> None:
     """An ETag of another form than an MD5, or that of an encrypted object, proves nothing either way."""
     if "etag" not in answer.headers:
-        raise Unavailable("the target answered an upload without an ETag: check that its address is that of S3")
+        raise Unavailable(Message("remote.no-etag"))
     etag, is_encrypted = etag_of(answer), any(name in answer.headers for name in _ENCRYPTION)
     if md5 and etag != md5 and _MD5_ETAG.fullmatch(etag) and not is_encrypted:
         raise ChecksumMismatch(md5, etag, answer.headers.get("x-amz-version-id", ""))

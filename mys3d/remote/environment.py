@@ -15,10 +15,11 @@ from pathlib import Path
 from typing import Any, Final
 
 from mys3d.errors import Unavailable
+from mys3d.messages import Message, verbatim
 from mys3d.remote.address import Address, Credentials, split_url
 from mys3d.s3.signer import path_of
 
-_EXPECTED: Final = "expected http[s]://HOST[:PORT]/BUCKET[/PREFIX] or s3://BUCKET[/PREFIX]"
+_EXPECTED: Final = Message("remote.expected-url")
 _CERTIFICATE: Final = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
 
 
@@ -43,7 +44,7 @@ def resolve(url: str, credentials: Credentials | None = None, region: str = "") 
     """`credentials` and `region` take precedence over the environment. Raises ValueError, NoCredentials."""
     endpoint, bucket, prefix = split_url(url, _EXPECTED)
     if not bucket:
-        raise ValueError(f"{_EXPECTED}, found {url}")
+        raise ValueError(Message("remote.invalid-url", expected=_EXPECTED, found=Message("remote.found-url", url=url)))
     region = region or named_region()
     keys = credentials or _from_variables()
     if endpoint and keys is not None:
@@ -53,7 +54,7 @@ def resolve(url: str, credentials: Credentials | None = None, region: str = "") 
     try:
         session = _session()
         region = region or session.get_config_variable("region") or "us-east-1"
-        supply = (lambda: keys) if keys is not None else _from_profile(session, url)
+        supply = (lambda: keys) if keys is not None else _from_profile(session, verbatim(url))
         address = Address(endpoint + path_of(bucket), region) if endpoint else _by_aws_rules(session, bucket, region)
     except (BotoCoreError, ClientError, OSError) as error:
         raise ValueError(f"{url}: {error}") from error
@@ -68,7 +69,7 @@ def named_credentials() -> Credentials | None:
     from botocore.exceptions import BotoCoreError, ClientError
 
     try:
-        return _from_profile(_session(), f"the profile {os.environ['AWS_PROFILE']}")()
+        return _from_profile(_session(), Message("remote.profile", name=os.environ["AWS_PROFILE"]))()
     except (BotoCoreError, ClientError, OSError) as error:
         raise ValueError(str(error)) from error
 
@@ -96,10 +97,10 @@ def _session() -> Any:
     return session
 
 
-def _from_profile(session: Any, url: str) -> Callable[[], Credentials]:
+def _from_profile(session: Any, owner: Message) -> Callable[[], Credentials]:
     source = session.get_credentials()
     if source is None:
-        raise NoCredentials(f"{url} has no keys")
+        raise NoCredentials(Message("remote.no-keys", owner=owner))
     return partial(_current, source)
 
 
@@ -109,7 +110,7 @@ def _current(source: Any) -> Credentials:
     try:
         frozen = source.get_frozen_credentials()
     except (BotoCoreError, ClientError, OSError, RuntimeError) as error:
-        raise Unavailable(f"the credentials of the AWS profile are not available: {error}") from error
+        raise Unavailable(Message("remote.profile-unavailable", cause=str(error))) from error
     return Credentials(frozen.access_key, frozen.secret_key, frozen.token or "")
 
 
@@ -131,5 +132,5 @@ def _by_aws_rules(session: Any, bucket: str, region: str) -> Address:
     bundle = session.get_config_variable("ca_bundle")
     certificates = _CERTIFICATE.findall(Path(bundle).read_text(errors="replace")) if bundle else []
     if bundle and not certificates:
-        raise ValueError(f"expected certificates in PEM in {bundle}, found none")
+        raise ValueError(Message("remote.empty-bundle", path=bundle))
     return Address(urls[0].rstrip("/"), client.meta.region_name, "\n".join(certificates))

@@ -4,7 +4,18 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.ports import HttpAnswer
+
+# By whether the response has an error code, and a text.
+_REFUSALS: Final = {
+    (False, False): "remote.status",
+    (False, True): "remote.status-text",
+    (True, False): "remote.status-code",
+    (True, True): "remote.status-code-text",
+}
+REFUSED: Final = tuple(_REFUSALS.values())  # the ids of a `Refused`, for `Message.find`
 
 
 class Refused(Unavailable):
@@ -26,7 +37,10 @@ class Refused(Unavailable):
         self.code: Final = code  # empty if the answer had no error document
         self.region: Final = region  # that of the bucket, if the answer named it
         self.is_transient: Final = is_transient  # the same request may succeed later
-        super().__init__(printable(f"the target answered {f'{status} {code}'.strip()}: {message}".strip(": ")))
+        self.summary: Final = printable(f"{f'{status} {code}'.strip()}: {message}".strip(": "))  # the store's own words
+        text = self.message.rstrip(": ")
+        record = Message(_REFUSALS[bool(code), bool(text)], status=status, code=code, text=text)
+        super().__init__(record.received_as(printable(str(record))))
 
 
 class ChecksumMismatch(Unavailable):
@@ -34,7 +48,7 @@ class ChecksumMismatch(Unavailable):
 
     def __init__(self, sent: str, found: str, version: str) -> None:
         self.version: Final = version  # the x-amz-version-id of what it stored
-        super().__init__(f"expected the target to confirm the MD5 {sent}, found the ETag {found}")
+        super().__init__(Message("remote.checksum-mismatch", sent=sent, found=found))
 
 
 def is_like_web_server(status: int) -> bool:
@@ -46,3 +60,9 @@ def printable(text: str) -> str:
     """Shorten text from another store, so that it can be stored and shown on a terminal."""
     short = text.encode(errors="replace")[: limits.replication_reason_bytes_max].decode(errors="ignore")
     return "".join(each if each.isprintable() else " " for each in short)
+
+
+def bounded(message: Message) -> Message:
+    """Apply `printable` to a message that quotes another store. The result is what a stored row would give back."""
+    text = printable(str(message))
+    return message if text == str(message) else recognize(text)

@@ -22,6 +22,7 @@ from botocore.serialize import create_serializer
 from botocore.utils import parse_timestamp
 
 from mys3d.errors import Unavailable
+from mys3d.messages import Message, verbatim
 from mys3d.ports import HttpAnswer
 from mys3d.remote.errors import Refused, printable
 
@@ -60,7 +61,7 @@ class Protocol:
                 {"Bucket": "bucket", **parameters}, self._model.operation_model(operation)
             )
         except ParamValidationError as error:
-            raise Unavailable(printable(f"{operation}: {error}")) from error
+            raise Unavailable(verbatim(printable(f"{operation}: {error}"))) from error
         query = dict(parse_qsl(request["url_path"].partition("?")[2], keep_blank_values=True))
         query |= {name: str(value) for name, value in dict(request["query_string"]).items()}
         headers = {name.lower(): str(value) for name, value in request["headers"].items()}
@@ -79,9 +80,7 @@ class Protocol:
             del parsed["ResponseMetadata"]
             _check_and_decode(parsed, is_encoded=parsed.get("EncodingType") == "url")
         except _PARSE_ERRORS as error:
-            raise Unavailable(
-                f"the target's answer to {operation} is not valid: check that its address is that of S3"
-            ) from error
+            raise Unavailable(Message("remote.invalid-response", operation=operation)) from error
         return parsed | {"Body": answer.body} if model.has_streaming_output else parsed
 
     def refusal(self, method: str, answer: HttpAnswer) -> Refused | None:

@@ -114,7 +114,7 @@ async def test_what_came_after_the_count_stays_and_so_does_its_bucket(make_grid:
     await put(grid, "replaced", "new")
     done = await empty_bucket(ports, calls.EmptyBucket("photos", found.confirm, with_bucket=True))
     assert (done.removed_count, done.is_bucket_deleted) == (1, False)
-    assert done.kept_because == "the bucket holds something that came after it was counted"
+    assert str(done.kept_because) == "the bucket holds something that came after it was counted"
     assert (await counted(ports)).objects_count == 2
 
 

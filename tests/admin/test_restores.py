@@ -43,8 +43,8 @@ async def test_the_quota_that_a_plan_names_is_exactly_enough(photos: Photos, quo
     await photos.damaged()
     await photos.ports.registry.propose(commands.LimitBucket(photos.id, quota))
     (block,) = (await photos.plan()).blocks
-    assert (await photos.type_in(block.remedy.split("`")[1])).exit_code == 0
-    assert block.remedy.endswith(("--size 19`", "--objects 7`")) and (await photos.plan()).blocks == []
+    assert (await photos.type_in(str(block.remedy).split("`")[1])).exit_code == 0
+    assert str(block.remedy).endswith(("--size 19`", "--objects 7`")) and (await photos.plan()).blocks == []
     assert (await photos.restore()).state == "done"
 
 
@@ -53,7 +53,9 @@ async def test_a_plan_names_encryption_and_the_limit_of_snapshots(photos: Photos
     await photos.s3("PUT", "?encryption", ENCRYPT)
     monkeypatch.setattr(limits, "snapshots_max", 1)
     full, plain = (await photos.plan()).blocks
-    assert "for its undo, but photos has 1 snapshots" in full.text and plain.text.startswith("2 objects cannot")
+    assert "for its undo, but photos has 1 snapshots" in str(full.text) and str(plain.text).startswith(
+        "2 objects cannot"
+    )
     assert counts(await photos.plan(skip_blocked=True)) == {"skip": 2, "delete": 1, "unchanged": 1}
     assert (await refused(photos.begin())).reason is Reason.TOO_MANY
 
@@ -73,7 +75,7 @@ async def test_repeated_calls_begin_and_cancel_one_restore(photos: Photos) -> No
     assert len(await photos.contents()) == 3
     undo = snapshots.find(photos.view, photos.id, name)
     await ports.registry.propose(commands.DeleteSnapshot(photos.id, name, undo.id))
-    assert (await photos.run()).undo_command == ""
+    assert (await photos.run()).undo_command.is_empty
 
 
 async def test_wrong_requests_and_older_members_are_refused(photos: Photos) -> None:

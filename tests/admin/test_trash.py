@@ -65,7 +65,7 @@ async def test_what_is_refused_is_named(make_grid: Any, autojump_clock: Any) -> 
     await trash.set_trash(ports, calls.SetTrash("photos", 0))
     done = await trash.undo_objects(ports, calls.UndoObjects("photos", since=queries.now(ports.registry.view()) - 500))
     assert [each.key for each in done.objects] == ["b"]
-    assert done.refused == ["what a holds now would be lost: turn the trash on first"]
+    assert list(map(str, done.refused)) == ["what a holds now would be lost: turn the trash on first"]
 
 
 async def test_emptying_spares_what_was_deleted_after_the_list(make_grid: Any, autojump_clock: Any) -> None:

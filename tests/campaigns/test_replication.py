@@ -10,7 +10,8 @@ from typing import Any
 import pytest
 
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node
+from mys3d.cli.client import call
+from mys3d.messages.wire import to_plain
 from tests.system.conftest import DevCluster, eventually, free_port_run, start_dev
 
 VERSIONS = 4000
@@ -43,7 +44,7 @@ def test_each_version_arrives_once_and_in_order(tmp_path: Path) -> None:
         assert added.returncode == 0, added.stderr
 
         def progress() -> Any:
-            return call_node(here.data, calls.ReplicationStatus("photos"))[0]
+            return to_plain(call(here.data, calls.ReplicationStatus("photos")))[0]
 
         for cluster in (here, there, here):
             leader = next(node["name"] for node in cluster.status()["nodes"] if node["role"] == "leader")

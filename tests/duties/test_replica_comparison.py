@@ -32,7 +32,5 @@ async def test_each_property_is_compared(sites, autojump_clock, is_foreign):
         assert list((await compare(route, entry.key, entry.version)).differences) == [kind]
     await b.put("secret", b"abd", ENCRYPTED)
     assert (await compare(route, "secret", secret.version)).differences == {}
-    assert [await compare_bytes(route, "secret", secret.version, "", range(stop)) for stop in (2, 3)] == [
-        "",
-        "the bytes from 0 to 2 differ",
-    ]
+    same, different = [await compare_bytes(route, "secret", secret.version, "", range(stop)) for stop in (2, 3)]
+    assert (same, str(different)) == (None, "the bytes from 0 to 2 differ")

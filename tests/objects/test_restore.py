@@ -117,7 +117,7 @@ async def test_locked_versions_stay_and_restored_ones_get_the_default(photos: Ph
     held = {key: photos.live(key) for key in "bd"}
     rule = "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>2</Days></DefaultRetention></Rule>"
     await photos.s3("PUT", "?object-lock", lock.format(rule).encode())
-    kept, default = (await photos.plan()).notes
+    kept, default = map(str, (await photos.plan()).notes)
     assert "2 locked versions" in kept and "COMPLIANCE for 2 days" in default
     await photos.restore()
     assert await photos.contents() == {"a": "1", "b": "22", "c": "333"}
@@ -153,7 +153,7 @@ async def test_an_author_does_only_what_it_may(photos: Photos, eve: Any, action:
     await photos.write(p=None)
     await only(eve[0], ["s3:*", "mys3d:RestoreSnapshot"], action, f"photos/{key}")
     (block,) = (await photos.plan(caller=eve[1], acls=True)).blocks
-    assert block.text.endswith(f"lacks the permission {action} for photos/{key}.")
+    assert str(block.text).endswith(f"lacks the permission {action} for photos/{key}.")
     before = photos.live(key)
     status = await photos.restore(caller=eve[1], acls=True, skip_blocked=True)
     assert (photos.live(key), [each for each, _ in status.left_out]) == (before, [key])

@@ -15,5 +15,6 @@ async def test_a_key_that_changed_meanwhile_is_refused_and_the_others_come_back(
     view = ports.registry.view()
     first, second = (undo_of(view, entry.item) for entry in trash.entries(view, trash.Scope(grid.bucket, ""), b""))
     await put(grid, "a")
-    assert await undo_all(ports, [first, second]) == {first.item: "a was changed at the same time"}
+    refused = await undo_all(ports, [first, second])
+    assert {item: str(why) for item, why in refused.items()} == {first.item: "a was changed at the same time"}
     assert queries.live(ports.registry.view(), grid.bucket, "b") is not None

@@ -16,7 +16,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node
+from mys3d.cli.client import call
+from mys3d.messages.wire import to_plain
 from tests.campaigns.conftest import seed  # noqa: F401 # a fixture
 from tests.outside.stores import PACKAGES, Store, running
 from tests.released.software import SECOND, TODAY, Node, Software, eventually, released
@@ -94,7 +95,7 @@ class Link:
         failures: list[Any] = []
         while True:
             after = failures[-1]["sequence"] if failures else 0
-            (progress,) = call_node(self.node.data, calls.ReplicationStatus(self.bucket, after))
+            (progress,) = to_plain(call(self.node.data, calls.ReplicationStatus(self.bucket, after)))
             if not progress["failures"]:
                 return progress, failures
             failures += progress["failures"]

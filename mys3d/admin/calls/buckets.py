@@ -6,6 +6,7 @@ import msgspec
 from msgspec import Meta
 
 from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
+from mys3d.messages import Message, verbatim
 from mys3d.model.usage import Trend
 
 
@@ -43,7 +44,7 @@ class Emptied(msgspec.Struct, frozen=True):
     removed_count: int  # by this call
     left_count: int
     confirm: str  # for the next call; empty: there is nothing more to do
-    kept_because: str = ""  # why something stays, or the bucket; empty: nothing does
+    kept_because: Message = verbatim("")  # why something stays, or the bucket; empty: nothing does
     is_bucket_deleted: bool = False
 
 

@@ -7,6 +7,7 @@ from msgspec import Meta
 
 from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
 from mys3d.admin.calls.targets import TargetName
+from mys3d.messages import Message
 from mys3d.model.declarations import Secrecy, hidden
 
 
@@ -21,7 +22,7 @@ class TargetCapabilities(msgspec.Struct, frozen=True):
     is_mys3d: bool
     features: dict[str, str]  # yes, no or unproven
     allowed_without: list[str]
-    note: str
+    note: Message  # empty: none
 
 
 class ProbedLink(ReplicationLink, frozen=True, kw_only=True):
@@ -29,14 +30,14 @@ class ProbedLink(ReplicationLink, frozen=True, kw_only=True):
 
 
 class AddedLink(ProbedLink, frozen=True):
-    notes: list[str]  # what else was done, or should be known
+    notes: list[Message]  # what else was done, or should be known
 
 
 class FailedCopy(msgspec.Struct, frozen=True):
     sequence: int
     key: str
     version: str
-    reason: str
+    reason: Message
     is_permanent: bool = False  # it is not retried until something changes
 
 
@@ -50,15 +51,19 @@ class LinkProgress(ProbedLink, frozen=True):
     copied_count: int
     copied_bytes: int
     skipped_count: int
-    trouble: str
+    trouble: Message  # why nothing can be sent; empty: the target works
     failures: list[FailedCopy]
+
+    @property
+    def is_failing(self) -> bool:
+        return self.failed_count > 0 or not self.trouble.is_empty
 
 
 class ReplicaDifference(msgspec.Struct, frozen=True):
     key: str
     version: str  # empty: only the target has the key
     kind: str
-    detail: str
+    detail: Message
     can_repair: bool  # by sending the version again
     is_queued: bool  # that was asked for, and is under way
 

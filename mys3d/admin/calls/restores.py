@@ -8,6 +8,7 @@ from msgspec.structs import asdict
 
 from mys3d.admin.calls.snapshots import SnapshotName
 from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
+from mys3d.messages import Message
 from mys3d.model.problems import Problem
 from mys3d.model.restores import Action, Amount, State
 
@@ -19,8 +20,8 @@ class RestoreBlock(msgspec.Struct, frozen=True):
     """Something that would stop a restore."""
 
     kind: str  # a `Blocker`, or "cannot-begin"
-    text: str
-    remedy: str  # commands stand in backticks; empty: the text has it
+    text: Message  # of "cannot-begin": the whole refusal, of which JSON has the part before the remedy
+    remedy: Message  # commands stand in backticks; empty: the text has it
     needed_bytes: int = 0  # the least quota that is enough; 0: it is not a quota of this unit
     needed_objects: int = 0
 
@@ -36,7 +37,7 @@ class RestorePlan(msgspec.Struct, frozen=True):
     actions: dict[Action, Amount]
     planned_count: int  # keys that would be written or deleted
     blocks: list[RestoreBlock]
-    notes: list[str]
+    notes: list[Message]
     after: str  # empty: all keys were compared
 
 
@@ -54,10 +55,10 @@ class RestoreStatus(msgspec.Struct, frozen=True):
     planned_count: int  # 0: not known
     next_key: str  # all keys below it are done
     actions: dict[Action, Amount]  # without examples
-    left_out: list[tuple[str, str]]  # the first keys that were skipped or in conflict, each with the reason
+    left_out: list[tuple[str, Message]]  # the first keys that were skipped or in conflict, each with the reason
     problem: Problem | None  # why it waits
     undo_snapshot: str
-    undo_command: str  # empty: the undo snapshot was deleted
+    undo_command: Message  # empty: the undo snapshot was deleted
 
 
 class PlanOrRestore(msgspec.Struct, frozen=True, kw_only=True):
@@ -80,11 +81,11 @@ class PlanOrRestore(msgspec.Struct, frozen=True, kw_only=True):
     actions: dict[Action, Amount]
     planned_count: int
     blocks: list[RestoreBlock] | UnsetType = UNSET
-    notes: list[str] | UnsetType = UNSET
+    notes: list[Message] | UnsetType = UNSET
     next_key: str | UnsetType = UNSET
-    left_out: list[tuple[str, str]] | UnsetType = UNSET
+    left_out: list[tuple[str, Message]] | UnsetType = UNSET
     problem: Problem | UnsetType | None = UNSET
-    undo_command: str | UnsetType = UNSET
+    undo_command: Message | UnsetType = UNSET
     after: str = ""
 
     @classmethod

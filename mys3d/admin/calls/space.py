@@ -7,6 +7,7 @@ from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.calls.table import Bucket, Prefix, Request, Right, call
+from mys3d.messages import Message
 from mys3d.model.reclaim import ReclaimProgress
 
 _Trashed = Annotated[str, Meta(min_length=1, description="The name of a bucket, or NAME@ID of a deleted one.")]
@@ -82,7 +83,7 @@ class Purged(msgspec.Struct, frozen=True):
 
 class Undone(msgspec.Struct, frozen=True):
     objects: list[Trashed]  # that this call restored
-    refused: list[str]  # a sentence for each that it did not
+    refused: list[Message]  # one for each object that stays in the trash
     after: str = ""  # empty: there is nothing more to do
 
 

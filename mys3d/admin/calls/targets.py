@@ -7,6 +7,7 @@ from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.calls.table import Request, Right, call
+from mys3d.messages import Message
 from mys3d.model.declarations import Secrecy, hidden
 from mys3d.model.targets import EventBacklog, Kind
 
@@ -18,7 +19,7 @@ class NamedTarget(msgspec.Struct, frozen=True):
 
 
 class TriedTarget(NamedTarget, frozen=True):
-    trouble: str  # empty: none
+    trouble: Message  # empty: the target accepted the test event
 
 
 class SkippedEvents(NamedTarget, frozen=True):

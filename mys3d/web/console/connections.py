@@ -11,17 +11,26 @@ from typing import Final
 from quart import Response
 
 from mys3d.admin.targets import mistake_in_authority
-from mys3d.duties.remote_bucket import NOT_S3
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, message_of
+from mys3d.messages import Message
 from mys3d.model.targets import FORMS, NAME, Kind, Target, mistake_in_address
+from mys3d.remote.errors import REFUSED
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit
 
 _UNRESOLVED: Final = re.compile(r"Name or service not known|name resolution|nodename nor servname|No address assoc")
-_WEBHOOK_STATUS: Final = re.compile(r"expected status 2xx, found (\d+)")
-_REGION: Final = re.compile(r"its region is ([^,]+), not ")
-_STORE_STATUS: Final = re.compile(r"the target answered (\d{3}).* for the bucket ")
-_STORE_REFUSAL: Final = re.compile(r"the target answered (\d{3})[^:]*+:? ?(.*)")
+_HOST_FIRST: Final = re.compile(r"\S*:")  # a host name keeps its case
+_OF_THE_BUCKET: Final = (
+    "remote.not-s3",
+    "remote.same-bucket",
+    "remote.wrong-region",
+    "remote.bucket-denied",
+    "remote.bucket-unauthorized",
+    "remote.bucket-missing",
+    "remote.bucket-refused",
+)
+# The fields of the forms, by those of the requests. A failure that concerns no other field marks the address.
+_FIELDS: Final = {"secret": "secret", "region": "region", "authority": "authority", "url": "remote"}
 
 
 def name_in(visit: Visit) -> str:
@@ -45,15 +54,10 @@ def line_in(visit: Visit, field: str, *, is_required: bool = False) -> str:
 def address_in(visit: Visit, field: str, kind: Kind) -> str:
     """Raises FieldError."""
     address = visit.given.get(field, "").strip()
-    if not mistake_in_address(address, FORMS[kind]):
-        return address
-    if "@" in address:
-        raise FieldError(
-            field, visit.t("Leave the user and the password out of the address. They have their own fields.")
-        )
-    plain, secure = FORMS[kind].schemes
-    text = visit.t("Enter an address such as {secure}://host:port or {plain}://host:port.", secure=secure, plain=plain)
-    raise FieldError(field, text)
+    if mistake := mistake_in_address(address, FORMS[kind]):
+        # A password with a slash makes the address unreadable, which would hide the real mistake.
+        raise FieldError(field, visit.say(Message("targets.password-in-address") if "@" in address else mistake))
+    return address
 
 
 def authority_in(visit: Visit, former: Target | None) -> str:
@@ -86,7 +90,7 @@ def connecting(visit: Visit, prefix: str = "") -> Iterator[None]:
     except Rejected as error:
         if error.reason is not Reason.INVALID_COMMAND:
             raise
-        field, sentence = _diagnosis(visit, error.detail)
+        field, sentence = _diagnosis(visit, message_of(error))
         raise FieldError(field if field == "authority" else prefix + field, sentence) from error
 
 
@@ -95,54 +99,35 @@ def show_result(visit: Visit, sentence: str, *, is_good: bool = True) -> Respons
     return visit.show("connection_result.html", sentence=sentence, is_good=is_good)
 
 
-def in_plain_words(visit: Visit, trouble: str) -> str:
-    """Explain the error of a connection. One that is not known here stays as the node reported it."""
+def in_plain_words(visit: Visit, trouble: Message) -> str:
+    """Explain the error of a connection. An unknown error of the system or of a library is shown as it came."""
     return _diagnosis(visit, trouble)[1]
 
 
 def not_s3(visit: Visit) -> str:
-    return visit.t("This address is not an S3 endpoint; the console has another port.")
+    return visit.say(Message("remote.not-s3"))
 
 
-def _diagnosis(visit: Visit, trouble: str) -> tuple[str, str]:
+def _diagnosis(visit: Visit, trouble: Message) -> tuple[str, str]:
     """The field to correct, and a sentence."""
-    if NOT_S3 in trouble:
-        return "address", not_s3(visit)
-    if status := _WEBHOOK_STATUS.match(trouble):
-        return _of_webhook(visit, int(status[1]))
-    if region := _REGION.search(trouble):
-        return "region", visit.t("The remote bucket is in the region {region}.", region=region[1])
-    if status := _STORE_STATUS.match(trouble):
-        return _of_store(visit, int(status[1]))
-    if refusal := _STORE_REFUSAL.fullmatch(trouble):
-        return "address", _of_refusal(visit, int(refusal[1]), refusal[2])
-    if "the target is this same bucket" in trouble:
-        return "remote", visit.t("This is the source bucket itself, or a restored copy of it. Choose another bucket.")
-    if "CERTIFICATE_VERIFY_FAILED" in trouble:
-        return "authority", visit.t(
-            "The server's certificate is not trusted. Check its host name and expiry, or add its CA certificate."
-        )
-    return "address", _of_network(visit, trouble)
+    trouble = trouble.find(*_OF_THE_BUCKET) or trouble
+    if isinstance(status := trouble.values.get("status"), int):
+        if trouble.is_a("connection.webhook-refused"):
+            return _of_webhook(visit, status)
+        if trouble.is_a(*REFUSED):
+            return "address", _of_refusal(visit, status, str(trouble.values.get("text", "")))
+    if trouble.find("connection.timeout"):
+        return "address", visit.t("The server did not answer in time. Check the address and the firewall.")
+    if diagnosis := _of_network(visit, _foreign_cause(trouble)):
+        return diagnosis
+    text = visit.say(trouble)
+    return _FIELDS.get(trouble.field, "address"), text if _HOST_FIRST.match(text) else text[:1].upper() + text[1:]
 
 
 def _of_webhook(visit: Visit, status: int) -> tuple[str, str]:
     if status in (401, 403):
         return "secret", visit.t("The webhook refused the token (HTTP {status}).", status=status)
-    if 300 <= status < 400:
-        return "address", visit.t("The webhook redirects (HTTP {status}). Use its final address.", status=status)
     return "address", visit.t("The webhook did not accept the event (HTTP {status}).", status=status)
-
-
-def _of_store(visit: Visit, status: int) -> tuple[str, str]:
-    if status in (401, 403):
-        return "secret", visit.t(
-            "The remote store denied access. Check the access key, the secret key, and that they may list the bucket."
-        )
-    if status == 404:
-        return "remote", visit.t("The remote bucket does not exist.")
-    return "address", visit.t(
-        "The server answered with HTTP {status}. Check that this is the address of its S3 API.", status=status
-    )
 
 
 def _of_refusal(visit: Visit, status: int, message: str) -> str:
@@ -152,13 +137,25 @@ def _of_refusal(visit: Visit, status: int, message: str) -> str:
     return f"{visit.t('The remote store refused the request (HTTP {status}).', status=status)} {message}".strip()
 
 
-def _of_network(visit: Visit, trouble: str) -> str:
-    if "connection refused" in trouble.lower():
-        return visit.t("The connection was refused. Check the host and the port, and that the server is running.")
-    if _UNRESOLVED.search(trouble):
-        return visit.t("The host name was not found.")
-    if "no answer within" in trouble:
-        return visit.t("The server did not answer in time. Check the address and the firewall.")
-    if "WRONG_VERSION_NUMBER" in trouble or "record layer failure" in trouble:
-        return visit.t("The server does not use TLS on this port.")
-    return trouble[:1].upper() + trouble[1:] if " " in trouble.partition(":")[0] else trouble
+def _foreign_cause(trouble: Message) -> str:
+    """What the operating system, OpenSSL or a client library has reported. Empty: the cause is a message of ours."""
+    while isinstance(cause := trouble.values.get("cause"), Message):
+        trouble = cause
+    return str(trouble) if trouble.is_a("general.verbatim") else ""
+
+
+def _of_network(visit: Visit, foreign: str) -> tuple[str, str] | None:
+    """Rows and the client libraries of brokers keep only the text of these errors, and not their number."""
+    if "CERTIFICATE_VERIFY_FAILED" in foreign:
+        return "authority", visit.t(
+            "The server's certificate is not trusted. Check its host name and expiry, or add its CA certificate."
+        )
+    if "connection refused" in foreign.lower():
+        return "address", visit.t(
+            "The connection was refused. Check the host and the port, and that the server is running."
+        )
+    if _UNRESOLVED.search(foreign):
+        return "address", visit.t("The host name was not found.")
+    if "WRONG_VERSION_NUMBER" in foreign or "record layer failure" in foreign:
+        return "address", visit.t("The server does not use TLS on this port.")
+    return None

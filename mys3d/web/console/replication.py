@@ -9,7 +9,7 @@ from mys3d.admin import calls
 from mys3d.admin.calls.replication import LinkProgress
 from mys3d.admin.calls.targets import TargetInfo
 from mys3d.admin.usage import used_by
-from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.model.targets import Kind
 from mys3d.registry import targets
 from mys3d.web.console import drawing
@@ -28,7 +28,7 @@ async def show(visit: Visit) -> Response:
     stores = {each.name: each for each in listed if each.kind == Kind.S3}
     matching = sorted(
         (each for each in links if part in each.bucket),
-        key=lambda each: not (each.trouble or each.failed_count),
+        key=lambda each: not each.is_failing,
     )
     used = {each.target for each in links}
     return await visit.show_list(
@@ -66,7 +66,7 @@ async def retry(visit: Visit) -> Response:
     try:
         await visit.visitor.ask(calls.RetryReplication(name, visit.given["target"]))
     except Unavailable as error:
-        raise FieldError("", in_plain_words(visit, str(error)), status=503) from error
+        raise FieldError("", in_plain_words(visit, message_of(error)), status=503) from error
     return visit.go("bucket-replication", visit.t("The target answers. Failed copies are being retried."), name=name)
 
 

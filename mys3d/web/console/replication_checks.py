@@ -10,7 +10,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import VerifyReplication
-from mys3d.errors import Rejected, Unavailable
+from mys3d.errors import Rejected, Unavailable, message_of
 from mys3d.web.console.connections import in_plain_words
 from mys3d.web.console.frame import Visit, page
 
@@ -40,7 +40,8 @@ async def step(visit: Visit) -> Response:
     try:
         found = await visit.visitor.ask(wanted)
     except (Rejected, Unavailable) as error:
-        trouble = in_plain_words(visit, str(error)) if isinstance(error, Unavailable) else visit.explain(error)[1]
+        is_remote = isinstance(error, Unavailable)
+        trouble = in_plain_words(visit, message_of(error)) if is_remote else visit.explain(error)[1]
         return visit.show("replication_verified.html", fields=fields, totals=totals, differences=[], trouble=trouble)
     shown = found.differences[: max(0, limits.console_rows - totals["differences"])]
     totals["compared"] += found.compared_count

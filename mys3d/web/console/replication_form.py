@@ -13,7 +13,6 @@ from quart import Response
 from mys3d import limits
 from mys3d.admin.calls import AddReplication, AddTarget
 from mys3d.admin.calls.replication import AddedLink
-from mys3d.admin.replication import WOULD_CREATE
 from mys3d.admin.usage import used_by
 from mys3d.errors import Reason, Rejected
 from mys3d.model.buckets import Bucket, Versioning
@@ -50,7 +49,7 @@ async def show_new(visit: Visit) -> Response:
 @page("/try-replication", "POST")
 async def try_new(visit: Visit) -> Response:
     added = await _add(visit, replace(_new(visit, _source(visit)), dry_run=True))
-    if WOULD_CREATE in added.notes:
+    if any(note.is_a("replication.would-create") for note in added.notes):
         return connections.show_result(visit, visit.t("The connection works. Saving will create the remote bucket."))
     return connections.show_result(visit, visit.t("The connection works, and the remote bucket exists."))
 
@@ -65,7 +64,7 @@ async def save_new(visit: Visit) -> Response:
         effects = _effects(visit, bucket, wanted, tried)
         visit.confirm(title, *effects, button=visit.t("Start replication"), is_dangerous=False)
     said = visit.t("Replication has started.")
-    if any(note.startswith("could not") for note in (await _add(visit, wanted)).notes):
+    if any(note.is_a("replication.remote-versioning-failed") for note in (await _add(visit, wanted)).notes):
         said = visit.t("Replication has started, but versioning could not be turned on for the remote bucket.")
     return visit.go("bucket-replication", said, name=bucket.name)
 
@@ -187,7 +186,7 @@ def _effects(visit: Visit, bucket: Bucket, wanted: AddReplication, tried: AddedL
                 size=drawing.size(used.bytes_count, visit.language),
             )
         )
-    if WOULD_CREATE in tried.notes:
+    if any(note.is_a("replication.would-create") for note in tried.notes):
         effects.append(visit.t("The remote bucket does not exist, and will be created."))
     else:
         effects.append(visit.t("The remote bucket exists. Copies can replace its objects that have the same keys."))

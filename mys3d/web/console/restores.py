@@ -14,8 +14,8 @@ from quart import Response
 from mys3d.admin import calls
 from mys3d.admin.calls.restores import RestoreStatus
 from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.messages import Message
 from mys3d.model.restores import State
-from mys3d.web.console.flags import with_labels
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 
@@ -49,7 +49,7 @@ async def plan(visit: Visit) -> Response:
         )
         raise FieldError("key" if request.is_key else "prefix", unknown)
     values = {"plan": planned, "options": _options(visit), "compared_count": compared_count}
-    return visit.show("restore_plan.html", 200, **values, labelled=partial(with_labels, visit))
+    return visit.show("restore_plan.html", 200, **values, sentence=partial(_sentence, visit))
 
 
 @page("/begin-restore", "POST")
@@ -152,6 +152,12 @@ def _request(visit: Visit) -> calls.RestoreSnapshot:
         acls=bool(options["acls"]),
         skip_blocked=bool(options["skip_blocked"]),
     )
+
+
+def _sentence(visit: Visit, message: Message) -> str:
+    """Notes end with their cause, which may or may not have a full stop of its own."""
+    text = visit.say(message)
+    return f"{text[:1].upper()}{text[1:].rstrip('.')}."
 
 
 def _done_count(status: RestoreStatus) -> int:

@@ -9,6 +9,7 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls.targets import TargetInfo
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
 from mys3d.model.targets import Kind, Target
 from mys3d.registry import targets
 from mys3d.web.console.connections import in_plain_words, show_result
@@ -40,7 +41,8 @@ async def show(visit: Visit) -> Response:
 @page("/test-target", "POST")
 async def send_test_event(visit: Visit) -> Response:
     name = visit.given["target"]
-    if trouble := (await visit.visitor.ask(calls.TryTarget(name))).trouble:
+    trouble = (await visit.visitor.ask(calls.TryTarget(name))).trouble
+    if not trouble.is_empty:
         sentence = visit.t("The test of {name} failed. {why}", name=name, why=in_plain_words(visit, trouble))
         return show_result(visit, sentence, is_good=False)
     return show_result(visit, visit.t("{name} accepted the test event.", name=name))
@@ -55,7 +57,7 @@ async def ask_how_many(visit: Visit) -> Response:
 async def skip(visit: Visit) -> Response:
     name, count = visit.given["target"], visit.whole_in("count", 1, limits.changes_dropped_max) or 1
     if not visit.visitor.principal.is_root:
-        why = visit.t("Only root can skip events, because they name objects of any bucket.")
+        why = visit.say(Message("targets.skip-needs-root"))
         raise FieldError("", why, status=HTTPStatus.FORBIDDEN)
     if not visit.is_confirmed():
         effect = visit.tn(

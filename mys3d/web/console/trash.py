@@ -113,7 +113,7 @@ async def undo_objects(visit: Visit) -> Response:
     done = await visit.visitor.ask(calls.UndoObjects(name, prefix, since, after))
     count = _count(visit, "count") + len(done.objects)
     refused_count = _count(visit, "refused_count") + len(done.refused)
-    reason = visit.given.get("reason", "") or next(iter(done.refused), "")
+    reason = visit.given.get("reason", "") or next(map(visit.say, done.refused), "")
     said = _restored(visit, count)
     if done.after:
         refusals = {"refused_count": refused_count, "reason": reason}

@@ -8,6 +8,7 @@ import trio
 import tests.web.console.outside
 from mys3d.admin.calls import ListTargets, ReplicationStatus
 from mys3d.duties.replication import Replicator
+from mys3d.messages.wire import to_plain
 from tests.operations.test_replication import add_target
 from tests.sites import refusal
 from tests.web.console.outside import REMOTE, Outside
@@ -21,7 +22,7 @@ async def copy_until(root: Any, visitor: Any, **wanted: int) -> None:
     with trio.fail_after(20):
         async with trio.open_nursery() as nursery:
             nursery.start_soon(Replicator(root.parts.calls.ports, root.parts.services.vault).duty.run)
-            while not wanted.items() <= (await visitor.ask(ReplicationStatus()))[0].items():  # noqa: ASYNC110 (no event tells)
+            while not wanted.items() <= to_plain(await visitor.ask(ReplicationStatus()))[0].items():  # noqa: ASYNC110 (no event tells)
                 await trio.sleep(0.05)
             nursery.cancel_scope.cancel()
 

@@ -44,7 +44,7 @@ async def test_a_connection_is_edited_without_its_secret_and_keeps_its_rules(
     for name in "bc":
         await outside.sites.open(name)
         await root.post("add-replication", **REMOTE | {"address": f"http://{name}"}, confirmed="yes")
-    assert [each["name"] for each in await visitor.ask(ListTargets())] == ["photos", "photos-2"]
+    assert [each.name for each in await visitor.ask(ListTargets())] == ["photos", "photos-2"]
     before, edited = await rules(visitor), REMOTE | {"target": "photos", "secret": "", "without": "tags"}
     page = await root.get("replication-connection?name=pictures&target=photos")
     assert page.status == 200 and REMOTE["secret"] not in page.html
@@ -52,11 +52,11 @@ async def test_a_connection_is_edited_without_its_secret_and_keeps_its_rules(
         assert (await root.post("replication-connection", **edited | wrong)).field == "secret"
     assert "connection works" in (await root.post("try-replication-connection", **edited)).text
     assert (await root.post("replication-connection", **edited)).status == 303
-    assert (await visitor.ask(ListTargets()))[0]["options"]["allow-without"] == "tags"
+    assert (await visitor.ask(ListTargets()))[0].options["allow-without"] == "tags"
     assert await rules(visitor) == before
     moved = edited | {"address": "http://c", "secret": REMOTE["secret"]}
     assert (await root.post("replication-connection", **moved)).is_question
-    assert (await visitor.ask(ListTargets()))[0]["address"] == "http://b"
+    assert (await visitor.ask(ListTargets()))[0].address == "http://b"
     assert (await root.post("replication-connection", **moved, confirmed="yes")).status == 303
     await sign_in_with(root, "s3:*")
     assert "mys3d:AddReplication" in (await root.post("try-replication", **REMOTE)).text

@@ -7,6 +7,7 @@ import pytest
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.duties.restores import advance
+from tests.messages.nonsense import nonsense
 from tests.web.console.test_batches import keys
 from tests.web.console.test_trash import sign_in_with
 
@@ -135,3 +136,16 @@ async def test_the_plan_counts_what_it_does_not_list_and_mentions_new_dates(root
     plan = await root.post("plan-restore", name="pictures", snapshot="before", delete_new="on")
     assert "a b c and 1 more" in plan.text
     assert "the time of the restore as Last modified" in plan.text
+
+
+async def test_french_pages_and_their_links_do_not_depend_on_english_words(root: Any, changed: Any) -> None:
+    await begin(root, scope="key", key="a/deleted")
+    await changed.ask(calls.SetQuota("pictures", objects_max=1))
+    await root.post("settings", language="fr")
+    usual = await root.post("plan-restore", **MONDAY)
+    assert "La restauration ajoute 2 objets, ce qui dépasse le quota du bucket" in usual.text
+    with nonsense():
+        plan = await root.post("plan-restore", **MONDAY)
+        assert plan.text == usual.text and 'href="restore-status?name=pictures"' in plan.html
+        await changed.ask(calls.CancelRestore("pictures"))
+        assert "key=a%2Fdeleted&amp;delete_new=on&amp;acls=on" in (await root.get("restore-status?name=pictures")).html

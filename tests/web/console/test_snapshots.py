@@ -83,7 +83,7 @@ async def test_a_snapshot_taken_after_the_count_is_not_deleted_with_its_bucket(r
     until, _ = queries.applied(visitor.ports.registry.view())
     await visitor.ask(calls.CreateSnapshot("pictures", "monday"))
     emptied = await visitor.ask(calls.EmptyBucket("pictures", counted.confirm, with_bucket=True))
-    assert (emptied.is_bucket_deleted, "snapshot" in emptied.kept_because) == (False, True)
+    assert (emptied.is_bucket_deleted, "snapshot" in str(emptied.kept_because)) == (False, True)
     form = {"name": "pictures", "typed": "pictures", "with_bucket": "on", "until": until, "total": 1}
     assert "snapshot was taken after" in (await root.post("empty-bucket", **form)).text
     assert (await visitor.s3("HEAD", MONDAY, "k")).status == 200

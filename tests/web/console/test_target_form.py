@@ -30,7 +30,7 @@ async def test_a_target_is_tested_before_it_is_saved_and_its_secret_is_never_sho
     assert (await root.post("target", **edited)).status == 303
     await root.post("test-target", target="hook")
     assert outside.posted[-1].headers["authorization"] == "Bearer hush-hush"
-    assert (await visitor.ask(ListTargets()))[0]["buckets"] == ["logs-*", "pictures"]
+    assert (await visitor.ask(ListTargets()))[0].buckets == ["logs-*", "pictures"]
     moved = edited | {"webhook-address": "http://hook/other"}
     assert (await root.post("try-target", **moved)).field == "webhook-secret"
     assert (await root.post("target", **moved, **{"no-secret": "on"})).status == 303
@@ -51,7 +51,7 @@ async def test_each_kind_has_its_fields_and_takes_no_others(root: Any, visitor: 
         answer = await root.post("target", **{"kafka-topic": "t"} | fields, target=kind, kind=kind)
         assert answer.status == 303, answer.text
         assert (await root.get(f"target?name={kind}")).status == 200
-    assert [each["name"] for each in await visitor.ask(ListTargets()) if "topic" in each["options"]] == [
+    assert [each.name for each in await visitor.ask(ListTargets()) if "topic" in each.options] == [
         "kafka",
         "mqtt",
     ]
