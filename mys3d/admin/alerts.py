@@ -1,17 +1,19 @@
 """The webhook for problems, and the problems as alerts and metrics read them.        Floor: admin. Called by: services,
 node.
 
-Law: the URL of the webhook is never shown again. Metrics only count problems: who may scrape them learns no names.
+Invariant: the URL of the webhook is never shown again. Metrics only count problems: who may scrape them learns no
+names.
 """
 
 import collections
 import math
-from typing import Final, TypedDict
+from typing import Final
 
 import trio
 
-from mys3d import limits
+from mys3d import errors, limits
 from mys3d.admin import calls
+from mys3d.admin.calls import AlertTest, AlertWebhook
 from mys3d.admin.handlers import handles
 from mys3d.admin.status import cluster_status
 from mys3d.admin.targets import mistake_in_authority
@@ -23,6 +25,7 @@ from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.health.states import CodingState, Tolerance
+from mys3d.messages import Message, verbatim
 from mys3d.meters import Gauge
 from mys3d.model.problems import TEMPLATES, Kind, Severity, Template
 from mys3d.model.targets import ALERTS, Target, mistake
@@ -62,79 +65,66 @@ NO_STATUS: Final = Template(
 )
 
 
-class Shown(TypedDict):
-    """The webhook. All is empty when there is none."""
-
-    server: str  # scheme, host and port
-    format: str
-    label: str
-    trouble: str  # why messages are not delivered; empty: none is known to fail
-
-
-class Tried(TypedDict):
-    node: str  # that sent the message
-    trouble: str  # empty: it was accepted
-
-
 @handles(calls.SetAlerts)
-async def set_webhook(ports: Ports, vault: Vault, request: calls.SetAlerts) -> Shown:
+async def set_webhook(ports: Ports, vault: Vault, request: calls.SetAlerts) -> AlertWebhook:
     """Raises Rejected (INVALID_COMMAND, TOO_MANY, KEYS_ROTATED), Unavailable, OutcomeUnknown."""
     if wrong := _mistake(request):
         raise Rejected(Reason.INVALID_COMMAND, wrong)
     await ports.registry.barrier()
     view = ports.registry.view()
     if old := members.below(view, members.ALERTS):
-        raise Unavailable(f"upgrade {', '.join(old)} first: the software there sends no alerts")
+        raise Unavailable(Message("alerts.old-software", nodes=tuple(old)))
     cluster = queries.cluster(view)
     assert cluster is not None, "a node that passed a barrier knows its cluster"
     form, label = request.format or format_of(request.url), request.label or cluster.cluster_id.hex()[:8]
     row = webhook.row_of(ports, vault, request.url, request.token, form, label, request.authority)
     await ports.registry.propose(PutTarget(row, vault.generation, replaces=True))
-    return _shown(row, "")
+    return _shown(row, verbatim(""))
 
 
-def _mistake(request: calls.SetAlerts) -> str:
+def _mistake(request: calls.SetAlerts) -> Message | None:
     """It never quotes the URL."""
     if mistake("alerts", TargetKind.WEBHOOK, request.url, {}):
-        return "expected a URL such as https://HOST/PATH, without spaces; a user and password go into the token"
+        return Message("alerts.bad-url")
     if not (request.token.isascii() and request.token.isprintable()):
-        return "a token is one line of ASCII characters"
+        return Message("alerts.bad-token")
     if request.label and not LABEL.fullmatch(request.label):
-        return "a label has up to 40 letters, digits, spaces, dots and hyphens"
-    return str(mistake_in_authority(request.authority) or "")
+        return Message("alerts.bad-label")
+    wrong = mistake_in_authority(request.authority)
+    return Message("alerts.bad-authority", mistake=wrong) if wrong else None
 
 
 @handles(calls.ShowAlerts)
-async def show(ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.ShowAlerts) -> Shown:
+async def show(ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.ShowAlerts) -> AlertWebhook:
     """Raises as `_last_known`."""
     row = await _last_known(ports)
     problems = (await survey(ports, missing, scrub)).problems
-    trouble = next((each.text for each in problems if each.kind == Kind.WEBHOOK_FAILS), "")
-    return Shown(server="", format="", label="", trouble="") if row is None else _shown(row, trouble)
+    trouble = next((each.explanation.text for each in problems if each.kind == Kind.WEBHOOK_FAILS), verbatim(""))
+    return AlertWebhook(server="", format="", label="", trouble=verbatim("")) if row is None else _shown(row, trouble)
 
 
-def _shown(row: Target, trouble: str) -> Shown:
-    return Shown(server=row.address, format=row.option("format"), label=row.option("label"), trouble=trouble)
+def _shown(row: Target, trouble: Message) -> AlertWebhook:
+    return AlertWebhook(server=row.address, format=row.option("format"), label=row.option("label"), trouble=trouble)
 
 
 @handles(calls.TryAlerts)
-async def try_out(ports: Ports, vault: Vault, request: calls.TryAlerts) -> Tried:
+async def try_out(ports: Ports, vault: Vault, request: calls.TryAlerts) -> AlertTest:
     """Raises Rejected NO_SUCH_TARGET, and as `_last_known`."""
     row = _required(await _last_known(ports))
     try:
         await webhook.post(ports, vault, row, message_of(webhook.format_in(row), webhook.sender_of(ports, row), ()))
     except Unavailable as error:
-        return Tried(node=own_name(ports), trouble=str(error))
-    return Tried(node=own_name(ports), trouble="")
+        return AlertTest(node=own_name(ports), trouble=errors.message_of(error))
+    return AlertTest(node=own_name(ports), trouble=verbatim(""))
 
 
 @handles(calls.RemoveAlerts)
-async def remove(ports: Ports, request: calls.RemoveAlerts) -> Shown:
+async def remove(ports: Ports, request: calls.RemoveAlerts) -> AlertWebhook:
     """Returns what was removed. Raises Rejected NO_SUCH_TARGET, Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
     row = _required(targets.alerts_webhook(ports.registry.view()))
     await ports.registry.propose(RemoveTarget(ALERTS))
-    return _shown(row, "")
+    return _shown(row, verbatim(""))
 
 
 async def _last_known(ports: Ports) -> Target | None:
@@ -149,7 +139,7 @@ async def _last_known(ports: Ports) -> Target | None:
 
 def _required(row: Target | None) -> Target:
     if row is None:
-        raise Rejected(Reason.NO_SUCH_TARGET, "there is no webhook for problems: mys3d alerts set")
+        raise Rejected(Reason.NO_SUCH_TARGET, Message("alerts.no-webhook"))
     return row
 
 

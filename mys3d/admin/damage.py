@@ -1,8 +1,8 @@
 """What is damaged or lost, and the scrubs that look for it.        Floor: admin. Called by: the table of calls.
 
-Law: rows are checked in a snapshot, in a thread, while the node keeps working; nodes are compared range by range, each
-at one log index. Only objects that are lost for good are ever removed, and only the exact versions that an operator was
-shown. A node that cannot be reached is reported by name and does not delay the others.
+Invariant: rows are checked in a snapshot, in a thread, while the node keeps working; nodes are compared range by range,
+each at one log index. Only objects that are lost for good are ever removed, and only the exact versions that an
+operator was shown. A node that cannot be reached is reported by name and does not delay the others.
 """
 
 import hashlib
@@ -13,6 +13,7 @@ import trio
 
 from mys3d.admin import calls
 from mys3d.admin.audience_warnings import audience_warnings
+from mys3d.admin.calls import Diagnosis, LostObject, LostReport, ScrubAnswer
 from mys3d.admin.deny_warnings import deny_warnings
 from mys3d.admin.handlers import handles
 from mys3d.admin.members import Presence, if_lost
@@ -23,6 +24,8 @@ from mys3d.duties.scrub import Scrub
 from mys3d.duties.shard_losses import stranded_blobs
 from mys3d.engine.survey import Survey, held_by_no_one, survey_members
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message, verbatim
+from mys3d.messages.adapter import recognize
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.members import Member
@@ -39,45 +42,8 @@ from mys3d.registry.replication import REPLICATION
 from mys3d.registry.transaction import Reader
 
 
-class LostObject(msgspec.Struct, frozen=True):
-    """A version of which some bytes are on no node that answers."""
-
-    bucket: str
-    key: str
-    version: int
-    is_null: bool
-    size: int
-    modified_at: int
-    etag: str
-    missing_since: int  # wall clock in milliseconds: noticed since the nodes that lack it were started
-    trash_of: int | None = None  # the id of the bucket in whose trash it is; None: it is in none
-    snapshots: tuple[str, ...] = ()  # the names of those that hold it
-    is_only_in_snapshots: bool = False
-
-
-class LostReport(msgspec.Struct, frozen=True):
-    """`may_hold`: nodes and directories that are away and may bring the bytes back; empty: they are gone."""
-
-    objects: tuple[LostObject, ...]
-    may_hold: tuple[str, ...]
-    fingerprint: str  # of exactly these versions
-    is_complete: bool  # False: copies are still being checked, or more are missing than one report can name
-    removed_count: int = 0
-    advice: str = ""  # what to do about the first of `may_hold`
-    former: tuple[str, ...] = ()  # members from before `recover` that have not returned, and may bring some back
-
-
-class Report(msgspec.Struct, frozen=True):
-    """What is wrong, a sentence each; empty: nothing was found. `warnings`: what an operator should look at anyway."""
-
-    sentences: tuple[str, ...]
-    rows_compared: int
-    warnings: tuple[str, ...] = ()
-    lost: LostReport | None = None  # objects without a good copy
-
-
 @handles(calls.Examine)
-async def examine(ports: Ports, missing: MissingCopies, advice: Callable[[], Iterable[str]] = tuple) -> Report:
+async def examine(ports: Ports, missing: MissingCopies, advice: Callable[[], Iterable[str]] = tuple) -> Diagnosis:
     """Read all rows of this node from its disk, check them and compare those of all. `advice` may wait for the disk.
 
     Raises Unavailable (of damaged rows as well: this node then rebuilds them), OutcomeUnknown.
@@ -87,27 +53,29 @@ async def examine(ports: Ports, missing: MissingCopies, advice: Callable[[], Ite
     comparison = Comparison(ports)
     behind, findings = comparison.behind(), await comparison.compare_all()
     names = {member.id: member.name for member in queries.members(ports.registry.view())}
-    sentences = [*found, *_differences(findings, names)]
+    sentences = [*map(verbatim, found), *_differences(findings, names)]
     lost = await find_lost(ports, missing)
     sentences += sentences_of(lost)
     restored_count = missing.copies_coming
     if restored_count > 0:
-        sentences.append(f"{restored_count} copies that this node should hold are being restored")
-    warnings = [f"the rows of the nodes were not compared: upgrade {', '.join(behind)} first"] if behind else []
-    warnings += await ports.registry.scan(tag_warnings)
-    warnings += await ports.registry.scan(audience_warnings)
-    warnings += await ports.registry.scan(deny_warnings)
-    warnings += await trio.to_thread.run_sync(advice)
-    return Report(tuple(sentences), sum(finding.rows_count for finding in findings), tuple(warnings), lost)
+        sentences.append(Message("damage.restoring", count=restored_count))
+    warnings = [Message("damage.not-compared", nodes=tuple(behind))] if behind else []
+    warnings += map(verbatim, await ports.registry.scan(tag_warnings))
+    warnings += map(verbatim, await ports.registry.scan(audience_warnings))
+    warnings += map(verbatim, await ports.registry.scan(deny_warnings))
+    warnings += map(verbatim, await trio.to_thread.run_sync(advice))
+    return Diagnosis(tuple(sentences), sum(finding.rows_count for finding in findings), tuple(warnings), lost)
 
 
-def _differences(findings: list[Finding], names: dict[NodeId, str]) -> list[str]:
+def _differences(findings: list[Finding], names: dict[NodeId, str]) -> list[Message]:
     silent = {node for finding in findings for node in finding.silent}
     differing = {node for finding in findings for node in finding.differing}
     is_decided = all(finding.digest is not None for finding in findings if finding.differing)
-    silences = [f"{names[node]} did not report its checksum in time: it was not compared" for node in sorted(silent)]
-    what = "it rebuilds them" if is_decided else "no majority agrees, so nothing was done"
-    return silences + [f"the registry of {names[node]} is not that of most nodes: {what}" for node in sorted(differing)]
+    silences = [Message("damage.no-checksum", node=names[node]) for node in sorted(silent)]
+    return silences + [
+        Message("damage.rebuilds-registry" if is_decided else "damage.registries-disagree", node=names[node])
+        for node in sorted(differing)
+    ]
 
 
 @handles(calls.Lost)
@@ -118,10 +86,11 @@ async def lost_objects(ports: Ports, missing: MissingCopies, request: calls.Lost
     if not request.give_up:
         return report
     if report.may_hold:
-        away = ", ".join(report.may_hold)
-        raise Rejected(Reason.STILL_NEEDED, f"{away} may still hold these bytes: {report.advice}")
+        raise Rejected(
+            Reason.STILL_NEEDED, Message("damage.may-be-held", holders=report.may_hold, advice=report.advice)
+        )
     if request.give_up != report.fingerprint:
-        raise Rejected(Reason.SOURCE_CHANGED, "other objects are lost now than you were shown: look again")
+        raise Rejected(Reason.SOURCE_CHANGED, Message("damage.list-changed"))
     removed = [await _remove(ports, each) for each in report.objects]
     return msgspec.structs.replace(report, removed_count=sum(removed))
 
@@ -149,13 +118,13 @@ async def find_lost(ports: Ports, missing: MissingCopies) -> LostReport:
     )
 
 
-def _advice(ports: Ports, survey: Survey) -> str:
+def _advice(ports: Ports, survey: Survey) -> Message:
     if survey.silent:
         member = min(survey.silent, key=lambda each: each.name)
-        return f"{member.name} does not answer: {if_lost(Presence.now(ports), member)}"
+        return Message("damage.holder-down", node=member.name, advice=if_lost(Presence.now(ports), member))
     if survey.away:
-        return "mount the disk and restart its node; if it is lost for good, replace or remove it: mys3d disk list"
-    return ""
+        return Message("damage.mount-disk")
+    return verbatim("")
 
 
 def _former_holders(view: Reader, objects: Sequence[LostObject]) -> tuple[str, ...]:
@@ -165,14 +134,12 @@ def _former_holders(view: Reader, objects: Sequence[LostObject]) -> tuple[str, .
     return not_returned(view) if is_older else ()
 
 
-def sentences_of(report: LostReport) -> list[str]:
+def sentences_of(report: LostReport) -> list[Message]:
     """What a doctor says of them; `mys3d lost` names them."""
     if not report.objects:
         return []
     holders = (*report.may_hold, *report.former)
-    away = f"{', '.join(holders)} may still hold them" if holders else "no other node can have them"
-    count = len(report.objects)
-    return [f"{count} objects have no good copy, {away}: mys3d lost"]
+    return [Message("damage.unreachable" if holders else "damage.lost", count=len(report.objects), holders=holders)]
 
 
 def _object(found: Naming, since: dict[Digest, Instant]) -> LostObject:
@@ -236,24 +203,16 @@ async def _purge(ports: Ports, bucket: BucketId, lost: LostObject) -> bool:
     return True
 
 
-class ScrubAnswer(msgspec.Struct, frozen=True):
-    """The answer of one node. `report` is None when it did not answer; `error` says why."""
-
-    name: str
-    report: ScrubReport | None
-    error: str = ""
-
-
 @handles(calls.Scrub)
 async def scrub_nodes(ports: Ports, scrub: Scrub, request: calls.Scrub) -> list[ScrubAnswer]:
     """Ask the selected nodes; answers by name. Raises Unavailable when no node has this name."""
     members = [m for m in queries.members(ports.registry.view()) if request.node in (None, m.name, m.id)]
     if not members:
-        raise Unavailable(f"no node of this cluster is called {request.node}")
+        raise Unavailable(Message("damage.no-such-node", node=request.node or ""))
 
     def ask(member: Member) -> Awaitable[ScrubReport]:
         return scrub.act(request.action) if member.id == ports.node else ports.peers.scrub(member.id, request.action)
 
     reports, errors = await ask_all(members, ask)
-    answers = [ScrubAnswer(member.name, reports.get(member), errors.get(member, "")) for member in members]
+    answers = [ScrubAnswer(member.name, reports.get(member), recognize(errors.get(member, ""))) for member in members]
     return sorted(answers, key=lambda answer: (len(answer.name), answer.name))

@@ -36,7 +36,7 @@ from mys3d.engine.scheme import storing_nodes
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, message_of
 from mys3d.health.reports import Reports, collect_reports
 from mys3d.health.tolerance import Nodes, losses_survived, obstacles
-from mys3d.health.troubles import Trouble
+from mys3d.health.troubles import Trouble, in_order
 from mys3d.messages import Message, Remedy
 from mys3d.model.access import Authority
 from mys3d.model.members import Intent, Layout, Member, MemberState, SingleCopies
@@ -290,10 +290,10 @@ def stop_verdict(reports: Reports, name: str) -> StopVerdict:
             reasons.add(Trouble.OTHERS_LACK)
     if not reports.is_confirmed and member.id != reports.node:  # what this node knows may be outdated
         reasons.add(Trouble.VOTE_NEEDED if reports.standstill is Trouble.NO_MAJORITY else Trouble.NO_LEADER)
-    return StopVerdict(member.id, member.name, not reasons, tuple(each for each in Trouble if each in reasons))
+    return StopVerdict(member.id, member.name, not reasons, in_order(reasons))
 
 
-def _only_the_second_copy_lacks(reports: Reports, member: Member, reasons: set[Trouble]) -> bool:
+def _only_the_second_copy_lacks(reports: Reports, member: Member, reasons: set[Message]) -> bool:
     """True when the other one of two machines would serve reads with the witness, and has room."""
     has_room = bool(reports.resources.without(frozenset({member.id})).writable)
     return bool(reports.witnesses) and reports.copies_count == 2 and has_room and reasons == {Trouble.SPACE_NEEDED}

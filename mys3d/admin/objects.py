@@ -7,11 +7,11 @@ call reads a bounded part of the object. What is damaged or missing is repaired 
 from collections.abc import Sequence
 from functools import partial
 
-import msgspec
 import trio
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.calls import BlobCopies, NodeCopy, Xrayed
 from mys3d.admin.contents import bucket_of
 from mys3d.admin.handlers import handles
 from mys3d.duties.repair import MissingCopies
@@ -20,7 +20,7 @@ from mys3d.engine.get import cut_body
 from mys3d.engine.scheme import scheme_of
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.health.object_shards import FoundShards, examine_shards, spare_count
-from mys3d.health.states import NodeShard
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody
 from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import partition_of
@@ -32,41 +32,6 @@ from mys3d.ports.asking import ask_all
 from mys3d.registry import members, queries
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import version_ids
-
-
-class NodeCopy(msgspec.Struct, frozen=True):
-    """The copy of one node. Of nodes that are no homes only those with a copy are named."""
-
-    node: str
-    is_home: bool  # it should hold the blob
-    state: CopyState
-    directory: str  # where it lies on the node; empty: there is none, or it is not known
-    is_repair_queued: bool
-    further_directories: tuple[str, ...] = ()  # of the same node, each with a good copy too
-
-
-class BlobCopies(msgspec.Struct, frozen=True):
-    """One blob of the object: bytes [start, start + size)."""
-
-    digest: str
-    start: int
-    size: int
-    copies: tuple[NodeCopy, ...]  # of its homes first; a coded blob has no homes
-    is_coded: bool = False
-    shards: tuple[NodeShard, ...] = ()  # also those of a blob that is being converted
-    spare_shards_count: int | None = None  # as `object_shards.spare_count`; None: it has no shards, and needs none
-
-
-class Xrayed(msgspec.Struct, frozen=True):
-    """A part of an object. `next_start`: where the next call begins; None: this was the last part."""
-
-    bucket: str
-    key: str
-    version_id: str  # as S3 names it; "null": of a bucket that kept no versions then
-    size: int
-    blobs_count: int
-    blobs: tuple[BlobCopies, ...]
-    next_start: int | None
 
 
 @handles(calls.Xray)
@@ -103,7 +68,7 @@ def _version_of(reader: Reader, request: calls.Xray) -> Version:
     try:
         named = version_ids.parse(request.version or None)
     except S3Error as error:
-        raise Rejected(Reason.INVALID_COMMAND, f"{request.version} is not the id of a version") from error
+        raise Rejected(Reason.INVALID_COMMAND, Message("damage.bad-version", version=request.version)) from error
     found = queries.live(reader, bucket.id, key) if named is None else queries.version(reader, bucket.id, key, named)
     if found is None:
         raise Rejected(Reason.NO_SUCH_KEY if named is None else Reason.NO_SUCH_VERSION, request.key)

@@ -1,19 +1,25 @@
 """The state of the whole cluster, as one record and one sentence.        Floor: admin. Called by: the calls, node.
 
-Law: the sentence never promises more than is true now. "Can lose N nodes" means: any N of the nodes that are up may be
-lost for good now, and every object stays readable and writes continue (health/tolerance.py).
+Invariant: the sentence never promises more than is true now. "Can lose N nodes" means: any N of the nodes that are up
+may be lost for good now, and every object stays readable and writes continue (health/tolerance.py).
 """
 
 from collections.abc import Iterable
 from functools import partial
-from typing import Final, Literal
-
-import msgspec
+from typing import Final
 
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.backup_status import backup_states
-from mys3d.admin.calls import BackupState, ImportState
+from mys3d.admin.calls import (
+    ClusterName,
+    ClusterStatus,
+    CopyCounts,
+    GarbageState,
+    LayoutState,
+    NodeSpace,
+    NodeState,
+)
 from mys3d.admin.handlers import handles
 from mys3d.admin.imports import state_of
 from mys3d.admin.targets import all_waiting
@@ -30,107 +36,16 @@ from mys3d.health.problems import UPGRADE, problems_of, troubles_of
 from mys3d.health.redundancy import has_doubtful_drives, mirrored_count, staying_disks
 from mys3d.health.reports import Reports, collect_reports, machines_survived, tolerance_of
 from mys3d.health.space import space_of
-from mys3d.health.states import CodingState, DiskState, MoveProgress, NodeCoding, Space, Tolerance
+from mys3d.health.states import Tolerance
 from mys3d.health.troubles import Trouble
-from mys3d.meters import Traffic, Work
-from mys3d.model.members import Intent, Member, MemberState, SingleCopies
-from mys3d.model.problems import Problem, by_urgency
-from mys3d.model.scrub import ScrubReport
-from mys3d.model.targets import EventBacklog
-from mys3d.ports import DirectoryUsage, DiskCopies, DiskUsage, NodeStatus, Ports
+from mys3d.messages import Message
+from mys3d.meters import Traffic
+from mys3d.model.members import Intent, Member, MemberState
+from mys3d.model.problems import by_urgency
+from mys3d.ports import DiskUsage, NodeStatus, Ports
 from mys3d.registry import imports, levels, queries, usage
 
 FORMAT: Final = 1
-Health = Literal["healthy", "degraded", "unavailable"]
-
-
-class ClusterName(msgspec.Struct, frozen=True):
-    id: str
-    region: str
-
-
-class Copies(msgspec.Struct, frozen=True):
-    target: int
-    missing_blobs: int  # under-replicated blobs; one that two running nodes lack counts twice
-
-
-class LayoutState(msgspec.Struct, frozen=True):
-    epoch: int
-    sealed: int
-    in_transition: bool
-    progress: MoveProgress | None = None  # None: nothing moves
-
-
-class Disk(msgspec.Struct, frozen=True):
-    size_bytes: int
-    free_bytes: int
-    blobs_count: int
-    directories: tuple[DirectoryUsage, ...] = ()
-
-
-class GarbageState(msgspec.Struct, frozen=True):
-    """Blobs that nothing names, on all nodes that answered, as their last walks left them."""
-
-    blobs_count: int
-    bytes_count: int
-    walked_ago_seconds: int | None  # since the walk that is longest ago; None: one node has not ended its first yet
-
-
-class NodeState(msgspec.Struct, frozen=True):
-    """One line of the table. Fields of a node that did not answer are zero or empty."""
-
-    id: str
-    name: str
-    zone: str
-    state: str
-    role: str  # "leader", "follower" or "learner"
-    reachable: bool
-    term: int
-    applied_index: int
-    lag: int  # log entries missing up to the highest known commit
-    disk: Disk
-    blobs_missing: int
-    s3: str
-    admin: str
-    peers: str
-    version: str
-    scrub: ScrubReport | None = None
-    rows_differ: bool = False  # its registry is not that of most nodes
-    duties: dict[str, Work] = {}  # progress of its background work, by name
-    traffic: Traffic = msgspec.field(default_factory=Traffic)
-    up_seconds: int = 0  # since its start
-    serving: bool = False  # it follows the leader and applies the log in time, so requests succeed there
-    disks: tuple[DiskState, ...] = ()
-    disk_copies: DiskCopies | None = None
-    is_witness: bool = False
-    machine: str = ""  # empty: it was not named
-    coding: NodeCoding | None = None  # None: it did not answer, or there is no plan for shards
-
-
-class ClusterStatus(msgspec.Struct, frozen=True):
-    """The document of GET /_mys3d/api/v1/status."""
-
-    format: int
-    cluster: ClusterName
-    health: Health
-    writable: bool
-    sentence: str
-    copies: Copies
-    layout: LayoutState
-    garbage: GarbageState
-    nodes: tuple[NodeState, ...]
-    to_upgrade: tuple[str, ...] = ()  # names of members that run older software than others
-    events: tuple[EventBacklog, ...] = ()  # by target
-    troubles: tuple[Trouble, ...] = ()  # why it is not healthy
-    tolerance: Tolerance = Tolerance()
-    space: Space = Space()
-    problems: tuple[Problem, ...] = ()  # the most urgent first
-    survive: int = 0  # the setting
-    copies_per_node: int = 1  # on how many of its disks each home should keep a blob
-    single_copies: tuple[SingleCopies, ...] = ()  # what one of two machines acknowledged alone, and only it has
-    backups: tuple[BackupState, ...] = ()
-    running_import: ImportState | None = None
-    coding: CodingState | None = None  # None: erasure coding is off, and no blob is coded
 
 
 @handles(calls.Status)
@@ -153,7 +68,7 @@ async def cluster_status(ports: Ports, missing: MissingCopies, scrub: Scrub) -> 
         health="unavailable" if reports.standstill else "degraded" if troubles else "healthy",
         writable=reports.standstill is None,
         sentence=sentence_of(reports, tolerance),
-        copies=Copies(reports.copies_count, away_count + sum(reports.lacking.values())),
+        copies=CopyCounts(reports.copies_count, away_count + sum(reports.lacking.values())),
         layout=LayoutState(layout.epoch, layout.sealed, bool(layout.target), progress),
         garbage=_garbage(reports.answers.values(), now),
         nodes=tuple(_node(reports, member) for member in reports.members),
@@ -226,7 +141,7 @@ def _node(reports: Reports, member: Member) -> NodeState:
         term=answer.raft.term if answer is not None else 0,
         applied_index=answer.raft.applied_index if answer is not None else 0,
         lag=max(0, commit - answer.raft.applied_index) if answer is not None else 0,
-        disk=Disk(disk.size_bytes, disk.free_bytes, disk.blobs_count, disk.directories),
+        disk=NodeSpace(disk.size_bytes, disk.free_bytes, disk.blobs_count, disk.directories),
         blobs_missing=answer.blobs_missing if answer is not None else 0,
         s3=member.addresses.s3,
         admin=member.addresses.admin,
@@ -245,134 +160,137 @@ def _node(reports: Reports, member: Member) -> NodeState:
     )
 
 
-def sentence_of(reports: Reports, tolerance: Tolerance) -> str:
+def sentence_of(reports: Reports, tolerance: Tolerance) -> Message:
     """What is true now; when the cluster is degraded, with the reason."""
     differing = reports.named(reports.differing)
-    first = [f"the registry of {differing} is not that of the others"] if differing else []
+    first = [Message("status.registry-differs", nodes=differing)] if differing else []
     if reports.standstill is not None:
-        return "; ".join([*first, _standstill(reports)])
+        return Message("status.clauses", clauses=(*first, _standstill(reports)))
     answers = reports.answers
     hurt = [node for node, answer in answers.items() if any(each.offline for each in answer.disk.directories)]
     unfound_count = len({each.digest for answer in answers.values() for each in answer.unfound})
     single_count = sum(each.blobs_count for each in reports.single_copies)
     machines = machines_survived(reports)
     clauses = {
-        _can_lose(machines, "machine") if machines else "cannot lose a machine": reports.shared_machines,
-        _can_lose(tolerance.zones, "zone") if tolerance.zones else "cannot lose a zone": reports.has_zones,
-        f"{reports.named(reports.full)} can take no blobs": reports.full,
-        f"{reports.named(hurt)} has a directory out of service": hurt,
-        f"{unfound_count} blobs have no good copy: mys3d lost": unfound_count,
-        "some erasure-coded objects cannot be read": reports.shards.unreadable_count,
-        f"{single_count} blobs are on one machine only": single_count,
-        "one machine acknowledges writes alone": len(reports.resources.partners) == 1,
-        "data moves to other nodes": reports.layout.target,
-        "data moves between disks": any(answer.copies.bytes_moving for answer in answers.values()),
-        "shards are being rebalanced": reports.plan is not None and reports.plan.moving,
+        Message("status.can-lose-machines", count=machines)
+        if machines
+        else Message("status.needs-machines"): reports.shared_machines,
+        Message("status.can-lose-zones", count=tolerance.zones)
+        if tolerance.zones
+        else Message("status.needs-zones"): reports.has_zones,
+        Message("status.nodes-full", nodes=reports.named(reports.full)): reports.full,
+        Message("status.directory-offline", nodes=reports.named(hurt)): hurt,
+        Message("status.blobs-lost", count=unfound_count): unfound_count,
+        Message("status.shards-unreadable"): reports.shards.unreadable_count,
+        Message("status.single-copies", count=single_count): single_count,
+        Message("status.writes-alone"): len(reports.resources.partners) == 1,
+        Message("status.moving-to-nodes"): reports.layout.target,
+        Message("status.moving-between-disks"): any(answer.copies.bytes_moving for answer in answers.values()),
+        Message("status.rebalancing"): reports.plan is not None and reports.plan.moving,
     }
-    return "; ".join([*first, *_promises(reports, tolerance), *(text for text, holds in clauses.items() if holds)])
+    return Message(
+        "status.clauses",
+        clauses=(*first, *_promises(reports, tolerance), *(clause for clause, holds in clauses.items() if holds)),
+    )
 
 
-def _can_lose(count: int, noun: str) -> str:
-    return f"can lose {count} {noun}{'s' if count > 1 else ''}"
-
-
-def _promises(reports: Reports, tolerance: Tolerance) -> list[str]:
+def _promises(reports: Reports, tolerance: Tolerance) -> list[Message]:
     """With fewer than three machines, disks matter, and so do failures that stop requests but lose nothing."""
     machines = reports.expected.union(reports.answers) - reports.witnesses
     if len(machines) == 1 and machines <= reports.answers.keys():
         return [_disk_losses(reports, reports.answers[min(machines)], tolerance), *_kept(tolerance)]
-    disks = [_can_lose(tolerance.disks, "disk")] if tolerance.disks > tolerance.nodes else []
+    disks = [Message("status.can-lose-disks", count=tolerance.disks)] if tolerance.disks > tolerance.nodes else []
     if reports.copies_count >= limits.replicas_max:
         return [_node_losses(reports, tolerance), *(disks if reports.shards.nodes else ())]
     return [_node_losses(reports, tolerance), *disks, *_kept(tolerance)]
 
 
-def _kept(tolerance: Tolerance) -> list[str]:
+def _kept(tolerance: Tolerance) -> list[Message]:
     """The largest loss that the data outlasts, where that is more than requests do."""
     if tolerance.nodes_without_loss and tolerance.failures_without_loss > 1:
-        return ["no data is lost if 1 node and 1 disk fail"]
+        return [Message("status.data-survives-node-and-disk")]
     if tolerance.nodes_without_loss > tolerance.nodes_for_reads:
-        return ["no data is lost if 1 node fails"]
+        return [Message("status.data-survives-node")]
     count = tolerance.disks_without_loss
     if count > max(tolerance.disks, tolerance.nodes_without_loss):
-        return [f"no data is lost if {count} disks fail" if count > 1 else "no data is lost if 1 disk fails"]
+        return [Message("status.data-survives-disks", count=count)]
     return []
 
 
-def _disk_losses(reports: Reports, answer: NodeStatus, tolerance: Tolerance) -> str:
+def _disk_losses(reports: Reports, answer: NodeStatus, tolerance: Tolerance) -> Message:
     """Of a single machine."""
     if tolerance.disks:
-        return _can_lose(tolerance.disks, "disk")
+        return Message("status.can-lose-disks", count=tolerance.disks)
     if tolerance.disks_without_loss:
-        return "cannot lose a disk: too few of the others have room"
+        return Message("status.other-disks-full")
     if any(each.offline for each in answer.disk.directories) and reports.settings.survive:
-        return "cannot lose another disk"
+        return Message("status.disk-lost-already")
     if reports.settings.survive and has_doubtful_drives(answer):
-        return "may not survive the loss of a disk: its directories are not known to be on separate drives"
+        return Message("status.drives-unknown")
     if reason := _of_shards(reports):
-        return f"cannot lose a disk: {reason}"
+        return Message("status.shards-need-disks", cause=reason)
     if not reports.settings.survive or len(staying_disks(answer)) < 2:
-        return "no redundancy: one node holds the only copy"
+        return Message("status.no-redundancy")
     if answer.copies.blobs_lacking or mirrored_count(answer) == 1:
-        return "cannot lose a disk: copies are being made"
+        return Message("status.disk-copies-coming")
     if reports.lacking:
-        return f"cannot lose a disk: {sum(reports.lacking.values())} blobs are missing"
-    return "the copies on its disks are being checked"
+        return Message("status.blobs-missing", count=sum(reports.lacking.values()))
+    return Message("status.disks-unchecked")
 
 
-def _node_losses(reports: Reports, tolerance: Tolerance) -> str:
+def _node_losses(reports: Reports, tolerance: Tolerance) -> Message:
     members = reports.expected.union(reports.answers)
     behind = (reports.expected & reports.answers.keys()) - reports.serving
     if tolerance.nodes:
-        return _can_lose(tolerance.nodes, "node")
+        return Message("status.can-lose-nodes", count=tolerance.nodes)
     if tolerance.nodes_for_reads and reports.copies_count == 2:
-        return "reads continue if 1 node fails; writes need both machines"
+        return Message("status.only-reads-survive")
     if reports.cuts:
-        return "cannot lose a node: some nodes do not reach each other"
+        return Message("status.links-down")
     if reports.skewed:
-        return "cannot lose a node: the clocks differ"
+        return Message("status.clocks-differ")
     if behind:
-        return f"cannot lose a node: {reports.named(behind)} cannot serve requests"
+        return Message("status.nodes-behind", nodes=reports.named(behind))
     if reports.lacking:
-        return f"cannot lose a node: {sum(reports.lacking.values())} copies are being restored"
+        return Message("status.copies-coming", count=sum(reports.lacking.values()))
     if reports.down:
-        return f"cannot lose another node: {len(reports.down)} of {len(members)} are down"
+        return Message("status.nodes-down", down=len(reports.down), count=len(members))
     if reports.unchecked:
-        return "cannot lose a node: copies are being checked"
+        return Message("status.copies-unchecked")
     if reason := _of_shards(reports):
-        return f"cannot lose a node: {reason}"
-    return "cannot lose a node: reads and writes need both" if len(members) == 2 else "cannot lose a node"
+        return Message("status.shards-need-nodes", cause=reason)
+    return Message("status.needs-both-nodes") if len(members) == 2 else Message("status.needs-nodes")
 
 
-def _of_shards(reports: Reports) -> str:
-    """Why shards survive fewer failures than usual. Empty: they do not."""
+def _of_shards(reports: Reports) -> Message | None:
+    """Why shards survive fewer failures than usual. None: they do not."""
     if reports.shards.lacking or reports.shards.away:
-        return "shards are missing"
+        return Message("status.shards-missing")
     if reports.shards.unchecked:
-        return "shards are being checked"
-    return "" if reports.keeps_promise else "too many shards lie together"
+        return Trouble.SHARDS_CHECKING
+    return None if reports.keeps_promise else Message("status.shards-together")
 
 
-def _standstill(reports: Reports) -> str:
+def _standstill(reports: Reports) -> Message:
     resources = reports.resources
     match reports.standstill:
         case Trouble.NO_MAJORITY:
-            voters = f"{len(reports.voters_up)} of {resources.voters_count} voters"
-            return f"reads and writes stand still: {voters} can vote, {resources.majority} are needed"
+            return Message(
+                "status.no-majority", up=len(reports.voters_up), count=resources.voters_count, needed=resources.majority
+            )
         case Trouble.NO_LEADER:
-            return "reads and writes stand still: no leader is known"
+            return Message("status.no-leader")
         case Trouble.LEFT_BEHIND:
-            return "requests fail at this node: it does not keep up with the leader"
+            return Message("status.left-behind")
         case Trouble.WRONG_CLOCK:
-            return "writes fail at this node: its clock differs from that of the leader"
+            return Message("status.wrong-clock")
         case Trouble.STALLED:
-            return "writes stand still: the leader cannot write its registry: is its disk full?"
+            return Message("status.leader-stalled")
         case _ if reports.witnesses and reports.copies_count == 2 and reports.down and not reports.full:
-            return "writes stand still: they need both machines; reads continue"
+            return Message("status.writes-need-both")
         case _ if reports.copies_count == 1 and reports.disk_copies_count > 1:
-            return "writes stand still: too few disks have room"
+            return Message("status.disks-full")
         case _ if not resources.writable:
-            return "writes stand still: no node can store new data"
+            return Message("status.no-writable-node")
         case _:
-            takers = f"{len(resources.writable)} nodes can take blobs"
-            return f"writes stand still: {takers}, {resources.writers_needed} are needed"
+            return Message("status.no-write-quorum", up=len(resources.writable), needed=resources.writers_needed)

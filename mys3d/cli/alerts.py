@@ -1,19 +1,22 @@
 """`alerts`: the webhook that receives the problems of the cluster.        Floor: top. Called by: root.
 
-Law: its URL is a secret, so it is typed or read from a file: every account can see the arguments of a process.
+Invariant: its URL is a secret, so it is typed or read from a file: every account can see the arguments of a process.
 """
 
-import json
 import sys
-from typing import IO, Any, Final
+from typing import IO, Final
 
 import click
 
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node, confirm, data_option
+from mys3d.admin.calls import (
+    AlertWebhook,
+)
+from mys3d.cli.calling import confirm, data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import ask, echo, echo_result, json_option
+from mys3d.cli.output import ask, echo_result, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.model.webhooks import Format
 
@@ -55,8 +58,8 @@ def alerts_set(
     url = (url_file.read() if url_file else ask("URL of the webhook", is_secret=True)).strip()
     token, authority = token_file.read().strip() if token_file else "", ca_file.read() if ca_file else ""
     request = calls.SetAlerts(url, None if form is None else Format(form), token, label, authority)
-    made = call_node(data_directory(data), request)
-    echo(*[json.dumps(made)] if as_json else [_line(made), with_data("to try it: mys3d alerts test")])
+    made = call(data_directory(data), request)
+    echo_result(made, as_json, _line(made), with_data("to try it: mys3d alerts test"))
 
 
 @alerts.command("show")
@@ -64,8 +67,8 @@ def alerts_set(
 @json_option
 def alerts_show(data: str | None, as_json: bool) -> None:
     """Show the webhook, without its secrets, and whether it fails."""
-    found = call_node(data_directory(data), calls.ShowAlerts())
-    echo(*[json.dumps(found)] if as_json else filter(None, [_line(found), found["trouble"]]))
+    webhook = call(data_directory(data), calls.ShowAlerts())
+    echo_result(webhook, as_json, *filter(None, [_line(webhook), str(webhook.trouble)]))
 
 
 @alerts.command("test")
@@ -73,11 +76,11 @@ def alerts_show(data: str | None, as_json: bool) -> None:
 @json_option
 def alerts_test(data: str | None, as_json: bool) -> None:
     """Send a test message."""
-    tried = call_node(data_directory(data), calls.TryAlerts())
-    if tried["trouble"]:
-        failed = f"the webhook did not accept the message of {tried['node']}: {tried['trouble']}"
+    tried = call(data_directory(data), calls.TryAlerts())
+    if not tried.trouble.is_empty:
+        failed = f"the webhook did not accept the message of {tried.node}: {tried.trouble}"
         raise Failure(failed, "check the receiver, or set another URL: mys3d alerts set", Exit.UNREACHABLE)
-    echo_result(tried, as_json, f"the webhook accepted the message of {tried['node']}")
+    echo_result(tried, as_json, f"the webhook accepted the message of {tried.node}")
 
 
 @alerts.command("remove")
@@ -88,11 +91,11 @@ def alerts_remove(yes: bool, data: str | None, as_json: bool) -> None:
     """Remove the webhook. Messages that wait for it are discarded."""
     directory = data_directory(data)
     confirm("Stop sending problems to the webhook?", yes)
-    removed = call_node(directory, calls.RemoveAlerts())
-    echo_result(removed, as_json, f"problems are no longer sent to {removed['server']}")
+    removed = call(directory, calls.RemoveAlerts())
+    echo_result(removed, as_json, f"problems are no longer sent to {removed.server}")
 
 
-def _line(shown: dict[str, Any]) -> str:
-    if not shown["server"]:
+def _line(shown: AlertWebhook) -> str:
+    if not shown.server:
         return with_data("problems are sent to no webhook; to set one: mys3d alerts set")
-    return f"problems are sent to {shown['server']} in the format {shown['format']}, labelled {shown['label']}"
+    return f"problems are sent to {shown.server} in the format {shown.format}, labelled {shown.label}"

@@ -1,20 +1,20 @@
 """Commands about the whole cluster: its state, settings, tokens and keys.        Floor: top. Called by: root."""
 
-import json
 import shlex
 import sys
-from typing import Any
+from itertools import takewhile
 
 import click
+import msgspec
 
 from mys3d.admin import calls
 from mys3d.cli import admin_client
-from mys3d.cli.calling import call_node, data_option
+from mys3d.cli.calling import data_option
 from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
-from mys3d.cli.output import echo, echo_result, json_option, rich_console
+from mys3d.cli.output import echo, echo_result, json_of, json_option, rich_console
 from mys3d.cluster_settings import CLUSTER_SETTINGS
 
 
@@ -46,12 +46,12 @@ def token(data: str | None, as_json: bool, replace: str) -> None:
 @click.pass_context
 def status(context: click.Context, data: str | None, as_json: bool, verbose: bool) -> None:
     """Show health, space, problems and what may fail. Exit code 8: not healthy."""
-    answer = call_node(data_directory(data), calls.Status())
+    answer = call(data_directory(data), calls.Status())
     if as_json:
-        echo(json.dumps(answer))
+        echo(json_of(answer if answer.is_assessed else _as_reported(answer)))
     else:
         _print_status(answer, verbose)
-    context.exit(Exit.OK if answer["health"] == "healthy" else Exit.DEGRADED)
+    context.exit(Exit.OK if answer.health == "healthy" else Exit.DEGRADED)
 
 
 @click.command()
@@ -63,7 +63,16 @@ def console(data: str | None, as_json: bool) -> None:
     echo_result(made, as_json, made.link)
 
 
-def _print_status(answer: dict[str, Any], is_verbose: bool) -> None:
+def _as_reported(status: calls.ClusterStatus) -> dict[str, object]:
+    """Leave out what releases up to 0.2 do not report, because the defaults would read as "no problems"."""
+
+    def fields_before(name: str, record: msgspec.Struct) -> dict[str, object]:
+        return dict(takewhile(lambda field: field[0] != name, msgspec.structs.asdict(record).items()))
+
+    return fields_before("tolerance", status) | {"nodes": [fields_before("serving", node) for node in status.nodes]}
+
+
+def _print_status(answer: calls.ClusterStatus, is_verbose: bool) -> None:
     from mys3d.cli.status_table import status_view
 
     rich_console().print(status_view(answer, is_verbose=is_verbose), crop=False)

@@ -1,23 +1,25 @@
 """`doctor` and `lost`: report damage and lost objects.        Floor: top. Called by: root.
 
-Law: a running node is queried; the files of a stopped one are read and not changed. Only objects that were listed
+Invariant: a running node is queried; the files of a stopped one are read and not changed. Only objects that were listed
 before are removed, and none that an absent node may still hold. A warning changes neither the answer nor the exit code.
 """
 
-import json
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 import click
+from msgspec import structs
 
 from mys3d import limits, modes
 from mys3d.admin import calls
-from mys3d.cli.calling import call_node, data_option
+from mys3d.admin.calls import LostObject, LostReport
+from mys3d.cli.calling import data_option
+from mys3d.cli.client import call
 from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.dev.plan import OURS
 from mys3d.cli.failure import HOW_TO_REJOIN, Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, read_node
-from mys3d.cli.output import ask_yes, echo
+from mys3d.cli.output import ask_yes, echo, json_of
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.times import local_time
 from mys3d.errors import Unavailable
@@ -25,6 +27,10 @@ from mys3d.messages.units import counted, size
 from mys3d.model.names import VersionId
 from mys3d.model.snapshots import where_held
 from mys3d.s3.version_ids import text_of
+
+
+class _WithVersionId(LostObject, frozen=True):
+    version_id: str = ""  # as S3 clients need it
 
 
 @click.command()
@@ -47,9 +53,9 @@ def doctor(context: click.Context, data: str | None, files_only: bool, as_json: 
         sentences, warnings, lost = _queried(directory)
     else:
         sentences, warnings = _read(directory, limits.check_names_max if as_json else limits.lost_named_max)
-        lost = []
+        lost = ()
     if as_json:
-        echo(json.dumps({"sentences": sentences, "warnings": warnings, "lost": lost}))
+        echo(json_of({"sentences": sentences, "warnings": warnings, "lost": lost}))
         context.exit(Exit.FAILED if sentences else Exit.OK)
     for warning in warnings:
         echo(f"warning: {warning}", err=True)
@@ -60,13 +66,13 @@ def doctor(context: click.Context, data: str | None, files_only: bool, as_json: 
     context.exit(Exit.FAILED if sentences else Exit.OK)
 
 
-def _queried(directory: Path) -> tuple[list[str], list[str], list[dict[str, Any]]]:
+def _queried(directory: Path) -> tuple[list[str], list[str], Sequence[LostObject]]:
     """The problems that a node reports, its warnings, and objects without a good copy; an earlier release reports only
     the problems."""
-    answer: dict[str, Any] = call_node(directory, calls.Examine())
+    diagnosis = call(directory, calls.Examine())
     around = modes.exposed(directory, OURS.fullmatch) if is_dev_directory(directory) else []
-    warnings = [*map(str, around), *answer.get("warnings", ())]
-    return list(answer["sentences"]), warnings, (answer.get("lost") or {}).get("objects", [])
+    warnings = [*map(str, around), *map(str, diagnosis.warnings)]
+    return list(map(str, diagnosis.sentences)), warnings, () if diagnosis.lost is None else diagnosis.lost.objects
 
 
 def _read(directory: Path, named_max: int) -> tuple[list[str], list[str]]:
@@ -94,39 +100,40 @@ def lost(context: click.Context, give_up: bool, yes: bool, dry_run: bool, data: 
     It keeps versions that were written since.
     """
     directory = data_directory(data)
-    report = call_node(directory, calls.Lost())
-    is_removal = give_up and not dry_run and bool(report["objects"])
+    report = call(directory, calls.Lost())
+    is_removal = give_up and not dry_run and bool(report.objects)
     if not (is_removal and as_json):
         _print(report, as_json)
     if is_removal:
-        if report["may_hold"]:
-            away = ", ".join(report["may_hold"])
-            advice = report.get("advice") or "bring back what is away, or remove it from the cluster first"
+        if report.may_hold:
+            away = ", ".join(report.may_hold)
+            advice = str(report.advice) or "bring back what is away, or remove it from the cluster first"
             raise Failure(f"{away} may still hold these bytes", advice, Exit.REFUSED)
         if not yes:
-            ask_yes(f"Remove these {len(report['objects'])} objects for good?", abort=True)
-        report = call_node(directory, calls.Lost(report["fingerprint"]))
+            ask_yes(f"Remove these {len(report.objects)} objects for good?", abort=True)
+        report = call(directory, calls.Lost(report.fingerprint))
         if as_json:
             _print(report, as_json)
         else:
-            echo(f"{report['removed_count']} of {len(report['objects'])} objects were removed")
-            if report["removed_count"] < len(report["objects"]):
+            echo(f"{report.removed_count} of {len(report.objects)} objects were removed")
+            if report.removed_count < len(report.objects):
                 echo("the others have a retention or a legal hold, or were replaced meanwhile")
         context.exit(Exit.OK)
-    context.exit(Exit.DEGRADED if report["objects"] else Exit.OK)
+    context.exit(Exit.DEGRADED if report.objects else Exit.OK)
 
 
-def _print(report: dict[str, Any], as_json: bool) -> None:
-    named, former = report["objects"], report.get("former", ())
+def _print(report: LostReport, as_json: bool) -> None:
+    named, former = report.objects, report.former
     if as_json:
-        echo(json.dumps(report | {"objects": [each | {"version_id": _version(each)} for each in named]}))
+        objects = tuple(_WithVersionId(**structs.asdict(each), version_id=_version(each)) for each in named)
+        echo(json_of(structs.replace(report, objects=objects)))
         return
     for line in lines_of(named, limits.lost_listed_max):
         echo(line)
     if not named:
         echo("every object has a good copy, or enough shards")
-    elif report["may_hold"]:
-        echo(f"{len(named)} objects without a good copy. May still hold them: {', '.join(report['may_hold'])}")
+    elif report.may_hold:
+        echo(f"{len(named)} objects without a good copy. May still hold them: {', '.join(report.may_hold)}")
     elif former:
         echo(f"{len(named)} objects without a good copy on any member")
     else:
@@ -134,22 +141,22 @@ def _print(report: dict[str, Any], as_json: bool) -> None:
     if former:
         echo(f"members from before the recovery may still hold them: {', '.join(former)}")
         echo(with_data(f"before you give them up, {HOW_TO_REJOIN}"))
-    if not report["is_complete"]:
+    if not report.is_complete:
         echo("copies are still being checked: ask again later, there may be more", err=True)
 
 
-def lines_of(objects: list[dict[str, Any]], named_max: int) -> list[str]:
+def lines_of(objects: Sequence[LostObject], named_max: int) -> list[str]:
     """A line for each object, and one that counts those beyond `named_max`."""
     lines = []
     for each in objects[:named_max]:
-        since = local_time(each["missing_since"])
-        words = f"version {_version(each)}  {size(each['size'])}  missed since {since}"
-        words += "  in the trash" if each.get("trash_of") else ""
-        words += where_held(each.get("snapshots", ()), each.get("is_only_in_snapshots", False))
-        lines.append(f"{each['bucket']}/{each['key']}  {words}")
+        since = local_time(each.missing_since)
+        words = f"version {_version(each)}  {size(each.size)}  missed since {since}"
+        words += "  in the trash" if each.trash_of else ""
+        words += where_held(each.snapshots, each.is_only_in_snapshots)
+        lines.append(f"{each.bucket}/{each.key}  {words}")
     left_count = len(objects) - named_max
     return [*lines, f"and {left_count} more: --json names all"] if left_count > 0 else lines
 
 
-def _version(lost: dict[str, Any]) -> str:
-    return text_of(VersionId(lost["version"]), lost["is_null"])
+def _version(lost: LostObject) -> str:
+    return text_of(VersionId(lost.version), lost.is_null)

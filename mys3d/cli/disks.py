@@ -4,7 +4,6 @@ Invariant: the plan is shown before anything moves, and nothing begins without c
 without this command. After waiting, exit code 0 means that every copy, shard and mirror is made.
 """
 
-import json
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -94,7 +93,7 @@ def list_disks(data: str | None, as_json: bool) -> None:
         return
     from mys3d.cli.status_table import disks_table
 
-    rich_console().print(disks_table(json.loads(json_of(answer.nodes))), crop=False)
+    rich_console().print(disks_table(answer.nodes), crop=False)
     echo(*map(with_data, _below_the_table(answer)))
 
 

@@ -13,8 +13,10 @@ from mys3d.auth.vault import Vault
 from mys3d.duties.duty import own_name
 from mys3d.duties.posting import authorization_of, post_to
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
+from mys3d.model import webhooks
 from mys3d.model.targets import ALERTS, NO_BUCKET, Kind, Target
-from mys3d.model.webhooks import Format, Message, Sender
+from mys3d.model.webhooks import Format, Sender
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.codec import FORMAT
@@ -38,11 +40,11 @@ def sender_of(ports: Ports, webhook: Target) -> Sender:
     return Sender("" if cluster is None else cluster.cluster_id.hex(), webhook.option("label"), own_name(ports))
 
 
-async def post(ports: Ports, vault: Vault, webhook: Target, message: Message) -> None:
+async def post(ports: Ports, vault: Vault, webhook: Target, message: webhooks.Message) -> None:
     """Return once it is accepted. Raises Refused; Unavailable: there was no answer, and it may have arrived."""
     try:
         url, token = msgspec.json.decode(secret_of(vault, webhook), type=tuple[str, str])
     except Unavailable as error:
-        raise Unavailable("its URL was sealed under a cluster key that this node lacks: set it again") from error
+        raise Unavailable(Message("alerts.key-missing")) from error
     headers = message.headers | authorization_of(token)
     await post_to(ports, url, headers, message.body, limits.alert_seconds, webhook.authority)

@@ -18,6 +18,8 @@ from mys3d.duties.shard_planning import holders_of, places_of_members, without_s
 from mys3d.health.redundancy import disk_name
 from mys3d.health.states import CodingState, GoalName, Idle, NodeCoding
 from mys3d.health.tolerance import Nodes, Spread, spread_of
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.members import Member, partitions_of
 from mys3d.model.names import NodeId
 from mys3d.model.shards import (
@@ -166,13 +168,14 @@ def coding_state(
     names = {member.id: member.name for member in members}
     idle = _idle(settings.survive, plan, members, answers, planning_obstacle) if is_on else ""
     reports = {node: answer.coding for node, answer in answers.items()}
-    obstacles = sorted(
-        f"{names.get(node, node)}: {obstacle}"
+    causes = sorted(
+        (names.get(node, node), cause)
         for node, each in reports.items()
-        for obstacle in filter(None, (each.planning_obstacle, each.repair_obstacle, each.conversion_obstacle))
+        for cause in filter(None, (each.planning_obstacle, each.repair_obstacle, each.conversion_obstacle))
     )
+    obstacles = tuple(Message("status.on-node", node=name, cause=recognize(cause)) for name, cause in causes)
     if plan is None:
-        return CodingState(is_on, idle=idle, planning_obstacle=planning_obstacle, obstacles=tuple(obstacles))
+        return CodingState(is_on, idle=idle, planning_obstacle=recognize(planning_obstacle), obstacles=obstacles)
     to_convert = 0 if plan.goal is Goal.NONE else sum(each.bytes_to_convert for each in reports.values())
     is_counting = plan.goal is not Goal.NONE and any(each.is_counting for each in reports.values())
     has_percent = plan.goal is Goal.SHARDS and to_convert and not is_counting
@@ -180,7 +183,7 @@ def coding_state(
         is_on=is_on,
         goal=_GOALS[plan.goal],
         idle=idle,
-        planning_obstacle=planning_obstacle,
+        planning_obstacle=recognize(planning_obstacle),
         survive=plan.survive,
         parity_shards=min(map(len, plan.base)) - limits.data_shards_count,
         target_parity_shards=min(map(len, plan.target)) - limits.data_shards_count,
@@ -197,7 +200,7 @@ def coding_state(
         move_percent=100 * (limits.partitions_count - len(plan.moving)) // limits.partitions_count,
         bytes_to_move=sum(each.bytes_coming for each in reports.values()) if plan.moving else 0,
         waits_for=tuple(sorted(names.get(node, node) for node in plan.awaited)),
-        obstacles=tuple(obstacles),
+        obstacles=obstacles,
     )
 
 

@@ -16,6 +16,7 @@ from mys3d.health.redundancy import disk_name, staying_disks
 from mys3d.health.reports import Reports
 from mys3d.health.states import DiskState, Metadata, State
 from mys3d.messages import Remedy
+from mys3d.messages.adapter import recognize
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf, by_urgency
@@ -123,12 +124,14 @@ def disk_states(reports: Reports, node: NodeId) -> tuple[DiskState, ...]:
     answer = reports.answers.get(node)
     if answer is None:
         return ()
-    steps = {each.subject: each.remedy for each in reversed(by_urgency(list(disk_problems(reports, node))))}
+    steps = {each.subject: each.explanation.remedy for each in reversed(by_urgency(list(disk_problems(reports, node))))}
     prefix = f"{reports.named([node])}:"
     states = _states(answer)
     if node in reports.witnesses:
         states = [_of_witness(each) for each in states]
-    return tuple(msgspec.structs.replace(each, next_step=steps.get(prefix + each.path, "")) for each in states)
+    return tuple(
+        msgspec.structs.replace(each, next_step=steps.get(prefix + each.path, each.next_step)) for each in states
+    )
 
 
 def _states(answer: NodeStatus) -> list[DiskState]:
@@ -162,13 +165,15 @@ def _of_directory(directory: DirectoryUsage, mirrors: list[Mirror]) -> DiskState
         held_bytes=directory.held_bytes,
         shards_count=directory.shards_count,
         errors_count=directory.errors_count + directory.damages_count + directory.unreadable_volumes_count,
-        reason=directory.offline or (mirror.trouble if mirror is not None else ""),
+        reason=recognize(directory.offline or (mirror.trouble if mirror is not None else "")),
     )
 
 
 def _of_mirror(mirror: Mirror) -> DiskState:
     state: State = "offline" if mirror.trouble else "ok"
-    return DiskState(mirror.path, next(iter(mirror.disks), ""), state, _metadata(mirror), False, reason=mirror.trouble)
+    return DiskState(
+        mirror.path, next(iter(mirror.disks), ""), state, _metadata(mirror), False, reason=recognize(mirror.trouble)
+    )
 
 
 def _of_witness(disk: DiskState) -> DiskState:
@@ -184,7 +189,7 @@ def disk_problems(reports: Reports, node: NodeId) -> Iterator[Problem]:
     """A full directory is only a warning while its node takes blobs."""
     name, answer, is_of_few = reports.named([node]), reports.answers[node], reports.copies_count < limits.replicas_max
     disk = answer.disk
-    out = [each for each in _states(answer) if each.reason and each.state != "leaving"]
+    out = [each for each in _states(answer) if not each.reason.is_empty and each.state != "leaving"]
     yield from (_out_of_service(reports, answer, each) for each in out)
     staying = (each for each in disk.directories if not each.offline and not each.is_leaving)
     full = [_full(name, each, is_of_few) for each in staying if not each.is_writable and node not in reports.witnesses]
@@ -222,7 +227,7 @@ def _out_of_service(reports: Reports, answer: NodeStatus, disk: DiskState) -> Pr
         template = OFFLINE
     if answer.node != reports.node:
         template = ELSEWHERE.get(template, template)
-    name, why = reports.named([answer.node]), disk.reason.removesuffix(".")
+    name, why = reports.named([answer.node]), str(disk.reason).removesuffix(".")
     return template.problem(f"{name}:{disk.path}", node=name, path=disk.path, why=why, data=data_of(answer))
 
 

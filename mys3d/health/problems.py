@@ -24,9 +24,9 @@ from mys3d.health.protection import protection_problems
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports, follows
 from mys3d.health.tolerance import obstacles
-from mys3d.health.troubles import Trouble
+from mys3d.health.troubles import Trouble, in_order
 from mys3d.health.two_machines import witness_problems
-from mys3d.messages import Remedy
+from mys3d.messages import Message, Remedy
 from mys3d.model.members import MemberState
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
@@ -252,7 +252,7 @@ NAME_SHARED: Final = Template(
 )
 
 # What the health checks, which anyone may ask, say of each kind.
-_TROUBLES: Final[dict[str, Trouble]] = {
+_TROUBLES: Final[dict[str, Message]] = {
     Kind.NODE_DOWN: Trouble.AWAY,
     Kind.LINK_DOWN: Trouble.CUT,
     Kind.NODE_BEHIND: Trouble.BEHIND,
@@ -301,7 +301,7 @@ def problems_of(reports: Reports, now: int, rebuilds: Iterable[Rebuild] = (), aw
     return [*problems, *map(NAME_SHARED.problem, shared)]
 
 
-def troubles_of(reports: Reports, problems: list[Problem]) -> tuple[Trouble, ...]:
+def troubles_of(reports: Reports, problems: list[Problem]) -> tuple[Message, ...]:
     """Why the cluster is not healthy, without names. Empty: it is."""
     if reports.standstill is not None:
         return (reports.standstill,)
@@ -309,7 +309,7 @@ def troubles_of(reports: Reports, problems: list[Problem]) -> tuple[Trouble, ...
     if not reports.lacking:
         kinds.discard(Kind.UNDER_REPLICATED)  # the copies are on a node that is down, and that is said
     serious = {_TROUBLES[kind] for kind in kinds} | ({Trouble.FULL} if reports.full else set())
-    return tuple(trouble for trouble in Trouble if trouble in serious)
+    return in_order(serious)
 
 
 def _standstill(reports: Reports) -> Iterator[Problem]:

@@ -26,6 +26,7 @@ from mys3d.health.redundancy import redundancy_of, writable_count
 from mys3d.health.states import CodingState, Tolerance
 from mys3d.health.tolerance import Nodes, Redundancy, Resources, losses_survived, tolerance
 from mys3d.health.troubles import Trouble
+from mys3d.messages import Message
 from mys3d.model.members import Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import LogIndex, NodeId, Partition
 from mys3d.model.shards import CodedTotals, CodingPlan, FailureDomains, Goal
@@ -272,7 +273,7 @@ class Reports:
         return self.up.intersection(self.voters).difference(waiting)
 
     @cached_property
-    def standstill(self) -> Trouble | None:
+    def standstill(self) -> Message | None:
         """What prevents writes at `node`. None: nothing does."""
         slow = set(self.voters).difference(self.answers) if self.is_confirmed else ()  # some of them have just voted
         if len(self.voters_up.union(slow)) < self.resources.majority:

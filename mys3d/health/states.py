@@ -9,6 +9,7 @@ from typing import Literal
 import msgspec
 
 from mys3d import limits
+from mys3d.messages import Message, verbatim
 from mys3d.model.copies import CopyState
 from mys3d.model.shards import DirectoryId
 
@@ -59,8 +60,8 @@ class DiskState(msgspec.Struct, frozen=True):
     free_bytes: int = 0
     blobs_count: int = 0
     errors_count: int = 0  # failed calls and damaged blobs since the node started, and unreadable volumes
-    reason: str = ""  # why it is offline, or its metadata has failed
-    next_step: str = ""  # the remedy of the problem whose subject is NODE:PATH; empty: there is none
+    reason: Message = verbatim("")  # why it is offline, or its metadata has failed
+    next_step: Message = verbatim("")  # the remedy of the problem whose subject is NODE:PATH; empty: there is none
     held_bytes: int = 0  # that its blobs and shards take
     shards_count: int = 0  # of erasure-coded blobs; `blobs_count` does not include them
 
@@ -75,7 +76,7 @@ class CodingState(msgspec.Struct, frozen=True):
     is_on: bool  # the setting
     goal: GoalName = "none"  # what blobs are converted to; "none": each stays as it is
     idle: Idle = ""  # why new data keeps its copies although the setting is on; empty: it does not
-    planning_obstacle: str = ""  # why the best plan for the hardware is not in force, with the remedy; empty: it is
+    planning_obstacle: Message = verbatim("")  # why the best plan is not in force, with the remedy; empty: it is
     survive: int = 0  # the failures that the plan was made for; 0: there is no plan
     data_shards: int = limits.data_shards_count
     parity_shards: int = 0  # that every coded blob should have now; 0: there is no plan
@@ -93,7 +94,7 @@ class CodingState(msgspec.Struct, frozen=True):
     move_percent: int = 100  # the share of the partitions whose shards are in their places
     bytes_to_move: int = 0  # estimated
     waits_for: tuple[str, ...] = ()  # names of nodes that have yet to receive shards in the rebalance
-    obstacles: tuple[str, ...] = ()  # why planning, repair or conversion waits, each with the name of its node
+    obstacles: tuple[Message, ...] = ()  # why planning, repair or conversion waits, each with the name of its node
 
 
 class NodeCoding(msgspec.Struct, frozen=True):

@@ -16,6 +16,7 @@ from mys3d import limits
 from mys3d.duties.voting import voters_wanted
 from mys3d.health.states import Tolerance
 from mys3d.health.troubles import Trouble
+from mys3d.messages import Message
 from mys3d.model.names import NodeId
 from mys3d.model.shards import ShardTable
 from mys3d.placement import copies_per_node, mirrors_per_node, replicas_count, write_quorum
@@ -74,7 +75,7 @@ class Resources:
         )
 
 
-def obstacles(resources: Resources, lost: Nodes) -> tuple[Trouble, ...]:
+def obstacles(resources: Resources, lost: Nodes) -> tuple[Message, ...]:
     """Why the loss of these nodes may not be survived. Empty: it is.
 
     A cut link always counts: either of its ends may be elected, and the other one then serves nothing. So do

@@ -5,7 +5,8 @@ counts for the space that can be used. MinIO's parity counts drives, so with era
 that may fail, in a set whose size gives about the same share of usable space as the code.
 """
 
-from mys3d.admin.status import ClusterStatus, NodeState, cluster_status
+from mys3d.admin.calls import ClusterStatus, NodeState
+from mys3d.admin.status import cluster_status
 from mys3d.minio.calls import Desk, Fields, Nothing, call
 from mys3d.model.declarations import Impact
 from mys3d.model.targets import Kind

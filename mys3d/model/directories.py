@@ -5,6 +5,8 @@ Invariant: these records travel between releases as maps, so a new field has a d
 
 from dataclasses import dataclass
 
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.shards import DirectoryId
 
 
@@ -46,3 +48,8 @@ class DiskCopies:
     obstacle: str = ""  # why copies cannot be made or moved now
     is_stuck: bool = False  # the obstacle is a failed attempt, and not a wait that ends by itself
     is_rechecking: bool = False  # no copy lacked before the restart, and the setting and the disks are the same
+
+    @property
+    def cause(self) -> Message:
+        """`obstacle` as a record."""
+        return recognize(self.obstacle)

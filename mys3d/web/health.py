@@ -14,6 +14,9 @@ from typing import Final
 import msgspec
 from quart import Blueprint, Response, request
 
+from mys3d.messages import Message
+from mys3d.messages.wire import as_sentence
+
 HEALTH_PATH = "/_mys3d/health"
 MINIO_PATHS: Final = frozenset(
     f"/minio/health/{name}".encode() for name in ("live", "ready", "cluster", "cluster/read")
@@ -25,7 +28,7 @@ class Verdict:
     """The result of a check, and the reasons when it is negative."""
 
     is_well: bool
-    reasons: tuple[str, ...] = ()
+    reasons: tuple[Message, ...] = ()
     quorum: int = 0  # how many copies a write needs; 0: not known, or not asked
 
 
@@ -113,7 +116,7 @@ def _answer(verdict: Verdict, refusal: HTTPStatus = HTTPStatus.SERVICE_UNAVAILAB
     status = HTTPStatus.OK if verdict.is_well else refusal
     body = {"status": "ok" if verdict.is_well else "unavailable", "reasons": verdict.reasons}
     return Response(
-        msgspec.json.encode(body),
+        msgspec.json.encode(body, enc_hook=as_sentence),
         status.value,
         headers={"cache-control": "no-store"},
         content_type="application/json",

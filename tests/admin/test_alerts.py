@@ -14,6 +14,7 @@ from mys3d.auth.vault import Vault
 from mys3d.duties import rotation
 from mys3d.duties.warnings import KEY_SERVER_FAILS
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages.wire import to_plain
 from mys3d.model.problems import Kind
 from mys3d.model.targets import ALERTS
 from mys3d.model.webhooks import Format
@@ -46,16 +47,18 @@ async def test_the_url_is_used_and_neither_stored_nor_shown(node: Any) -> None:
     ports, show = node.ports, lambda: alerts.show(node.ports, node.missing, node.scrub, calls.ShowAlerts())
     made = await alerts.set_webhook(ports, VAULT, HOOK)
     assert (
-        made == await show() == {"server": "https://hook.test:8443", "format": "ntfy", "label": "office", "trouble": ""}
+        to_plain(made)
+        == to_plain(await show())
+        == {"server": "https://hook.test:8443", "format": "ntfy", "label": "office", "trouble": ""}
     )
     assert not any(b"hush" in row for _, row in ports.registry.view().scan(b"", b"\xff"))
     assert invariants.violations(ports.registry.view()) == []
-    assert await alerts.try_out(ports, VAULT, calls.TryAlerts()) == {"node": "n1", "trouble": ""}
+    assert to_plain(await alerts.try_out(ports, VAULT, calls.TryAlerts())) == {"node": "n1", "trouble": ""}
     (request,) = ports.http.requests
     assert (request.url, request.headers["authorization"]) == (HOOK.url, "Bearer hush-token")
-    assert "set it again" in (await alerts.try_out(ports, Vault(bytes(32)), calls.TryAlerts()))["trouble"]
+    assert "set it again" in str((await alerts.try_out(ports, Vault(bytes(32)), calls.TryAlerts())).trouble)
     await alerts.remove(ports, calls.RemoveAlerts())
-    assert (await show())["server"] == ""
+    assert (await show()).server == ""
     with pytest.raises(Rejected, match="mys3d alerts set"):
         await alerts.try_out(ports, VAULT, calls.TryAlerts())
 
@@ -69,7 +72,7 @@ async def test_without_a_majority_a_known_webhook_is_tried_and_an_unknown_one_is
     grid.cluster.heal(ports.node)
     await alerts.set_webhook(ports, VAULT, HOOK)
     grid.cluster.isolate(ports.node)
-    assert (await alerts.try_out(ports, VAULT, calls.TryAlerts()))["trouble"] == ""
+    assert str((await alerts.try_out(ports, VAULT, calls.TryAlerts())).trouble) == ""
 
 
 async def test_it_is_no_target_of_events(node: Any) -> None:
@@ -89,7 +92,7 @@ async def test_it_outlasts_rotations_of_the_cluster_key(node: Any, make_keychain
     await alerts.set_webhook(ports, keys.vault, HOOK)
     for _ in range(2):
         await rotation.rotate(ports, keys, lambda: papers_of(0).authority)
-    assert (await alerts.try_out(ports, keys.vault, calls.TryAlerts()))["trouble"] == ""
+    assert str((await alerts.try_out(ports, keys.vault, calls.TryAlerts())).trouble) == ""
 
 
 async def test_mistakes_are_named_without_the_url(node: Any, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,7 +9,8 @@ from trio.testing import MockClock
 
 import tests.sites
 from mys3d.admin import calls
-from mys3d.admin.damage import LostObject, _remove, examine, find_lost, lost_objects, scrub_nodes, sentences_of
+from mys3d.admin.calls import LostObject
+from mys3d.admin.damage import _remove, examine, find_lost, lost_objects, scrub_nodes, sentences_of
 from mys3d.duties.throttle import Throttle
 from mys3d.engine.get import read_blob
 from mys3d.errors import NoGoodCopy, Reason, Rejected, Unavailable
@@ -40,7 +41,7 @@ async def test_a_sound_cluster_has_nothing_wrong(make_grid: MakeGrid) -> None:
 async def test_advice_is_kept_apart_from_what_is_wrong(make_grid: MakeGrid) -> None:
     grid = await make_grid(1)
     report = await examine(grid[0].ports, grid[0].missing, lambda: ["update it"])
-    assert (report.sentences, report.warnings) == ((), ("update it",))
+    assert (report.sentences, tuple(map(str, report.warnings))) == ((), ("update it",))
 
 
 async def test_rows_are_not_compared_before_all_nodes_are_upgraded(make_grid: MakeGrid) -> None:
@@ -52,30 +53,30 @@ async def test_rows_are_not_compared_before_all_nodes_are_upgraded(make_grid: Ma
         node.ports.registry.rows.commit([(keys.member(member.id), codec.encode(old))])
     report = await examine(grid[0].ports, grid[0].missing)
     assert (report.sentences, report.rows_compared) == ((), 0)
-    assert report.warnings == ("the rows of the nodes were not compared: upgrade n3 first",)
+    assert tuple(map(str, report.warnings)) == ("the rows of the nodes were not compared: upgrade n3 first",)
 
 
 async def test_every_node_reports_a_node_with_different_rows(make_grid: MakeGrid) -> None:
     grid = await make_grid(3)
     grid[2].ports.registry.rows.commit([(keys.GC_EPOCH, None)])
-    told = (await examine(grid[2].ports, grid[2].missing)).sentences
+    told = tuple(map(str, (await examine(grid[2].ports, grid[2].missing)).sentences))
     assert "a cluster has a layout and an epoch of collection" in told
     assert told[-1] == "the registry of n3 is not that of most nodes: it rebuilds them"
-    asked_elsewhere = (await examine(grid[0].ports, grid[0].missing)).sentences
+    asked_elsewhere = tuple(map(str, (await examine(grid[0].ports, grid[0].missing)).sentences))
     assert asked_elsewhere == ("the registry of n3 is not that of most nodes: it rebuilds them",)
 
 
 async def test_two_nodes_that_differ_are_left_to_an_operator(make_grid: MakeGrid) -> None:
     grid = await make_grid(2)
     grid[1].ports.registry.rows.commit([(keys.token(b"t" * 32), grid[1].ports.registry.rows.get(keys.NOW))])
-    told = (await examine(grid[0].ports, grid[0].missing)).sentences
+    told = tuple(map(str, (await examine(grid[0].ports, grid[0].missing)).sentences))
     assert [sentence.rpartition(": ")[2] for sentence in told] == ["no majority agrees, so nothing was done"] * 2
 
 
 async def test_a_silent_node_is_reported(make_grid: MakeGrid, autojump_clock: MockClock) -> None:
     grid = await make_grid(3)
     grid.cluster.pause(grid.ids[1])
-    (told,) = (await examine(grid[0].ports, grid[0].missing)).sentences
+    (told,) = tuple(map(str, (await examine(grid[0].ports, grid[0].missing)).sentences))
     assert told == "n2 did not report its checksum in time: it was not compared"
 
 
@@ -119,7 +120,7 @@ async def test_an_object_without_copies_is_lost_and_its_reader_need_not_retry(ma
     report = await find_lost(grid[0].ports, grid[0].missing)
     assert [(each.bucket, each.key) for each in report.objects] == [("photos", "gone")]
     assert (report.may_hold, report.is_complete) == ((), True)
-    assert "1 objects have no good copy" in sentences_of(report)[0]
+    assert "1 objects have no good copy" in str(sentences_of(report)[0])
     with pytest.raises(Rejected) as refused:
         await read_small(grid[0].ports, InlineBlobs((blob,)), 0, blob.length)
     assert refused.value.reason is Reason.BYTES_LOST
@@ -208,7 +209,7 @@ async def test_a_node_that_cannot_be_reached_is_named_and_holds_up_no_other(make
     grid.network.partition(grid.ids[1])
     answers = await scrub_nodes(grid[0].ports, grid[0].scrub, calls.Scrub(ScrubAction.START))
     assert [answer.report is not None for answer in answers] == [True, False, True]
-    assert "not reachable" in answers[1].error
+    assert "not reachable" in str(answers[1].error)
 
 
 async def test_an_unknown_name_is_refused(make_grid: MakeGrid) -> None:
@@ -244,7 +245,7 @@ async def test_former_members_are_named_for_what_was_written_before_the_recovery
         )
         ports.registry.rows.commit([(keys.CLUSTER, codec.encode(row))])
         report = await find_lost(ports, grid[0].missing)
-        assert (report.former, "n3 may still hold" in sentences_of(report)[0]) == (former, bool(former))
+        assert (report.former, "n3 may still hold" in str(sentences_of(report)[0])) == (former, bool(former))
 
 
 async def test_a_coded_object_is_lost_only_when_no_member_is_away_and_too_few_shards_exist(make_grid: MakeGrid) -> None:

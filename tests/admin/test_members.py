@@ -20,6 +20,7 @@ from mys3d.duties.layouts import nodes_of
 from mys3d.duties.membership import Membership
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Reason, Rejected
+from mys3d.health.troubles import Trouble
 from mys3d.model.access import Authority
 from mys3d.model.members import Intent
 from mys3d.registry import queries
@@ -291,7 +292,7 @@ async def test_a_node_may_not_stop_while_the_others_check_their_copies(make_grid
     grid = await voting(make_grid, 3)
     for node in grid.nodes[1:]:
         node.missing.request_rescan()
-    assert (await asked(grid)).reasons == ("other nodes lack copies, which may be on it",)
+    assert (await asked(grid)).reasons == (Trouble.OTHERS_LACK,)
 
 
 async def test_one_of_three_may_stop_and_then_no_other(make_grid: MakeGrid) -> None:
@@ -301,7 +302,7 @@ async def test_one_of_three_may_stop_and_then_no_other(make_grid: MakeGrid) -> N
     grid.network.partition(grid.ids[2])
     found = await asked(grid, "n2")
     assert not found.is_safe
-    assert [reason.partition(":")[0] for reason in found.reasons] == [
+    assert [str(reason).partition(":")[0] for reason in found.reasons] == [
         "the other voters that answer are no majority",
         "too few other nodes could take copies",
     ]
@@ -310,7 +311,7 @@ async def test_one_of_three_may_stop_and_then_no_other(make_grid: MakeGrid) -> N
 
 async def test_the_only_node_and_one_that_fills_others_may_not_stop(make_grid: MakeGrid) -> None:
     alone = await make_grid(1)
-    assert "some objects would have no copy within reach" in (await asked(alone)).reasons
+    assert Trouble.ONLY_COPY in (await asked(alone)).reasons
 
 
 async def test_an_unknown_node_has_no_verdict(make_grid: MakeGrid) -> None:
@@ -324,5 +325,5 @@ async def test_a_node_that_lacks_copies_may_need_the_one_that_is_to_stop(make_gr
     grid = await voting(make_grid, 3)
     await grid[0].ports.registry.propose(UpdateMember(grid.ids[2], intent=Intent.PAUSE))
     grid[1].missing._known.add(b"d" * 32)
-    assert (await asked(grid, "n3")).reasons == ("other nodes lack copies, which may be on it",)
+    assert (await asked(grid, "n3")).reasons == (Trouble.OTHERS_LACK,)
     assert (await asked(grid, "n2")).is_safe

@@ -14,13 +14,15 @@ from mys3d.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.health.troubles import Trouble
+from mys3d.messages.wire import as_sentence
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
 from mys3d.model.members import MemberState
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.commands import CompareRows
-from mys3d.web.console.words import retold
+from mys3d.web.console.drawing import say
 from tests.grid import put_object
+from tests.messages.nonsense import nonsense
 from tests.reports import FULL, directory, disk, machine, on_machines, one, reports, two, witnessed
 
 MakeGrid = Callable[[int], Awaitable[Any]]
@@ -36,7 +38,9 @@ async def settled(make_grid: MakeGrid, count: int) -> Any:
 
 async def test_the_document_has_the_fields_that_were_promised(make_grid: MakeGrid) -> None:
     grid = await settled(make_grid, 1)
-    document = msgspec.to_builtins(await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub))
+    document = msgspec.to_builtins(
+        await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub), enc_hook=as_sentence
+    )
     assert document["format"] == 1
     assert document["cluster"] == {"id": (b"c" * 16).hex(), "region": "us-east-1"}
     assert (document["health"], document["writable"]) == ("healthy", True)
@@ -69,10 +73,10 @@ async def test_a_voter_that_lost_its_journal_does_not_vote_until_promoted(make_g
     grid.cluster.incarnations[grid.ids[1]] = b"n" * 16
     told = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
     assert [node.role for node in told.nodes] == ["leader", "learner", "follower"]
-    assert (told.writable, told.sentence) == (True, "cannot lose a node")
+    assert (told.writable, str(told.sentence)) == (True, "cannot lose a node")
     grid.cluster.incarnations[grid.ids[2]] = b"m" * 16
     told = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
-    assert told.sentence == "reads and writes stand still: 1 of 3 voters can vote, 2 are needed"
+    assert str(told.sentence) == "reads and writes stand still: 1 of 3 voters can vote, 2 are needed"
 
 
 async def test_a_node_that_is_cut_off_is_shown_as_not_reachable(make_grid: MakeGrid) -> None:
@@ -125,7 +129,7 @@ async def test_a_member_that_has_not_appeared_yet_is_not_missed(make_grid: MakeG
     joining = msgspec.structs.replace(member, state=MemberState.JOINING)
     grid.network.partition(grid.ids[2])
     told = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
-    assert (told.health, told.sentence) == ("degraded", "cannot lose another node: 1 of 3 are down")
+    assert (told.health, str(told.sentence)) == ("degraded", "cannot lose another node: 1 of 3 are down")
     grid[0].ports.registry.rows.commit([(keys.member(member.id), codec.encode(joining))])
     told = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
     assert told.health == "healthy"
@@ -140,7 +144,7 @@ async def test_writes_stand_still_when_no_majority_confirms_the_leader(make_grid
 
     monkeypatch.setattr(grid[0].ports.registry, "barrier", barrier)
     told = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
-    assert (told.writable, told.sentence) == (False, "reads and writes stand still: no leader is known")
+    assert (told.writable, str(told.sentence)) == (False, "reads and writes stand still: no leader is known")
 
 
 async def test_before_the_cluster_is_known_there_is_no_document(make_grid: MakeGrid, monkeypatch: Any) -> None:
@@ -178,7 +182,7 @@ async def test_a_node_whose_rows_differ_is_named_and_the_cluster_is_not_healthy(
     status = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
     assert [node.rows_differ for node in status.nodes] == [False, False, True]
     assert status.health == "degraded"
-    assert status.sentence.startswith(f"the registry of {status.nodes[2].name} is not that of the others; ")
+    assert str(status.sentence).startswith(f"the registry of {status.nodes[2].name} is not that of the others; ")
 
 
 async def test_the_blobs_of_a_dead_node_are_counted_at_once(make_grid, finisher, pieces) -> None:
@@ -265,6 +269,9 @@ HURT = {"disk": disk(directory(), directory(offline="EIO", is_writable=False))}
     ],
 )
 def test_a_cluster_is_summed_up_in_a_sentence(state, sentence) -> None:
-    assert sentence_of(state, tolerance_of(state)) == sentence
-    french = retold("fr", sentence).split(" ; ")
+    assert str(sentence_of(state, tolerance_of(state))) == sentence
+    translated = say("fr", sentence_of(state, tolerance_of(state)))
+    with nonsense():
+        assert say("fr", sentence_of(state, tolerance_of(state))) == translated
+    french = translated.split(" ; ")
     assert set(french).isdisjoint(sentence.split("; ")), "each clause has its translation"

@@ -43,6 +43,23 @@ def test_the_status_is_a_table_or_json(mys3d: Any, node: Path) -> None:
     assert json.loads(mys3d("status", "--json", "--data", node).stdout)["health"] == "healthy"
 
 
+def test_the_json_of_an_older_node_claims_nothing_that_it_did_not_report(
+    mys3d: Any, node: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    from mys3d.cli import admin_client
+    from tests.cli.test_status_table import node as member
+
+    status = json.loads(mys3d("status", "--json", "--data", node).stdout)
+    old = {
+        name: status[name]
+        for name in ("format", "cluster", "health", "writable", "sentence", "copies", "layout", "garbage")
+    }
+    monkeypatch.setattr(admin_client, "ask_any", lambda *_: old | {"nodes": [member("n1")]})
+    printed = json.loads(mys3d("status", "--json", "--data", node).stdout)
+    assert printed | old == printed
+    assert not {"problems", "tolerance", "space", "backups", "serving", "disks"} & {*printed, *printed["nodes"][0]}
+
+
 def test_a_cluster_that_is_not_healthy_has_its_own_exit_code(
     mys3d: Any, node: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

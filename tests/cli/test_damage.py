@@ -8,9 +8,12 @@ from typing import Any
 import pytest
 
 from mys3d import limits
+from mys3d.admin.calls import Diagnosis, LostObject, LostReport
 from mys3d.cli import admin_client
 from mys3d.cli.damage import lines_of
 from mys3d.errors import Unavailable
+from mys3d.messages import verbatim
+from mys3d.messages.wire import to_plain
 
 
 @pytest.fixture
@@ -41,7 +44,7 @@ def test_a_running_node_is_queried(
     asked: list[Any] = []
 
     def answer(*words: Any) -> Any:
-        asked.append(words)
+        asked.append(words[:4])
         return {"sentences": sentences, "rows_compared": 9}
 
     monkeypatch.setattr(admin_client, "ask_any", answer)
@@ -65,7 +68,7 @@ def test_an_open_directory_of_a_dev_cluster_is_named(
     mys3d: Any, open_place: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (open_place / "dev.json").touch(0o644)
-    monkeypatch.setattr(admin_client, "ask_any", lambda *_: {"sentences": []})
+    monkeypatch.setattr(admin_client, "ask_any", lambda *_: to_plain(Diagnosis((), 9)))
     result = mys3d("doctor", "--data", open_place)
     assert (result.exit_code, result.stdout) == (0, "nothing is wrong\n")
     assert f"chmod 700 {open_place}\n" in result.stderr
@@ -122,8 +125,8 @@ def test_a_directory_of_no_node_is_not_found(mys3d: Any, tmp_path: Path) -> None
 def test_objects_without_a_copy_are_named_and_all_of_them_as_json(
     mys3d: Any, running: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    lost = {"bucket": "b", "key": "k", "version": 7, "is_null": True, "size": 5000, "missing_since": 0}
-    answer = {"sentences": ["2 objects"], "lost": {"objects": [lost] * (limits.lost_named_max + 1)}}
+    lost = LostReport((LOST,) * (limits.lost_named_max + 1), (), "f", True)
+    answer = to_plain(Diagnosis((verbatim("2 objects"),), 9, lost=lost))
     monkeypatch.setattr(admin_client, "ask_any", lambda *_: answer)
     lines = mys3d("doctor", "--data", running).stdout.splitlines()
     assert (lines[0], lines[-1]) == ("2 objects", "and 1 more: --json names all")
@@ -132,17 +135,16 @@ def test_objects_without_a_copy_are_named_and_all_of_them_as_json(
     assert (result.exit_code, len(json.loads(result.stdout)["lost"])) == (1, limits.lost_named_max + 1)
 
 
-LOST: dict[str, Any] = {"bucket": "b", "key": "k", "version": 7, "is_null": True, "size": 5000, "modified_at": 1}
-LOST |= {"etag": "e", "missing_since": 1_700_000_000_000}
+LOST = LostObject("b", "k", 7, True, 5000, 1, "e", 1_700_000_000_000)
 
 
 @pytest.fixture
 def asked(monkeypatch: pytest.MonkeyPatch) -> tuple[list[Any], dict[str, Any]]:
     """The calls to the node, and its answers."""
     calls: list[Any] = []
-    report: dict[str, Any] = {"objects": [LOST], "may_hold": [], "fingerprint": "f", "is_complete": True}
+    report: dict[str, Any] = to_plain(LostReport((LOST,), (), "f", True))
 
-    def answer(_data: Path, _method: str, _path: str, wanted: Any) -> Any:
+    def answer(_data: Path, _method: str, _path: str, wanted: Any, *_: object) -> Any:
         calls.append(wanted)
         return report | {"removed_count": 1 if wanted else 0}
 

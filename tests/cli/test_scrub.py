@@ -4,18 +4,23 @@ import json
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
+from mys3d.admin.calls import ScrubAnswer
 from mys3d.cli import admin_client
 from mys3d.cli.scrub import sentence, summary
+from mys3d.messages import verbatim
+from mys3d.messages.wire import to_plain
+from mys3d.model.scrub import ScrubReport
 
-NOW = 1_700_000_000.0
+NOW = 1_700_000_000
 
 
-def report(**changes: Any) -> dict[str, Any]:
+def report(**changes: Any) -> ScrubReport:
     facts = {"state": "waiting", "is_fast": False, "blobs_count": 10, "bytes_count": 5 * 10**9, "progress": 0.0}
     facts |= {"eta_seconds": 0, "next_at": (NOW + 3 * 86400) * 1000, "finished_at": (NOW - 7200) * 1000}
-    return facts | {"found_count": 0, "healed_count": 0, "open_count": 0} | changes
+    return msgspec.convert(facts | {"found_count": 0, "healed_count": 0, "open_count": 0} | changes, ScrubReport)
 
 
 @pytest.mark.parametrize(("changes", "code"), [({}, 0), ({"open_count": 1}, 8), (None, 8)])
@@ -24,9 +29,9 @@ def test_the_exit_code_says_whether_all_is_well(
 ) -> None:
     asked: list[Any] = []
 
-    def answer(_data: Path, method: str, path: str, wanted: object) -> Any:
+    def answer(_data: Path, method: str, path: str, wanted: object, *_: object) -> Any:
         asked.append((method, path, wanted))
-        return [{"name": "n1", "report": None if changes is None else report(**changes), "error": "silent"}]
+        return to_plain([ScrubAnswer("n1", None if changes is None else report(**changes), verbatim("silent"))])
 
     monkeypatch.setattr(admin_client, "ask_any", answer)
     result = mys3d("scrub", "start", "--node", "n1", "--data", tmp_path)

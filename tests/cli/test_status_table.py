@@ -7,10 +7,13 @@ from typing import Any
 import msgspec
 from rich.console import Console
 
+from mys3d.admin.calls import ClusterStatus
 from mys3d.cli.status_table import status_view
 from mys3d.health.absent import LOST
 from mys3d.health.disks import disk_states
 from mys3d.health.states import CodingState
+from mys3d.messages.wire import from_either, to_plain
+from tests.cli.test_scrub import report
 from tests.reports import coded, directory, disk, machine, moving_to, reports, survive
 
 
@@ -23,6 +26,7 @@ def node(name: str, **changes: Any) -> dict[str, Any]:
 
 def shown(is_verbose: bool = False, **changes: Any) -> str:
     status: dict[str, Any] = {
+        "format": 1,
         "cluster": {"id": "c0ffee00" * 4, "region": "us-east-1"},
         "health": "healthy",
         "writable": True,
@@ -36,7 +40,9 @@ def shown(is_verbose: bool = False, **changes: Any) -> str:
     }
     console = Console(file=io.StringIO(), width=200)
     given = {name: value for name, value in (status | changes).items() if value is not None}
-    console.print(status_view(given, is_verbose=is_verbose), crop=False)
+    console.print(
+        status_view(msgspec.convert(given, ClusterStatus, dec_hook=from_either), is_verbose=is_verbose), crop=False
+    )
     output = console.file
     assert isinstance(output, io.StringIO)
     return output.getvalue()
@@ -60,21 +66,21 @@ def test_machines_have_a_column_once_one_is_named() -> None:
 
 
 def test_a_node_that_cannot_be_reached_shows_no_numbers() -> None:
-    row = shown(nodes=[node("n2", reachable=False, disk=None)]).splitlines()[4]
+    row = shown(nodes=[node("n2", reachable=False)]).splitlines()[4]
     assert "active, not reachable" in row
     assert "1.5 TB" not in row
 
 
 def test_a_leader_that_cannot_be_reached_is_not_shown_as_leading() -> None:
-    rows = shown(True, nodes=[node("n1", role="leader", reachable=False, disk=None)]).splitlines()
+    rows = shown(True, nodes=[node("n1", role="leader", reachable=False)]).splitlines()
     assert "leader" not in rows[4]
     assert "follower" in rows[4]
 
 
 def test_a_line_counts_copies_and_tells_of_moves() -> None:
-    assert shown().splitlines()[-2] == "3 copies of every blob wanted, 0 under-replicated"
+    assert shown().splitlines()[-3] == "3 copies of every blob wanted, 0 under-replicated"
     moving = shown(layout={"epoch": 5, "sealed": 4, "in_transition": True}, copies={"target": 1, "missing_blobs": 9})
-    assert moving.splitlines()[-2] == "1 copy of every blob wanted, 9 under-replicated; moving"
+    assert moving.splitlines()[-3] == "1 copy of every blob wanted, 9 under-replicated; moving"
 
 
 def test_copies_on_the_disks_of_a_node_do_not_pass_for_complete_before_they_are() -> None:
@@ -84,10 +90,10 @@ def test_copies_on_the_disks_of_a_node_do_not_pass_for_complete_before_they_are(
         assert f"4 copies of every blob wanted, on 2 disks of each node{ending}" in told
 
 
-def test_the_last_line_tells_of_the_scrubs() -> None:
-    assert shown().splitlines()[-1] == "scrub: no node has reported"
-    told = {"state": "waiting", "finished_at": 0, "found_count": 1, "healed_count": 1, "open_count": 0}
-    last = shown(nodes=[node("n1", scrub=told), node("n2", scrub=None)]).splitlines()[-1]
+def test_a_line_tells_of_the_scrubs() -> None:
+    assert shown().splitlines()[-2] == "scrub: no node has reported"
+    told = to_plain(report(finished_at=0, found_count=1, healed_count=1))
+    last = shown(nodes=[node("n1", scrub=told), node("n2", scrub=None)]).splitlines()[-2]
     assert last == "scrub: last full round of all nodes never; 1 damaged copy found, 1 healed"
 
 
@@ -97,7 +103,7 @@ def test_an_unknown_health_is_still_shown() -> None:
 
 def test_a_problem_has_its_age_and_its_remedy() -> None:
     problem = LOST.problem("n2", int(time.time() - 300) * 1000, word="n2")
-    lines = shown(problems=[msgspec.to_builtins(problem)]).splitlines()
+    lines = shown(problems=[to_plain(problem)]).splitlines()
     assert lines[3:5] == ["▲ degraded (for 5 min): n2 does not answer.", f"    {problem.remedy}"]
 
 
@@ -124,12 +130,12 @@ def test_raft_the_layout_and_garbage_are_shown_only_on_request() -> None:
 
 
 def test_a_remedy_is_not_broken_into_lines_so_its_commands_can_be_copied() -> None:
-    problem = msgspec.to_builtins(LOST.problem("n2", word="n" * 200))
+    problem = to_plain(LOST.problem("n2", word="n" * 200))
     assert f"    {problem['remedy']}" in shown(problems=[problem]).splitlines()
 
 
 def disks_of(**fields: Any) -> list[dict[str, Any]]:
-    return msgspec.to_builtins(disk_states(reports(1, settings=survive(1), n1=fields), "n1"))
+    return to_plain(disk_states(reports(1, settings=survive(1), n1=fields), "n1"))
 
 
 def test_several_disks_are_listed_and_a_single_one_that_is_well_is_not() -> None:
@@ -157,7 +163,7 @@ def test_a_witness_is_shown_as_such_and_without_space() -> None:
 
 def test_erasure_coding_is_shown_with_its_code_and_its_progress() -> None:
     state = coded(3, 4, 12, 1, coding={"n2": {"bytes_to_convert": 10**9, "bytes_coming": 5 * 10**6}})
-    text = shown(coding=msgspec.to_builtins(moving_to(state, coded(4, 1, 11, 1).plan.base, "n2").coding))
+    text = shown(coding=to_plain(moving_to(state, coded(4, 1, 11, 1).plan.base, "n2").coding))
     assert "3 copies of every uncoded blob wanted" in text
     assert "erasure coding: 8+4, 3.0 GB coded, 0 shards missing" in text
     assert "converting to shards: 75 % done, 1.0 GB left" in text
@@ -166,13 +172,13 @@ def test_erasure_coding_is_shown_with_its_code_and_its_progress() -> None:
 
 
 def test_erasure_coding_without_effect_says_why() -> None:
-    text = shown(coding=msgspec.to_builtins(CodingState(True, idle="survive-0")))
+    text = shown(coding=to_plain(CodingState(True, idle="survive-0")))
     assert "erasure coding: on\n" in text and "new data keeps its copies, because survive is 0" in text
 
 
 def test_a_conversion_that_lacks_a_disk_is_not_said_to_run() -> None:
     state = coded(3, 4, 12, 1, out=["n2d1"], coding={"n2": {"bytes_to_convert": 10**9}})
-    assert "waiting to convert to shards" in shown(coding=msgspec.to_builtins(state.coding))
+    assert "waiting to convert to shards" in shown(coding=to_plain(state.coding))
 
 
 def test_free_space_is_given_once_if_small_objects_have_as_much() -> None:

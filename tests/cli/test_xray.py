@@ -4,21 +4,28 @@ import json
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
+from mys3d.admin.calls import BlobCopies, NodeCopy, Xrayed
 from mys3d.cli import admin_client
 from mys3d.cli.xray import lines_of
+from mys3d.messages.wire import to_plain
 
 
-def copy(node: str, state: str = "good", **more: Any) -> dict[str, Any]:
+def copy(node: str, state: str = "good", **more: Any) -> NodeCopy:
     found = {"node": node, "is_home": True, "state": state, "directory": f"/{node}", "is_repair_queued": False}
-    return found | more
+    return msgspec.convert(found | more, NodeCopy)
+
+
+def blob(*copies: NodeCopy) -> BlobCopies:
+    return BlobCopies("ab" * 32, 0, 5, copies)
 
 
 def test_copies_are_counted_for_each_node_and_state() -> None:
     blobs = [
-        {"copies": [copy("n1"), copy("n2", "damaged", is_repair_queued=True), copy("n10", "away", directory="")]},
-        {"copies": [copy("n1"), copy("n2"), copy("n3", is_home=False)]},
+        blob(copy("n1"), copy("n2", "damaged", is_repair_queued=True), copy("n10", "away", directory="")),
+        blob(copy("n1"), copy("n2"), copy("n3", is_home=False)),
     ]
     assert list(lines_of(blobs)) == [
         "n1   2 good  /n1",
@@ -33,11 +40,11 @@ def test_copies_are_counted_for_each_node_and_state() -> None:
 def test_a_long_object_is_read_to_its_end(mys3d: Any, monkeypatch: pytest.MonkeyPatch, state: str, code: int) -> None:
     asked: list[Any] = []
 
-    def answer(_data: Path, _method: str, _path: str, wanted: dict[str, Any]) -> Any:
+    def answer(_data: Path, _method: str, _path: str, wanted: dict[str, Any], *_: object) -> Any:
         asked.append(wanted)
-        blobs = [{"copies": [copy("n1", state)]}]
+        blobs = [blob(copy("n1", state))]
         next_start = 5 if len(asked) == 1 else None
-        return {"version_id": "null", "size": 9, "blobs_count": 2, "blobs": blobs, "next_start": next_start}
+        return to_plain(Xrayed("photos", "a/b", "null", 9, 2, tuple(blobs), next_start))
 
     monkeypatch.setattr(admin_client, "ask_any", answer)
     found = mys3d("xray", "s3://photos/a/b", "--json")
@@ -54,5 +61,5 @@ def test_a_bucket_alone_is_no_object(mys3d: Any) -> None:
 
 
 def test_each_directory_of_a_node_with_a_good_copy_has_a_line() -> None:
-    blobs = [{"copies": [copy("n1", directory="/a", further_directories=["/b"])]}]
+    blobs = [blob(copy("n1", directory="/a", further_directories=["/b"]))]
     assert list(lines_of(blobs)) == ["n1  1 good  /a", "n1  1 good  /b"]

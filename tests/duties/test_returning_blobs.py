@@ -167,7 +167,7 @@ async def test_what_only_a_silent_member_may_hold_is_waited_for_until_it_is_remo
         await trio.sleep(30.0)
         first: Any = town.grid[0]
         report = await find_lost(first.ports, first.missing)
-        assert (report.may_hold, report.advice.endswith("mys3d replace n3")) == (("n3",), True)
+        assert (report.may_hold, str(report.advice).endswith("mys3d replace n3")) == (("n3",), True)
         await town.depart(Act.REPLACE, 2)
         await trio.sleep(30.0)
         assert town.wrong() == []

@@ -10,9 +10,9 @@ import pytest
 import trio
 
 from mys3d.admin import calls
-from mys3d.admin.calls import Act
+from mys3d.admin.calls import Act, ClusterStatus
 from mys3d.admin.members import INSIST, depart, remove_member
-from mys3d.admin.status import ClusterStatus, cluster_status
+from mys3d.admin.status import cluster_status
 from mys3d.duties.duty import run_duties
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.membership import Membership

@@ -17,7 +17,7 @@ from tests.reports import coded, moving_to, reports
 
 
 def sentence(state):
-    return sentence_of(state, tolerance_of(state))
+    return str(sentence_of(state, tolerance_of(state)))
 
 
 def test_shards_lower_what_three_copies_would_survive():

@@ -22,14 +22,14 @@ def test_another_node_is_suggested_for_a_full_disk_only_where_it_would_take_copi
 def test_each_disk_has_its_state_its_metadata_and_the_remedy_of_its_problem():
     state = reports(1, settings=survive(1), n1=machine(4, 2, 3, out=[1], full=[4]))
     disks = disk_states(state, "n1")
-    assert [(each.path, each.state, each.metadata, each.reason) for each in disks] == [
+    assert [(each.path, each.state, each.metadata, str(each.reason)) for each in disks] == [
         ("/d1/blobs", "offline", "failed", "EIO"),
         ("/d2/blobs", "ok", "current", ""),
         ("/d3/blobs", "ok", "current", ""),
         ("/d4/blobs", "full", "none", ""),
     ]
     remedies = {each.subject: each.remedy for each in problems_of(state, 0)}
-    assert [each.next_step for each in disks] == [remedies["n1:/d1/blobs"], "", "", remedies["n1:/d4/blobs"]]
+    assert [str(each.next_step) for each in disks] == [remedies["n1:/d1/blobs"], "", "", remedies["n1:/d4/blobs"]]
 
 
 @pytest.mark.parametrize("path", ["/d1", "/ssd"])

@@ -37,7 +37,7 @@ def test_doubtful_drives_are_a_warning_and_no_loss_is_promised(names, kind, path
     assert (problem.kind, problem.values["paths"], troubles_of(state, [problem])) == (kind, paths, ())
     tolerance, setup = tolerance_of(state), setup_of(state)
     assert (tolerance.disks, tolerance.disks_without_loss, tolerance.failures_without_loss) == (0, 0, 0)
-    assert sentence_of(state, tolerance).startswith("may not survive the loss of a disk")
+    assert str(sentence_of(state, tolerance)).startswith("may not survive the loss of a disk")
     assert "assume separate drives" in str(plan_of("", setup, setup, Stored(), 0, ()).notes[0])
 
 
@@ -53,7 +53,7 @@ def test_doubtful_drives_are_a_warning_and_no_loss_is_promised(names, kind, path
 )
 def test_known_and_declared_drives_protect_each_other(names):
     state = protected_on(names)
-    assert (problems_of(state, 0), sentence_of(state, tolerance_of(state))) == ([], "can lose 1 disk")
+    assert (problems_of(state, 0), str(sentence_of(state, tolerance_of(state)))) == ([], "can lose 1 disk")
 
 
 def test_unknown_drives_matter_only_where_one_disk_protects_another():

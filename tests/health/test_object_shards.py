@@ -2,10 +2,9 @@
 
 from typing import Any
 
-import msgspec
-
 from mys3d.admin import calls
-from mys3d.admin.objects import BlobCopies, xray
+from mys3d.admin.calls import BlobCopies
+from mys3d.admin.objects import xray
 from mys3d.cli.xray import lines_of, shard_lines
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import partition_of
@@ -32,7 +31,7 @@ async def test_an_intact_blob_has_all_its_shards_and_lacks_no_copy(make_grid: An
     assert [(each.number, each.directory_id, each.state) for each in told.shards] == [
         (number, place.directory, CopyState.GOOD) for number, place in slots
     ]
-    printed = msgspec.to_builtins([told])
+    printed = [told]
     assert next(lines_of(printed)) == f"n1  4 good shards  /mnt/{coding.directory_id(0)}"
     head, first, *_ = shard_lines(printed)
     assert head.endswith("at byte 0: 12 different shards can be read, and 4 can still be lost")
@@ -54,7 +53,7 @@ async def test_damaged_missing_absent_and_stray_shards_are_told_apart(make_grid:
     assert states["n1", moved.number] == (CopyState.GOOD, False)
     assert [state for (node, _), (state, _) in states.items() if node == "n3"] == [CopyState.AWAY] * 4
     assert told.spare_shards_count == -2
-    assert next(shard_lines(msgspec.to_builtins([told]))).endswith("6 different shards can be read, and 8 are needed")
+    assert next(shard_lines([told])).endswith("6 different shards can be read, and 8 are needed")
 
 
 async def test_copies_that_wait_to_be_dropped_are_not_needed(make_grid: Any) -> None:

@@ -99,4 +99,4 @@ def test_a_member_may_be_stopped_only_if_the_rest_holds_everything_and_serves(st
 
 def test_the_disk_of_a_witness_needs_no_room_for_blobs():
     (disk,) = disk_states(witnessed(n3=FULL), "n3")
-    assert (disk.state, disk.holds_blobs, disk.next_step) == ("ok", False, "")
+    assert (disk.state, disk.holds_blobs, str(disk.next_step)) == ("ok", False, "")

@@ -12,7 +12,7 @@ from mys3d.consensus.memory import MemoryCluster
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Unavailable
-from mys3d.health.troubles import Trouble
+from mys3d.health.troubles import ALL_TROUBLES, Trouble
 from mys3d.model.names import LogIndex, NodeId
 from mys3d.node.verdicts import Verdicts
 from mys3d.ports import Ports
@@ -55,12 +55,12 @@ async def test_a_node_that_turns_is_live_also_without_a_majority(verdicts: Verdi
 async def test_a_stopping_node_is_not_ready(verdicts: Verdicts) -> None:
     verdicts.stopping.set()
     verdict = await verdicts.ready()
-    assert (verdict.is_well, verdict.reasons) == (False, ("this node is stopping",))
+    assert (verdict.is_well, verdict.reasons) == (False, (Trouble.STOPPING,))
 
 
 async def test_a_node_is_ready_once_it_has_what_its_clients_expect(verdicts: Verdicts) -> None:
     assert (await verdicts.ready()).is_well
-    assert (await replace(verdicts, begun=trio.Event()).ready()).reasons == ("this node is starting",)
+    assert (await replace(verdicts, begun=trio.Event()).ready()).reasons == (Trouble.STARTING,)
 
 
 @pytest.mark.parametrize("error", [Unavailable("no leader"), None])
@@ -75,10 +75,10 @@ async def test_a_node_without_a_majority_is_not_ready(
 async def test_a_node_that_knows_no_cluster_says_so(verdicts: Verdicts) -> None:
     for verdict in (await verdicts.cluster(), await verdicts.writes()):
         assert not verdict.is_well
-        assert "cluster" in verdict.reasons[0]
+        assert "cluster" in str(verdict.reasons[0])
 
 
 def test_the_page_about_status_lists_every_reason() -> None:
     """Health checks answer strangers, so a reason is always one of a few fixed sentences."""
     page = (Path(__file__).resolve().parents[2] / "docs" / "operate" / "status.md").read_text()
-    assert [trouble for trouble in Trouble if f"| `{trouble}` |" not in page] == []
+    assert [trouble for trouble in ALL_TROUBLES if f"| `{trouble}` |" not in page] == []

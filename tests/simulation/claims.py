@@ -20,7 +20,7 @@ import trio
 
 from mys3d import limits
 from mys3d.admin import calls, members, status
-from mys3d.admin.status import ClusterStatus
+from mys3d.admin.calls import ClusterStatus
 from mys3d.api.services import Services
 from mys3d.model.digest import Digest
 from mys3d.registry import queries

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from mys3d.admin.status import ClusterStatus
+from mys3d.admin.calls import ClusterStatus
 from mys3d.blobs import record
 from mys3d.model.digest import Digest
 from mys3d.model.scrub import ScrubAction

@@ -12,7 +12,7 @@ from random import Random
 import trio
 
 from mys3d import limits
-from mys3d.admin.status import ClusterStatus
+from mys3d.admin.calls import ClusterStatus
 from mys3d.cluster_settings import ErasureCoding
 from mys3d.model.digest import Digest
 from mys3d.model.shards import Form, Goal

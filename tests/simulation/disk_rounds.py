@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import trio
 
 from mys3d import limits
-from mys3d.admin.status import ClusterStatus
+from mys3d.admin.calls import ClusterStatus
 from mys3d.model.scrub import ScrubAction
 from tests.simulation.archive import PUSHED_BYTES, attempt
 from tests.simulation.claims import status_of

@@ -132,7 +132,9 @@ def test_a_disk_that_fails_under_a_node_costs_no_request_and_its_blobs_come_back
         assert all(directory["blobs_count"] for directory in nodes.directories_of("c"))
         shut_down(doomed_disk)
         bodies |= put_some(nodes.client(2), 40, 20)
-        tools.eventually(lambda: nodes.is_whole(3, Trouble.DISK_OUT), 90, "the other directory has every copy", 2.0)
+        tools.eventually(
+            lambda: nodes.is_whole(3, str(Trouble.DISK_OUT)), 90, "the other directory has every copy", 2.0
+        )
         counts = lambda: [directory["blobs_count"] for directory in nodes.directories_of("c")]  # noqa: E731
         tools.eventually(lambda: len(bodies) in counts(), 60, "small bodies are in volumes", 1.0)
         doomed, sound = sorted(nodes.directories_of("c"), key=lambda directory: str(directory["path"]))

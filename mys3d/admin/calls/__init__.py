@@ -16,6 +16,7 @@ from mys3d.admin.calls.table import *
 from mys3d.admin.calls.cluster import *
 from mys3d.admin.calls.members import *
 from mys3d.admin.calls.disks import *
+from mys3d.admin.calls.integrity import *
 from mys3d.admin.calls.buckets import *
 from mys3d.admin.calls.lifecycle import *
 from mys3d.admin.calls.space import *
@@ -29,3 +30,4 @@ from mys3d.admin.calls.encryption import *
 from mys3d.admin.calls.activity import *
 from mys3d.admin.calls.alerts import *
 from mys3d.admin.calls.schedules import *
+from mys3d.admin.calls.status import *

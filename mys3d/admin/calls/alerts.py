@@ -1,16 +1,32 @@
 """Calls about the webhook that receives problems.        Floor: admin (pure). Called by: web, cli."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
+import msgspec
 from msgspec import Meta
 
 from mys3d.admin.calls.table import Request, Right, call
+from mys3d.messages import Message
 from mys3d.model.declarations import hidden
 from mys3d.model.webhooks import Format
 
 
+class AlertWebhook(msgspec.Struct, frozen=True):
+    """The webhook. All is empty when there is none."""
+
+    server: str  # scheme, host and port
+    format: str
+    label: str
+    trouble: Message  # why messages are not delivered; empty: none is known to fail
+
+
+class AlertTest(msgspec.Struct, frozen=True):
+    node: str  # that sent the message
+    trouble: Message  # empty: it was accepted
+
+
 @call("alerts-set", Right.ACCESS, secrets=hidden("url", "token"))
-class SetAlerts(Request[Any], frozen=True):
+class SetAlerts(Request[AlertWebhook], frozen=True):
     """Send all problems, and their end, to this webhook from now on."""
 
     url: Annotated[str, Meta(max_length=2048, description="Its URL.")]
@@ -21,15 +37,15 @@ class SetAlerts(Request[Any], frozen=True):
 
 
 @call("alerts-show", Right.READ, needs_majority=False)
-class ShowAlerts(Request[Any], frozen=True):
+class ShowAlerts(Request[AlertWebhook], frozen=True):
     """Show the webhook for problems, without its secrets, and whether it fails."""
 
 
 @call("alerts-test", Right.CHANGE)
-class TryAlerts(Request[Any], frozen=True):
+class TryAlerts(Request[AlertTest], frozen=True):
     """Send a test message to the webhook for problems, from the node that is called."""
 
 
 @call("alerts-remove", Right.CHANGE)
-class RemoveAlerts(Request[Any], frozen=True):
+class RemoveAlerts(Request[AlertWebhook], frozen=True):
     """Remove the webhook for problems."""

@@ -1,6 +1,6 @@
 """Calls about buckets and what they hold.        Floor: admin (pure)."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 import msgspec
 from msgspec import Meta
@@ -46,16 +46,6 @@ class Emptied(msgspec.Struct, frozen=True):
     confirm: str  # for the next call; empty: there is nothing more to do
     kept_because: Message = verbatim("")  # why something stays, or the bucket; empty: nothing does
     is_bucket_deleted: bool = False
-
-
-@call("xray", Right.READ)
-class Xray(Request[Any], frozen=True):
-    """Read the copies and shards of an object on all nodes now, and say which are good."""
-
-    bucket: Bucket
-    key: Annotated[str, Meta(min_length=1, description="The key of the object.")]
-    version: Annotated[str, Meta(description="Its version id. Default: the newest.")] = ""
-    start: Annotated[int, Meta(ge=0, description="Begin at this byte: `next_start` of the previous response.")] = 0
 
 
 @call("bucket-list", Right.READ)

@@ -1,6 +1,6 @@
 """Calls about the cluster: its nodes, settings, damage and backups.        Floor: admin (pure)."""
 
-from typing import Annotated, Any, Optional, cast
+from typing import Annotated, Optional, cast
 
 import msgspec
 from msgspec import Meta
@@ -8,12 +8,6 @@ from msgspec import Meta
 from mys3d.admin.calls.table import Request, Right, call
 from mys3d.cluster_settings import CLUSTER_SETTINGS, ClusterSetting, ClusterSettings
 from mys3d.messages import Message
-from mys3d.model.scrub import ScrubAction
-
-
-@call("status", Right.READ, needs_majority=False, method="GET")
-class Status(Request[Any], frozen=True):
-    """Show the nodes, the copies, and what can be lost now."""
 
 
 class NewJoinToken(msgspec.Struct, frozen=True):
@@ -79,32 +73,6 @@ class RotatedClusterKeys(msgspec.Struct, frozen=True):
 @call("rotate", Right.CHANGE)
 class RotateKeys(Request[RotatedClusterKeys], frozen=True):
     """Rotate the cluster key, admin token and certificate authority."""
-
-
-@call("doctor", Right.READ)
-class Examine(Request[Any], frozen=True):
-    """Check the registry of this node, compare it with the others, and list objects without a good copy."""
-
-
-@call("lost", Right.CHANGE, reads=lambda request: not request.give_up)
-class Lost(Request[Any], frozen=True):
-    """List the objects without a good copy, or give them up."""
-
-    give_up: Annotated[
-        str,
-        Meta(
-            description="To delete them: the `fingerprint` of the response that listed them. Without it, they are only "
-            "listed."
-        ),
-    ] = ""
-
-
-@call("scrub", Right.CHANGE, reads=lambda request: request.action is ScrubAction.STATUS)
-class Scrub(Request[Any], frozen=True):
-    """Verify all stored data, and repair bit rot."""
-
-    action: Annotated[ScrubAction, Meta(description="What to do. A pause ends after a day.")]
-    node: Annotated[str | None, Meta(description="The name or id of a node. Default: every node.")] = None
 
 
 class BackupHold(msgspec.Struct, frozen=True, omit_defaults=True):

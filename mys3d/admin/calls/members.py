@@ -53,7 +53,7 @@ class StopVerdict(msgspec.Struct, frozen=True):
     node: str
     name: str
     is_safe: bool
-    reasons: tuple[str, ...] = ()  # why not: values of `Trouble`, of which other releases have other ones
+    reasons: tuple[Message, ...] = ()  # why not: values of `Trouble`, of which other releases have other ones
 
 
 @call("may-stop", Right.READ)

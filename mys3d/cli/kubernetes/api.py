@@ -22,13 +22,15 @@ from mys3d.cli.admin_client import HEALTH
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.kubernetes.rollout import Pod, Reasons
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
+from mys3d.messages.wire import from_either
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 
 
 class _Verdict(msgspec.Struct):
     status: str
-    reasons: tuple[str, ...]
+    reasons: tuple[Message, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +81,8 @@ def health_check(pod: Pod, name: str) -> Reasons | None:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         connection = HTTPSConnection(pod.address, pod.port, timeout=seconds, context=context)
     try:
-        verdict = msgspec.json.decode(_exchange(connection, "GET", f"{HEALTH}/{name}", None, {})[1], type=_Verdict)
+        _, body = _exchange(connection, "GET", f"{HEALTH}/{name}", None, {})
+        verdict = msgspec.json.decode(body, type=_Verdict, dec_hook=from_either)
     except (OSError, HTTPException, ValueError, msgspec.DecodeError):
         return None
     return () if verdict.status == "ok" else verdict.reasons or None

@@ -9,8 +9,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from mys3d.health.troubles import Trouble
+from mys3d.messages import Message
 
-Reasons = tuple[str, ...]
+Reasons = tuple[Message, ...]
 REMOVED_EXIT_CODE: Final = 99  # of the chart's node container, when its volume belongs to a removed member
 _REDUNDANT_FROM: Final = 3  # nodes; with fewer, every restart interrupts requests
 
@@ -117,7 +118,7 @@ def _obstacle(pods: list[Pod], check: HealthCheck) -> str:
     """
     if not pods:
         return ""
-    refusals: dict[str, str] = {}  # a pod for each reason
+    refusals: dict[Message, str] = {}  # a pod for each reason
     for pod in pods:
         reasons = check(pod, "stop")
         if reasons is None:
@@ -126,7 +127,7 @@ def _obstacle(pods: list[Pod], check: HealthCheck) -> str:
     troubles = check(pods[0], "cluster")  # last, so that a node that has failed meanwhile is noticed
     if troubles is None:
         return f"{pods[0].name} does not answer its health check"
-    if passing := [trouble for trouble in troubles if trouble not in _LASTING]:
+    if passing := [str(trouble) for trouble in troubles if trouble not in _LASTING]:
         return f"the cluster is not healthy: {'; '.join(passing)}"
     accepted = _INTERRUPTIONS if len(pods) < _REDUNDANT_FROM else () if troubles else (Trouble.SPACE_NEEDED,)
     return next((f"{name} may not be stopped: {why}" for why, name in refusals.items() if why not in accepted), "")

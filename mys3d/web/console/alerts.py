@@ -4,16 +4,18 @@ Its URL and token are secrets: no page shows them again.
 """
 
 from http import HTTPStatus
+from typing import TypeVar
 
 from quart import Response
 
-from mys3d.admin.calls import RemoveAlerts, SetAlerts, ShowAlerts, TryAlerts
-from mys3d.admin.targets import mistake_in_authority
+from mys3d.admin.calls import RemoveAlerts, Request, SetAlerts, ShowAlerts, TryAlerts
 from mys3d.errors import Reason, Rejected
-from mys3d.model.targets import Kind, mistake
-from mys3d.model.webhooks import LABEL, Format
+from mys3d.messages import Message
+from mys3d.model.webhooks import Format
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
+
+_Response = TypeVar("_Response")
 
 
 @page("/alerts")
@@ -26,15 +28,6 @@ async def set_webhook(visit: Visit) -> Response:
     url, token, label, authority, format_name = (
         visit.given.get(name, "").strip() for name in ("url", "token", "label", "authority", "format")
     )
-    if mistake("alerts", Kind.WEBHOOK, url, {}):
-        text = visit.t("Enter a URL such as https://ntfy.sh/my-topic, without spaces, user name or password.")
-        raise FieldError("url", text)
-    if label and not LABEL.fullmatch(label):
-        raise FieldError("label", visit.t("Enter up to 40 letters without accents, digits, spaces, dots and hyphens."))
-    if not (token.isascii() and token.isprintable()):
-        raise FieldError("token", visit.t("A token is one line of ASCII characters."))
-    if mistake_in_authority(authority):
-        raise FieldError("authority", visit.t("Paste certificates in PEM format, without a private key."))
     wanted = SetAlerts(url, Format(format_name) if format_name else None, token, label, authority)
     with visit.field("url"):
         await visit.visitor.ask(wanted)
@@ -44,10 +37,12 @@ async def set_webhook(visit: Visit) -> Response:
 @page("/test-alerts", "POST")
 async def send_test(visit: Visit) -> Response:
     tried = await _ask(visit, TryAlerts())
-    if tried["trouble"]:
-        text = visit.t("{node} could not deliver the test message: {trouble}", **tried)
+    if not tried.trouble.is_empty:
+        text = visit.t(
+            "{node} could not deliver the test message: {trouble}", node=tried.node, trouble=visit.say(tried.trouble)
+        )
         raise FieldError("", text, status=HTTPStatus.CONFLICT)
-    return visit.go("alerts", visit.t("The webhook accepted the test message from {node}.", node=tried["node"]))
+    return visit.go("alerts", visit.t("The webhook accepted the test message from {node}.", node=tried.node))
 
 
 @page("/remove-alerts", "POST")
@@ -58,12 +53,11 @@ async def remove(visit: Visit) -> Response:
     return visit.go("alerts", visit.t("The webhook was removed."))
 
 
-async def _ask(visit: Visit, request: TryAlerts | RemoveAlerts) -> dict[str, str]:
+async def _ask(visit: Visit, request: Request[_Response]) -> _Response:
     try:
-        answer: dict[str, str] = await visit.visitor.ask(request)
+        return await visit.visitor.ask(request)
     except Rejected as error:
         if error.reason is not Reason.NO_SUCH_TARGET:
             raise
-        text = visit.t("This no longer exists. Load the page again.")
+        text = visit.say(Message("alerts.no-webhook"))
         raise FieldError("", text, status=HTTPStatus.CONFLICT) from error
-    return answer

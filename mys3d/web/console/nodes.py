@@ -6,8 +6,7 @@ from typing import Any
 from quart import Response
 
 from mys3d import limits
-from mys3d.admin.calls import NewToken, Status
-from mys3d.admin.status import ClusterStatus, NodeState
+from mys3d.admin.calls import ClusterStatus, NewToken, NodeState, Status
 from mys3d.web.console.advice import refusal_at
 from mys3d.web.console.drawing import picture_of
 from mys3d.web.console.frame import Visit, page

@@ -1,6 +1,6 @@
 """The first page: is everything all right, and what to do if not.        Floor: web. Called by: frame."""
 
-from typing import Any
+from http import HTTPStatus
 
 import msgspec
 from quart import Response
@@ -17,16 +17,16 @@ async def show(visit: Visit) -> Response:
     """The state is there at once; charts are fetched by the page. Who may not see it begins with the buckets."""
     if visit.visitor.lacks(Status):
         return visit.go("buckets")
-    return visit.show("overview.html", **await _state(visit), **_connect(visit))
+    return visit.show("overview.html", HTTPStatus.OK, **await _state(visit), **_connect(visit))
 
 
 @page("/state")
 async def show_state(visit: Visit) -> Response:
     """The upper half again, for a page that stays open."""
-    return visit.show("state.html", **await _state(visit))
+    return visit.show("state.html", HTTPStatus.OK, **await _state(visit))
 
 
-async def _state(visit: Visit) -> dict[str, Any]:
+async def _state(visit: Visit) -> dict[str, object]:
     status = await visit.visitor.ask(Status())
     forecast = None if visit.visitor.lacks(Forecast) else await visit.visitor.ask(Forecast())
     notices = notices_of(status, visit.language)
@@ -38,10 +38,10 @@ async def _state(visit: Visit) -> dict[str, Any]:
 @page("/connect")
 async def show_connect(visit: Visit) -> Response:
     """The box again, for another client or once the browser has found the S3 port."""
-    return visit.show("connect.html", **_connect(visit))
+    return visit.show("connect.html", HTTPStatus.OK, **_connect(visit))
 
 
-def _connect(visit: Visit) -> dict[str, Any]:
+def _connect(visit: Visit) -> dict[str, object]:
     snippets = snippets_of(
         Access(visit.s3_origin, visit.parts.services.region, "my-bucket", "ACCESS_KEY", "SECRET_KEY")
     )

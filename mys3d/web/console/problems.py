@@ -6,7 +6,7 @@ Invariant: a button leads to a call among the remedies of its problem, so it is 
 from dataclasses import dataclass
 from urllib.parse import urlencode
 
-from mys3d.admin.status import ClusterStatus
+from mys3d.admin.calls import ClusterStatus
 from mys3d.messages import Remedy
 from mys3d.model.problems import Kind, Problem, Severity
 from mys3d.web.console.drawing import say
@@ -67,7 +67,7 @@ def notices_of(status: ClusterStatus, language: str) -> list[Notice]:
         text = "Copies move to other nodes: about {percent} % is done."
         notices.append(Notice(translate(language, text, {"percent": status.layout.progress.percent})))
     if status.coding is not None and status.coding.idle:
-        values: dict[str, object] = {"reason": status.coding.planning_obstacle}
+        values: dict[str, object] = {"reason": say(language, status.coding.planning_obstacle)}
         notices.append(Notice(translate(language, _CODING_IDLE[status.coding.idle], values)))
     if (job := status.running_import) is not None:
         text = translate(language, "An import from {source} is running.", {"source": job.address})

@@ -6,7 +6,6 @@ from http import HTTPStatus
 from quart import Response
 
 from mys3d.admin.calls import Scrub, Status
-from mys3d.admin.damage import ScrubAnswer
 from mys3d.model.scrub import ScrubAction
 from mys3d.web.console.durations import estimate
 from mys3d.web.console.forms import FieldError
@@ -24,7 +23,7 @@ async def show(visit: Visit) -> Response:
 async def control(visit: Visit) -> Response:
     """Start, pause or resume the scrub of one node, or of all."""
     action = ScrubAction(visit.given["action"])
-    answers: list[ScrubAnswer] = await visit.visitor.ask(Scrub(action, visit.given.get("node") or None))
+    answers = await visit.visitor.ask(Scrub(action, visit.given.get("node") or None))
     silent = [answer.name for answer in answers if answer.report is None]
     missed = visit.t("No answer from: {names}.", names=", ".join(silent)) if silent else ""
     count = len(answers) - len(silent)

@@ -2,11 +2,10 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from quart import Response
 
-from mys3d.admin.calls import Xray
+from mys3d.admin.calls import BlobCopies, Xray
 from mys3d.model.copies import CopyState
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.named import in_address
@@ -50,11 +49,11 @@ async def show(visit: Visit) -> Response:
         shelves=shelves,
         copies=copies,
         fewest_copies=min((n for blob, n in zip(found.blobs, copies, strict=True) if not blob.is_coded), default=None),
-        fewest_spare=min((max(blob.spare_shards_count, 0 if n else -1) for blob, n in coded), default=None),
+        fewest_spare=min((max(blob.spare_shards_count or 0, 0 if n else -1) for blob, n in coded), default=None),
     )
 
 
-def shelves_of(blobs: Sequence[Any]) -> list[Shelf]:
+def shelves_of(blobs: Sequence[BlobCopies]) -> list[Shelf]:
     """The same by node, in the order of their names."""
     found: dict[str, Shelf] = {}
     for place, blob in enumerate(blobs):

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from mys3d.admin import objects
-from mys3d.admin.objects import BlobCopies, NodeCopy
+from mys3d.admin.calls import BlobCopies, NodeCopy
 from mys3d.health.states import NodeShard
 from mys3d.model.copies import CopyState
 from mys3d.web.console.visitor import Visitor
