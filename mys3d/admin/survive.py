@@ -83,7 +83,8 @@ async def refuse_without_plan(
         raise Rejected(Reason.DISKS_UNFIT, _switch_needs_plan(present.survive, survive, coding))
     if survive is None:
         return
-    plan = await _plan_now(ports, missing, scrub, survive, None)
+    with refusals_about("survive"):
+        plan = await _plan_now(ports, missing, scrub, survive, None)
     if survive == present.survive:
         return
     if plan.coding is not None or plan.lowers:

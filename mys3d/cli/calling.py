@@ -6,7 +6,6 @@ Commands with better output are written by hand in other modules, and call the n
 
 import json
 import sys
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -30,8 +29,6 @@ from mys3d.model.declarations import without_secrets
 data_option = click.option(
     "--data", metavar="DIR", help="The node's directory [MYS3D_DATA, ./mys3d-data, the only one here]."
 )
-NO_ANSWER: Final = (Exit.UNREACHABLE, Exit.TIMEOUT)
-CONTINUES: Final = "this continues if you press Ctrl-C"
 _PLANS: Final = "dry_run"  # the field of calls that can return a plan
 
 
@@ -43,18 +40,6 @@ def call_node(data: Path, request: Request[object]) -> Any:
 def call_patiently(data: Path, request: Request[object], seconds: float) -> Any:
     """As `call_node`, for a call that may take this long."""
     return admin_client.ask_any(data, *wire_of(request), seconds)
-
-
-def call_through_restarts(data: Path, request: Request[object], seconds: float, pause_seconds: float) -> Any:
-    """As `call_node`, for a call that is safe to repeat. It is retried for so long while no node can answer it."""
-    deadline = time.monotonic() + seconds
-    while True:
-        try:
-            return call_node(data, request)
-        except Failure as failure:  # a node restarts, or a leader is being elected
-            if failure.code not in NO_ANSWER or time.monotonic() >= deadline:
-                raise
-        time.sleep(pause_seconds)
 
 
 def policy_text(file: IO[str]) -> str:

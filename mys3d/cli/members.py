@@ -1,12 +1,11 @@
 """Commands that take a node out of the cluster's work, for a while or for good.        Floor: top. Called by: root.
 
-Law: the plan is shown before anything moves, and nothing begins without confirmation. Once begun, it continues without
-this command.
+Invariant: the plan is shown before anything moves, and nothing begins without confirmation. Once begun, it continues
+without this command.
 """
 
-import json
+import itertools
 import shlex
-import time
 from pathlib import Path
 from typing import Any, Final
 
@@ -14,45 +13,44 @@ import click
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.calls import Act
+from mys3d.admin.calls import Act, Departure
 from mys3d.cli.calling import (
-    CONTINUES,
-    call_node,
-    call_through_restarts,
     confirm_plan,
     data_option,
     plan_options,
     warning_lines,
 )
+from mys3d.cli.client import call
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.output import echo, echo_result, json_option, progress_display
+from mys3d.cli.following import Job, Running, follow
+from mys3d.cli.output import echo, echo_result, json_of, json_option
 from mys3d.cli.suggestions import with_data
 from mys3d.messages.units import size, span
 
 _WORDS: Final = {
-    "drain": "everything is moved off {name}; it stays a member without a vote, and may then be stopped or removed",
-    "leave": "everything is moved off {name}; then it is no member any more, and ends",
-    "replace": "the copies of {name} are made again on other nodes; {name} is removed for good",
-    "pause": "{name} will be away: it is not taken for dead, no copies are moved, and another node leads",
-    "stay": "{name} takes part again as before",
+    Act.DRAIN: "everything is moved off {name}; it stays a member without a vote, and may then be stopped or removed",
+    Act.LEAVE: "everything is moved off {name}; then it is no member any more, and ends",
+    Act.REPLACE: "the copies of {name} are made again on other nodes; {name} is removed for good",
+    Act.PAUSE: "{name} will be away: it is not taken for dead, no copies are moved, and another node leads",
+    Act.STAY: "{name} takes part again as before",
 }
 
 
 _NEXT: Final = {
-    "drain": "begun: {name} may be stopped when `mys3d status` calls it drained",
-    "leave": "begun: {name} ends by itself when it is no member any more",
-    "replace": "begun: it is done when `mys3d status` does not show {name} any more. Its disk holds the secrets of "
+    Act.DRAIN: "begun: {name} may be stopped when `mys3d status` calls it drained",
+    Act.LEAVE: "begun: {name} ends by itself when it is no member any more",
+    Act.REPLACE: "begun: it is done when `mys3d status` does not show {name} any more. Its disk holds the secrets of "
     "access keys: if others can get at it, mys3d key rotate --all",
-    "pause": "{name} may be stopped when `mys3d safe-to-stop {name}` says so; when it is back: "
+    Act.PAUSE: "{name} may be stopped when `mys3d safe-to-stop {name}` says so; when it is back: "
     "mys3d maintenance off {name}",
-    "stay": "{name} takes part again",
+    Act.STAY: "{name} takes part again",
 }
 _DONE: Final = {
-    "drain": "{name} is drained, and may be stopped; to end its membership: mys3d remove {name}",
-    "replace": "{name} is replaced. Its disk holds the secrets of access keys: if others can get at it, "
+    Act.DRAIN: "{name} is drained, and may be stopped; to end its membership: mys3d remove {name}",
+    Act.REPLACE: "{name} is replaced. Its disk holds the secrets of access keys: if others can get at it, "
     "mys3d key rotate --all",
-    "stay": "{name} takes part again, and has its copies",
+    Act.STAY: "{name} takes part again, and has its copies",
 }
 _wait_option: Final = click.option(
     "--wait", is_flag=True, help="Show the progress until it is done. Exit code 8: the work is blocked."
@@ -115,11 +113,11 @@ def remove(data: str | None, as_json: bool, force: int, node: str) -> None:
 
     NODE is its name or id. It loses its vote, its partitions and its certificate, and the cluster gets other keys.
     """
-    found = call_node(data_directory(data), calls.Remove(node, force))
-    done = f"{found['name']} ({found['node']}) leaves; it is gone when `mys3d status` no longer shows it"
-    echo_result(found, as_json, with_data(done))
+    removed = call(data_directory(data), calls.Remove(node, force))
+    done = f"{removed.name} ({removed.node}) leaves; it is gone when `mys3d status` no longer shows it"
+    echo_result(removed, as_json, with_data(done))
     echo(
-        f"keys of the cluster: {found.get('keys', 'not rotated')}. {found['name']} could read the secrets of all "
+        f"keys of the cluster: {removed.keys}. {removed.name} could read the secrets of all "
         f"access keys: if others can get at its disk, change them: {with_data('mys3d key rotate --all')}",
         err=True,
     )
@@ -135,113 +133,113 @@ def safe_to_stop(context: click.Context, data: str | None, as_json: bool, node: 
 
     Yes means that reads and writes go on while it is away. Without NODE it is about the node of this machine.
     """
-    found = call_node(data_directory(data), calls.MayStop(node))
+    verdict = call(data_directory(data), calls.MayStop(node))
     if as_json:
-        echo(json.dumps(found))
+        echo(json_of(verdict))
     else:
-        echo(f"{found['name']}: {'yes, it may be stopped' if found['is_safe'] else 'no'}")
-        for reason in found["reasons"]:
+        echo(f"{verdict.name}: {'yes, it may be stopped' if verdict.is_safe else 'no'}")
+        for reason in verdict.reasons:
             echo(f"  {reason}")
-    context.exit(Exit.OK if found["is_safe"] else Exit.REFUSED)
+    context.exit(Exit.OK if verdict.is_safe else Exit.REFUSED)
 
 
 def _depart(
     act: Act, node: str | None, *, data: str | None, yes: bool, dry_run: bool, as_json: bool, wait: bool = False
 ) -> None:
     directory = data_directory(data)
-    plan = call_node(directory, calls.Depart(act, node))
+    plan = call(directory, calls.Depart(act, node))
     if not as_json:
         echo(*_plan_lines(plan), err=True)
     if not dry_run:
         confirm_plan(yes)
         # The plan named one node: should names have changed since, it is still the one that was meant.
-        plan = call_node(directory, calls.Depart(act, plan["node"], dry_run=False))
-    waits = wait and plan["is_begun"]
+        plan = call(directory, calls.Depart(act, plan.node, dry_run=False))
+    waits = wait and plan.is_begun
     if waits:
-        _follow(directory, act, plan["node"])
+        _follow(directory, act, plan.node)
     if as_json:
-        echo(json.dumps(plan))
-    elif plan["is_begun"]:
-        echo(with_data((_DONE if waits else _NEXT)[plan["act"]].format(name=shlex.quote(plan["name"]))))
+        echo(json_of(plan))
+    elif plan.is_begun:
+        echo(with_data((_DONE if waits else _NEXT)[plan.act].format(name=shlex.quote(plan.name))))
 
 
 def _follow(directory: Path, act: Act, node: str) -> None:
     """Return once the change is done. Ends the command when it was taken back, or stays blocked."""
-    echo(CONTINUES, err=True)
-    blocked_count = 0
-    with progress_display(limits.progress_shown_seconds) as show:
-        while True:
-            time.sleep(limits.departure_poll_seconds)
-            status = call_through_restarts(
-                directory, calls.Status(), limits.departure_silence_seconds, limits.departure_poll_seconds
-            )
-            if _is_done(status, act, node):
-                return
-            obstacle = _obstacle(status, act, node)
-            blocked_count = blocked_count + 1 if obstacle else 0
-            if blocked_count >= limits.departure_blocked_polls:
-                raise Failure(f"the change is not finished: {obstacle}", "look at: mys3d status", Exit.DEGRADED)
-            if moving := status["layout"].get("progress"):
-                show(f"moving copies: about {moving['percent']} %", moving["percent"] / 100)
-            elif moving_count := _coding(status).get("moving_partitions"):
-                left = f"about {size(_coding(status)['bytes_to_move'])} left"
-                show(f"moving shards: {left}", 1 - moving_count / limits.partitions_count)
-            else:
-                show("waiting for the nodes")
+    job = Job(
+        name="the change",
+        hint="look at: mys3d status",
+        poll_seconds=limits.departure_poll_seconds,
+        shown_seconds=limits.progress_shown_seconds,
+        silence_seconds=limits.departure_silence_seconds,
+        blocked_polls=limits.departure_blocked_polls,
+        announces=True,
+    )
+    polls = itertools.count()
+
+    def progress_of(status: calls.ClusterStatus) -> Running | None:
+        # A node that has just returned looks finished, until the leader begins the layout that gives it copies.
+        is_too_early = act is Act.STAY and next(polls) == 0
+        return None if not is_too_early and _is_done(status, act, node) else _progress(status, act, node)
+
+    status, is_blocked = follow(job, lambda: call(directory, calls.Status()), progress_of)
+    if is_blocked:
+        raise Failure(f"the change is not finished: {_why_blocked(status, act, node)}", job.hint, Exit.DEGRADED)
 
 
-def _coding(status: dict[str, Any]) -> dict[str, Any]:
-    """Empty without erasure coding."""
-    return status.get("coding") or {}
+def _progress(status: calls.ClusterStatus, act: Act, node: str) -> Running:
+    is_blocked, coding = bool(_why_blocked(status, act, node)), status.coding
+    if moving := status.layout.progress:
+        return Running(f"moving copies: about {moving.percent} %", moving.percent / 100, is_blocked)
+    if coding and coding.moving_partitions:
+        share = 1 - coding.moving_partitions / limits.partitions_count
+        return Running(f"moving shards: about {size(coding.bytes_to_move)} left", share, is_blocked)
+    return Running("waiting for the nodes", is_blocked=is_blocked)
 
 
-def _state_of(status: dict[str, Any], node: str) -> str | None:
+def _state_of(status: calls.ClusterStatus, node: str) -> str | None:
     """None: it is not a member."""
-    return next((str(each["state"]) for each in status["nodes"] if each["id"] == node), None)
+    return next((each.state for each in status.nodes if each.id == node), None)
 
 
-def _is_done(status: dict[str, Any], act: Act, node: str) -> bool:
+def _is_done(status: calls.ClusterStatus, act: Act, node: str) -> bool:
     state = _state_of(status, node)
     if act is Act.STAY:
-        homes = [each for each in status["nodes"] if each["state"] == "active" and not each.get("is_witness")]
-        has_homes = status["copies"]["target"] >= min(len(homes), limits.replicas_max)
-        is_moving = status["layout"]["in_transition"] or _coding(status).get("moving_partitions")
+        homes = [each for each in status.nodes if each.state == "active" and not each.is_witness]
+        has_homes = status.copies.target >= min(len(homes), limits.replicas_max)
+        is_moving = status.layout.in_transition or (status.coding and status.coding.moving_partitions)
         return state == "active" and has_homes and not is_moving
     return state is None or (act is Act.DRAIN and state == "drained")
 
 
-def _obstacle(status: dict[str, Any], act: Act, node: str) -> str:
+def _why_blocked(status: calls.ClusterStatus, act: Act, node: str) -> str:
     """What keeps the change from ending by itself. Empty: nothing."""
-    state = _state_of(status, node)
-    if (act is Act.STAY) != (state == "active"):
+    if (act is Act.STAY) != (_state_of(status, node) == "active"):
         return "someone has taken it back"
-    if not status["writable"]:
+    if not status.writable:
         return "the cluster accepts no writes"
-    if act is Act.STAY and not all(each["reachable"] for each in status["nodes"] if each["id"] == node):
+    if act is Act.STAY and not all(each.reachable for each in status.nodes if each.id == node):
         return "the node does not answer"
-    coding = _coding(status)
-    awaited = dict.fromkeys(
-        (*(status["layout"].get("progress") or {}).get("waits_for", ()), *coding.get("waits_for", ()))
-    )
-    if not awaited and act is not Act.STAY and coding.get("obstacles"):  # nothing moves, and shards may be the reason
-        return "; ".join(coding["obstacles"])
-    subjects = {each["subject"] for each in status.get("problems", ()) if each["severity"] != "warning"}
+    coding, moving = status.coding, status.layout.progress
+    awaited = dict.fromkeys((*(moving.waits_for if moving else ()), *(coding.waits_for if coding else ())))
+    if not awaited and act is not Act.STAY and coding and coding.obstacles:
+        return "; ".join(map(str, coding.obstacles))  # nothing moves, and shards may be the reason
+    subjects = {each.subject for each in status.problems if each.severity != "warning"}
     troubled = [name for name in awaited if name in subjects]
     return f"it waits for {', '.join(troubled)}, where there is a problem" if troubled else ""
 
 
-def _plan_lines(plan: dict[str, Any]) -> list[str]:
-    lines = [f"plan: {_WORDS[plan['act']].format(name=plan['name'])}"]
-    if plan["act"] != "stay":
-        which = ", of those that are not erasure-coded" if plan.get("has_shards") else ""
+def _plan_lines(plan: Departure) -> list[str]:
+    lines = [f"plan: {_WORDS[plan.act].format(name=plan.name)}"]
+    if plan.act is not Act.STAY:
+        which = ", of those that are not erasure-coded" if plan.has_shards else ""
         lines += [
-            f"  to be copied       about {size(plan['moved_bytes'])}, {span(plan['seconds'])} or more",
-            f"  copies of objects  {plan['copies_now']} meanwhile, {plan['copies_after']} afterwards{which}",
-            f"  may fail meanwhile {_nodes(plan['may_fail'])}",
+            f"  to be copied       about {size(plan.moved_bytes)}, {span(plan.seconds)} or more",
+            f"  copies of objects  {plan.copies_now} meanwhile, {plan.copies_after} afterwards{which}",
+            f"  may fail meanwhile {_nodes(plan.may_fail)}",
         ]
-    if plan.get("stops_requests"):  # releases up to 0.2 do not say
+    if plan.stops_requests is True:
         lines.append("  the other nodes are too few: requests will fail while it is stopped")
-    return [*lines, *map(with_data, warning_lines(plan.get("lowers", ()), plan.get("notes", ())))]
+    return [*lines, *map(with_data, warning_lines(plan.lowers, plan.notes))]
 
 
 def _nodes(count: int) -> str:

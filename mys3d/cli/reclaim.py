@@ -17,7 +17,7 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.following import Job, Running, follow
 from mys3d.cli.output import echo_result
 from mys3d.messages.units import counted, size
-from mys3d.model.reclaim import NOTHING, ReclaimPhase, ReclaimProgress
+from mys3d.model.reclaim import ReclaimPhase, ReclaimProgress
 
 
 @click.command()
@@ -56,7 +56,7 @@ def _follow(data: Path, purges: bool) -> ReclaimProgress:
             raise Failure("the node that led this run has stopped; what was freed stays free", again, Exit.FAILED)
         if progress.phase is ReclaimPhase.DONE:
             return None
-        return Running("" if progress.waits_for == NOTHING else progress_line(progress))
+        return Running("" if progress.waits_for.is_empty else progress_line(progress))
 
     begun = call(data, calls.Reclaim(all=purges))
     return follow(job, lambda: call(data, calls.Reclaim(only_show=True)), progress_of, begun).state

@@ -9,8 +9,9 @@ from mys3d.admin import calls
 from mys3d.admin.cluster import settings
 from mys3d.admin.plans import Stored
 from mys3d.admin.survive import plan_survive, protection, protection_of, set_survive
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, message_of
 from mys3d.registry import queries
+from tests.messages.nonsense import nonsense
 from tests.messages.sentences import sentences
 from tests.reports import directory, disk, machine, reports, survive
 
@@ -105,3 +106,16 @@ async def test_the_settings_meet_the_same_refusals_and_do_not_lower_protection(m
     assert (await settings(*parts, calls.Settings(survive=1)))["survive"] == 1
     with pytest.raises(Rejected, match=r"survive 0 lowers the protection: .* mys3d survive 0"):
         await settings(*parts, calls.Settings(survive=0))
+
+
+async def test_a_refused_setting_has_its_field_and_the_call_that_shows_its_plan(make_grid):
+    node = (await make_grid(1))[0]
+    parts = node.ports, node.missing, node.scrub
+    node.blobs.usage = lambda: machine(2)["disk"]
+    await settings(*parts, calls.Settings(survive=1))
+    with nonsense(), pytest.raises(Rejected) as raised:
+        await settings(*parts, calls.Settings(survive=0))
+    refusal = message_of(raised.value)
+    (remedy,) = refusal.remedies
+    plan = await set_survive(*parts, msgspec.convert(remedy.fields, calls.CALLS[remedy.call].record))
+    assert (refusal.field, plan.survives_fewer_disks, plan.is_begun) == ("survive", True, False)

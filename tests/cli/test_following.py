@@ -20,6 +20,7 @@ from mys3d.messages.wire import to_plain
 from mys3d.model import schedules
 from mys3d.model.imports import Phase
 from mys3d.model.reclaim import ReclaimPhase, ReclaimProgress
+from tests.cli.departures import NODE, status_with
 from tests.import_jobs import import_state
 from tests.reports import machine, reports
 
@@ -46,7 +47,23 @@ class Case:
 
 
 def member_cases() -> Iterator[Case]:
-    yield from ()
+    for command, act, meanwhile, afterwards in (
+        ("drain", calls.Act.DRAIN, "draining", "drained"),
+        ("drain --undo", calls.Act.STAY, "active", "active"),
+        ("replace", calls.Act.REPLACE, "leaving", ""),
+    ):
+        plan = calls.Departure(NODE, "n4", act, 0, 0, 3, 3, 1, is_begun=False)
+        yield Case(
+            command=f"{command} n4 --yes --wait",
+            start=(plan, replace(plan, is_begun=True)),
+            poll="status",
+            running=status_with(meanwhile, 40),
+            blocked=status_with(meanwhile, 40, ("n2",)),
+            done=status_with(afterwards),
+            blocked_code=Exit.DEGRADED,
+            blocked_words="it waits for n2",
+            hint="mys3d status",
+        )
 
 
 def disk_cases() -> Iterator[Case]:

@@ -4,10 +4,14 @@ import json
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from mys3d import limits
+from mys3d.admin.calls import Departure
 from mys3d.cli import admin_client, members
+from mys3d.messages.wire import to_plain
+from tests.cli.departures import status_with
 
 PLAN = {
     "node": "4" * 32, "name": "n4", "act": "drain", "moved_bytes": 2_000_000_000, "seconds": 40, "copies_now": 3,
@@ -20,7 +24,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     """The calls to a node; it accepts everything but a stop."""
     found: list[Any] = []
 
-    def answer(_data: Path, _method: str, path: str, wanted: dict[str, Any]) -> Any:
+    def answer(_data: Path, _method: str, path: str, wanted: dict[str, Any], *_: Any) -> Any:
         found.append((path, wanted))
         if path == "/may-stop":
             return {"node": "4" * 32, "name": "n4", "is_safe": wanted.get("node") == "n4", "reasons": []}
@@ -75,22 +79,12 @@ def test_whether_a_node_may_be_stopped_is_an_exit_code(mys3d: Any, asked: list[A
     assert (result.exit_code, json.loads(result.stdout)["is_safe"]) == (7, False)
 
 
-def status_with(state: str, percent: int | None = None, problems: tuple[str, ...] = ()) -> dict[str, Any]:
-    progress = None if percent is None else {"percent": percent, "waits_for": ["n2"]}
-    return {
-        "writable": True,
-        "nodes": [{"id": PLAN["node"], "state": state, "reachable": True}] if state else [],
-        "copies": {"target": 3},
-        "layout": {"in_transition": progress is not None, "progress": progress},
-        "problems": [{"subject": name, "severity": "degraded"} for name in problems],
-    }
-
-
 @pytest.mark.parametrize(
     ("words", "steps", "code", "said"),
     [
         ("drain", [status_with("draining", 40), status_with("drained")], 0, "n4 is drained"),
         ("drain --undo", [status_with("active", 40), status_with("active")], 0, "has its copies"),
+        ("drain --undo", [status_with("active", each) for each in (None, 40, None)], 0, "has its copies"),
         ("replace", [status_with("leaving", 40), status_with("")], 0, "n4 is replaced"),
         ("drain", [status_with("draining", 40, ("n2",))] * 2, 8, "it waits for n2"),
         ("drain", [status_with("draining", 40), status_with("active"), status_with("active")], 8, "taken it back"),
@@ -99,8 +93,8 @@ def status_with(state: str, percent: int | None = None, problems: tuple[str, ...
 def test_wait_follows_a_change_until_it_is_done_or_blocked(
     mys3d: Any, asked: list[Any], monkeypatch: pytest.MonkeyPatch, words: str, steps: list[Any], code: int, said: str
 ) -> None:
-    left = list(steps)
-    monkeypatch.setattr(members, "call_through_restarts", lambda *_: left.pop(0))
+    left, others = list(map(to_plain, steps)), admin_client.ask_any
+    monkeypatch.setattr(admin_client, "ask_any", lambda *call: left.pop(0) if "/status" in call else others(*call))
     for name, value in (("departure_poll_seconds", 0), ("progress_shown_seconds", 0), ("departure_blocked_polls", 2)):
         monkeypatch.setattr(limits, name, value)
     result = mys3d(*words.split(), "n4", "--yes", "--wait")
@@ -109,5 +103,9 @@ def test_wait_follows_a_change_until_it_is_done_or_blocked(
 
 
 def test_the_plan_says_that_coded_objects_have_no_copies() -> None:
-    assert "not erasure-coded" in members._plan_lines(PLAN | {"has_shards": True})[2]
-    assert "erasure" not in members._plan_lines(PLAN)[2]
+    assert "not erasure-coded" in members._plan_lines(msgspec.convert(PLAN | {"has_shards": True}, Departure))[2]
+    assert "erasure" not in members._plan_lines(msgspec.convert(PLAN, Departure))[2]
+
+
+def test_what_an_older_node_does_not_say_is_not_claimed(mys3d: Any, asked: list[Any]) -> None:
+    assert "stops_requests" not in json.loads(mys3d("maintenance", "on", "n4", "--dry-run", "--json").stdout)
