@@ -160,16 +160,29 @@ class Damaged(Exception):
         super().__init__(f"blob {digest.hex()} on node {node or 'local'} is damaged: {found}")
         self.digest = digest
         self.node = node
+        self.found = found
+
+
+def record_of(error: BaseException) -> Message | None:
+    """The record that an error was made with. None: it was made with text."""
+    if isinstance(error, Rejected | S3Error):
+        return error.record
+    return error.args[0] if error.args and isinstance(error.args[0], Message) else None
 
 
 def message_of(error: BaseException) -> Message:
     """The record that an error carries. One of ours that has only text came from a row or from another node."""
     from mys3d.messages.adapter import recognize, recognize_refusal
 
+    if (record := record_of(error)) is not None:
+        return record
     if isinstance(error, Rejected):
-        return error.record or recognize_refusal(error.reason, error.detail)
+        return recognize_refusal(error.reason, error.detail)
     if isinstance(error, S3Error):
-        return error.record or verbatim(error.message)
-    if error.args and isinstance(error.args[0], Message):
-        return error.args[0]
+        return verbatim(error.message)
     return recognize(str(error)) if isinstance(error, Unavailable) else verbatim(str(error))
+
+
+def is_standard(message: Message) -> bool:
+    """True for the standard sentence of a reason, which a refusal gets when it has none of its own."""
+    return message.id.startswith("reason.")

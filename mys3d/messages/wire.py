@@ -14,6 +14,7 @@ from mys3d.messages.records import Message, Remedy, Value, placeholders
 
 RECORDS_HEADER: Final = "Mys3d-Messages"
 RECORDS: Final = "records"
+_PACKED_BYTES_MAX: Final = 16 * 1024  # a record repeats the text at each depth, and has to fit a frame
 
 
 class _Remedy(msgspec.Struct, frozen=True):
@@ -94,6 +95,20 @@ def from_either(kind: type, encoded: object) -> object:
 def to_plain(value: object) -> object:
     """A response as the lists, dictionaries and sentences of its JSON."""
     return msgspec.json.decode(msgspec.json.encode(value, enc_hook=as_sentence))
+
+
+def pack(record: Message | None) -> bytes:
+    """For an error that goes to another process, beside its text. Empty: the text has to do."""
+    packed = b"" if record is None else msgspec.json.encode(record, enc_hook=as_record)
+    return packed if len(packed) <= _PACKED_BYTES_MAX else b""
+
+
+def unpack(packed: bytes, text: str) -> Message | str:
+    """The record, or the text if there is none that this software can read."""
+    try:
+        return msgspec.json.decode(packed, type=Message, dec_hook=from_either) if packed else text
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return text
 
 
 def _value(encoded: object) -> Value:

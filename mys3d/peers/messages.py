@@ -10,7 +10,8 @@ from typing import Final, TypeVar
 import msgspec
 
 from mys3d import limits
-from mys3d.errors import Damaged, Reason, Rejected, Unavailable
+from mys3d.errors import Damaged, Reason, Rejected, Unavailable, record_of
+from mys3d.messages import wire
 from mys3d.model.audit import Answer
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy
@@ -145,6 +146,7 @@ class Failure(msgspec.Struct, frozen=True, array_like=True):
     reason: str = ""
     digest: bytes = b""
     node: str = ""
+    record: bytes = b""  # of `message`, see `wire.pack`; older nodes neither send nor read it
 
 
 def encode(message: object) -> bytes:
@@ -274,11 +276,11 @@ def parse_pushed(payload: Buffer) -> list[int]:
 def failure(error: Unavailable | Rejected | Damaged, node: NodeId) -> Failure:
     match error:
         case Rejected(reason=reason, detail=detail):
-            return Failure("r", detail, str(reason))
+            return Failure("r", detail, str(reason), record=wire.pack(error.record))
         case Damaged(digest=digest):
             return Failure("d", str(error), digest=digest, node=error.node or node)
         case _:
-            return Failure("u", str(error))
+            return Failure("u", str(error), record=wire.pack(record_of(error)))
 
 
 def error_of(payload: Buffer) -> Exception:
@@ -286,10 +288,10 @@ def error_of(payload: Buffer) -> Exception:
     found = decode(payload, Failure)
     match found.kind:
         case "r":
-            return Rejected(Reason(found.reason), found.message)
+            return Rejected(Reason(found.reason), wire.unpack(found.record, found.message))
         case "d":
             return Damaged(found.digest, found.node, found.message)
         case "u":
-            return Unavailable(found.message)
+            return Unavailable(wire.unpack(found.record, found.message))
         case _:
             raise ValueError(f"an unknown kind of failure: {found.kind!r}")

@@ -1,8 +1,10 @@
 """Records and raw payloads: encoded and decoded, or refused if malformed."""
 
+import msgspec
 import pytest
 
-from mys3d.errors import Damaged, Reason, Rejected, Unavailable
+from mys3d.errors import Damaged, Reason, Rejected, Unavailable, message_of, record_of
+from mys3d.messages import Message, verbatim
 from mys3d.peers import messages
 from mys3d.peers.messages import Failure, Hello, Welcome
 from mys3d.ports import Compared, DiskUsage, NodeStatus, RaftStatus
@@ -53,6 +55,32 @@ def test_an_error_keeps_its_kind(error):
     assert type(found) is type(error)
     if isinstance(found, Damaged):
         assert (found.digest, found.node) == (DIGEST, "b" * 32)
+
+
+class OlderFailure(msgspec.Struct, array_like=True):
+    kind: str
+    message: str
+    reason: str = ""
+    digest: bytes = b""
+    node: str = ""
+
+
+RECORD = Message("registry.too-many-targets", most=5).about("name")
+
+
+@pytest.mark.parametrize("error", [Unavailable(RECORD), Rejected(Reason.TOO_MANY, RECORD)])
+def test_an_error_keeps_its_record_and_an_older_node_gets_its_text(error):
+    frame = messages.encode(messages.failure(error, "b" * 32))
+    record = record_of(messages.error_of(frame))
+    assert (record, record.field) == (RECORD, "name")
+    older = messages.decode(frame, OlderFailure)
+    assert older.message == str(RECORD)
+    assert message_of(messages.error_of(messages.encode(older))) == RECORD
+
+
+def test_the_text_stands_in_for_a_record_that_is_unreadable_or_too_long():
+    assert str(messages.error_of(messages.encode(Failure("u", "no disk", record=b"[1]")))) == "no disk"
+    assert messages.failure(Unavailable(verbatim("x" * 10_000)), "b" * 32) == Failure("u", "x" * 10_000)
 
 
 def test_an_unknown_kind_of_failure_or_reason_is_refused():

@@ -23,7 +23,8 @@ import trio
 
 from mys3d import limits
 from mys3d.auth.data_keys import KeyRefused, NoSuchKey
-from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable, record_of
+from mys3d.messages import wire
 from mys3d.node.gateways.arena import Arena, watched
 from mys3d.ports import Buffer, Bytes
 
@@ -376,20 +377,25 @@ class Line(Generic[Side]):
 def _fault_of(error: Exception) -> list[Any]:
     match error:
         case Rejected():
-            return ["Rejected", error.reason.value, error.detail]
+            return ["Rejected", error.reason.value, error.detail, wire.pack(error.record)]
         case OutcomeUnknown():
             return ["OutcomeUnknown", error.operation_id]
         case Damaged():
-            return ["Damaged", error.digest, error.node, str(error).partition(": ")[2]]
+            return ["Damaged", error.digest, error.node, error.found]
         case Unavailable() | Broken():
-            return [type(error).__name__, str(error)]
+            return [type(error).__name__, str(error), wire.pack(record_of(error))]
     log.error("a call between a node and its gateway failed", exc_info=error)
-    return ["Broken", repr(error)]
+    return ["Broken", repr(error), b""]
 
 
 def _error_of(fault: list[Any]) -> Exception:
     kind, *fields = fault
+    if kind == "OutcomeUnknown":
+        return OutcomeUnknown(*fields)
+    if kind == "Damaged":
+        return Damaged(*fields)
+    *_, text, packed = fields
     if kind == "Rejected":
-        return Rejected(Reason(fields[0]), fields[1])
-    kinds: tuple[type[Exception], ...] = (OutcomeUnknown, Damaged, Broken, KeyRefused, NoSuchKey)
-    return next((each for each in kinds if each.__name__ == kind), Unavailable)(*fields)
+        return Rejected(Reason(fields[0]), wire.unpack(packed, text))
+    kinds: tuple[type[Exception], ...] = (Broken, KeyRefused, NoSuchKey)
+    return next((each for each in kinds if each.__name__ == kind), Unavailable)(wire.unpack(packed, text))

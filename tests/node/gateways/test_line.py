@@ -9,7 +9,8 @@ import trio.testing
 
 from mys3d import limits
 from mys3d.auth.data_keys import NoSuchKey
-from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable, record_of
+from mys3d.messages import Message
 from mys3d.node.gateways.line import Answer, Broken, Bulk, Gone, Line
 
 ERRORS = [
@@ -18,6 +19,8 @@ ERRORS = [
     Damaged(b"d", "n", "x"),
     Unavailable("x"),
     NoSuchKey("x"),
+    Unavailable(Message("consensus.clock-skew", most=5)),
+    Rejected(Reason.TOO_MANY, Message("registry.too-many-targets", most=5)),
 ]
 
 
@@ -75,6 +78,7 @@ async def test_an_error_keeps_its_kind_and_text(line: Line[Far], error: Exceptio
     with pytest.raises(type(error)) as raised:
         await line.call(Far.fail, ERRORS.index(error))
     assert (raised.type, str(raised.value)) == (type(error), str(error))
+    assert record_of(raised.value) == record_of(error)
 
 
 async def test_a_bug_fails_its_call_only(line: Line[Far]) -> None:
