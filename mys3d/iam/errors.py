@@ -10,7 +10,8 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.errors import Reason, Rejected, S3Error, is_standard, message_of
+from mys3d.messages import Message, Value
 from mys3d.s3 import errors
 
 CATALOGUE: Final[Mapping[str, int]] = {
@@ -85,8 +86,14 @@ _SENTENCES: Final[Mapping[Reason, str]] = {
 
 def of_rejected(error: Rejected) -> S3Error:
     """A refusal by the registry. What is missing here comes of a change at the same time: nothing was applied."""
-    sentence = _SENTENCES.get(error.reason, "{}").format(_ACCOUNT.sub("", error.detail))
-    return S3Error(_OF_REASONS.get(error.reason, "ServiceUnavailable"), sentence)
+    code, message = _OF_REASONS.get(error.reason, "ServiceUnavailable"), message_of(error)
+    if error.record is None and (error.reason in _SENTENCES or is_standard(message)):
+        return S3Error(code, _SENTENCES.get(error.reason, "{}").format(_without_account(error.detail)))
+    return S3Error(code, Message(message.id, **{name: _without_account(each) for name, each in message.values.items()}))
+
+
+def _without_account(value: Value) -> Value:
+    return _ACCOUNT.sub("", value) if isinstance(value, str) else value
 
 
 def of_s3(error: S3Error) -> S3Error:

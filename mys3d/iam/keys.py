@@ -16,6 +16,7 @@ from mys3d.iam.actions import IAM, action
 from mys3d.iam.entities import Name, Paged, page
 from mys3d.iam.users import credential_for, owner_of, user_or_caller
 from mys3d.iam.wire import Parameters
+from mys3d.messages import Message
 from mys3d.model.access import Credential
 from mys3d.model.declarations import Impact
 from mys3d.model.names import AccessKey, UserId
@@ -63,7 +64,7 @@ def _owner_arn(call: Call, request: Owned) -> str:
 async def create_access_key(call: Call, request: CreateAccessKey) -> Tree:
     owner, name = owner_of(call, request.user_name)
     if queries.user(call.services.ports.registry.view(), owner) is None:
-        raise S3Error("LimitExceeded", "Root has one access key. To change it use: mys3d key root")
+        raise S3Error("LimitExceeded", Message("minio.one-root-key"))
     made = await access.create_key(call.services.ports, call.services.vault, calls.CreateKey(owner))
     found = queries.credential(call.services.ports.registry.view(), AccessKey(made.access_key))
     if found is None:

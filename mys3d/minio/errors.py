@@ -8,7 +8,7 @@ Source: answers of MinIO that its clients compare: `mc`, Terraform's provider, A
 from collections.abc import Mapping
 from typing import Final
 
-from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.errors import Reason, Rejected, S3Error, is_standard, message_of
 from mys3d.model.access import bare
 from mys3d.s3 import errors
 
@@ -56,14 +56,15 @@ def status_of(code: str) -> int:
 
 def of_rejected(error: Rejected) -> S3Error:
     """A refusal by the registry."""
+    message = message_of(error)
     if error.reason is Reason.STILL_NEEDED:
-        code = "XMinioAdminGroupNotEmpty" if error.detail.startswith("the group ") else "XMinioIAMPolicyInUse"
+        code = "XMinioAdminGroupNotEmpty" if message.is_a("registry.group-has-members") else "XMinioIAMPolicyInUse"
         return S3Error(code, error.detail)
     found = _OF_REASONS.get(error.reason)
     if found is None:  # something else changed at the same time, or the cluster's own keys did
         return S3Error("ServiceUnavailable", f"Nothing was changed: {error}. Please try again.")
     code, sentence = found
-    is_name = " " not in error.detail
+    is_name = error.record is None and is_standard(message)
     return S3Error(code, sentence.format(bare(error.detail)) if is_name else error.detail)
 
 

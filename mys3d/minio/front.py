@@ -22,6 +22,7 @@ from mys3d.api.restrictions import Granted
 from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
 from mys3d.errors import Rejected, S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.minio import (
     archives,
     errors,
@@ -114,7 +115,7 @@ class _AdminCall(HttpExchange):
         if row is None:
             raise S3Error("NotImplemented", instead.sentence(request.raw_path.decode("latin-1")))
         if event.caller.account != ROOT_ACCOUNT:
-            why = "This user has an account of its own. Its access keys are managed with `aws iam` or `mys3d key`."
+            why = Message("minio.own-account")
             raise S3Error("AccessDenied", why)
         self._row, self.declaration = row, row.declaration
         payload = Payload(self.body, promises.read(headers))

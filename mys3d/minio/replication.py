@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 from mys3d.admin.calls import AddReplication
 from mys3d.admin.replication import connect
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.minio.calls import Body, Desk, Fields, call
 from mys3d.minio.errors import INVALID
 from mys3d.model.buckets import Bucket
@@ -48,7 +49,7 @@ async def set_target(desk: Desk, request: SetTarget) -> str:
     if request.bandwidthlimit or request.replication_sync:
         raise S3Error("NotImplemented", "Replication is always asynchronous, and has no limit of bandwidth.")
     if request.update:
-        raise S3Error("NotImplemented", "To change a target use: mys3d target add --replace")
+        raise S3Error("NotImplemented", Message("minio.change-target"))
     bucket, key = bucket_known(desk.call, request.bucket), request.credentials
     url = f"{'https' if request.secure else 'http'}://{request.endpoint}/{request.targetbucket}"
     name = f"{bucket.name[:50]}-{hashlib.sha256(f'{bucket.name} {url}'.encode()).hexdigest()[:8]}"
@@ -88,7 +89,7 @@ async def remove_target(desk: Desk, request: DropTarget) -> None:
     bucket = bucket_known(desk.call, request.bucket)
     target = next((each for each in await _own_targets(desk, bucket) if _arn(each) == request.arn), None)
     if target is None:
-        raise S3Error(INVALID, f"{request.arn} is not a target of {bucket.name} alone. See: mys3d target list")
+        raise S3Error(INVALID, Message("minio.shared-target", arn=request.arn, bucket=bucket.name))
     rules = replication.REPLICATION.of(desk.ports.registry.view(), bucket.id)
     if rules is None or target.name not in rules.targets():
         await desk.ports.registry.propose(RemoveTarget(target.name))

@@ -10,14 +10,15 @@ import msgspec
 
 from mys3d.admin.status import cluster_status
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.minio.calls import Desk, Fields, call
 from mys3d.model.declarations import Impact
 
 _INSTEAD: Final = {
-    "stop": "Stop the nodes with what has started them (systemctl, docker).",
-    "freeze": "Requests cannot be frozen. To take a node out for a while use: mys3d maintenance",
-    "unfreeze": "Requests are never frozen here.",
-    "cancel-restart": "A restart begins at once, so it cannot be cancelled.",
+    "stop": Message("minio.stop"),
+    "freeze": Message("minio.freeze"),
+    "unfreeze": Message("minio.unfreeze"),
+    "cancel-restart": Message("minio.cancel-restart"),
 }
 _RESTART: Final = "restart"
 _NOT_YET: Final = "it was not restarted: nodes go one after the other, each by its own address"

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from mys3d.admin import access, calls, minio_policies, rights
 from mys3d.api.restrictions import Granted, Unspecified
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.minio import errors
 from mys3d.minio.account import (
     ROOTS,
@@ -72,7 +73,7 @@ async def add_user(desk: Desk, request: AddUser) -> None:
         await desk.check("admin:AttachUserOrGroupPolicy")
     known = queries.credential(view, AccessKey(name))
     if known is not None and known.is_root:
-        raise S3Error(errors.INVALID, f"{name} is root. To change its secret use: mys3d key root --rotate")
+        raise S3Error(errors.INVALID, Message("minio.user-is-root", name=name))
     if not is_name(name) or name == ROOTS:
         raise S3Error(errors.INVALID, f"expected {NAME_RULE}, other than {ROOTS}; found {name}")
     wanted = calls.CreateKey(name, access_key=name, secret_key=request.secret_key)

@@ -12,6 +12,7 @@ from mys3d.admin import calls
 from mys3d.admin.targets import ensure_webhook, remove
 from mys3d.auth.targets import secret_of
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.minio import errors, instead
 from mys3d.minio.calls import Body, Desk, Fields, call
 from mys3d.model.declarations import Impact
@@ -106,5 +107,5 @@ def _webhook(desk: Desk, name: str) -> Target | None:
     """Raises S3Error if a target of another kind has this name."""
     target = targets.target(desk.ports.registry.view(), name)
     if target is not None and target.kind is not Kind.WEBHOOK:
-        raise S3Error(errors.INVALID, f"{name} is a target of kind {target.kind}. See: mys3d target list")
+        raise S3Error(errors.INVALID, Message("minio.other-kind", name=name, kind=target.kind))
     return target
