@@ -16,6 +16,7 @@ from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import check_credential
 from mys3d.auth.sessions import is_valid
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.model.declarations import Declaration, Impact, without_secrets
 from mys3d.policy.decide import Resource
 from mys3d.policy.facts import Context
@@ -155,7 +156,7 @@ async def _authorise(exchange: Exchange[Answer]) -> None:
     if not is_valid(ports.registry.view(), services.vault, event.caller, ports.clock.now()):
         if event.caller.via is None:
             raise S3Error("InvalidAccessKeyId", AWSAccessKeyId=event.caller.access_key)
-        raise S3Error("ExpiredToken", "This session has ended.")
+        raise S3Error("ExpiredToken", Message("s3.session-ended"))
     check_credential(ports.registry.view(), event.caller)
     demand = exchange.demand()
     if demand is not None:

@@ -100,7 +100,7 @@ class Proposer:
         expires_at = LogIndex(self._raft.last_applied + limits.operation_lifetime_entries)
         payload = self._encode(Proposal(FORMAT, operation, expires_at, self._clock.now(), command, requester, fence))
         if len(payload) > limits.command_bytes_max:
-            detail = f"a command has at most {limits.command_bytes_max} bytes, found {len(payload)}"
+            detail = Message("consensus.command-too-large", most=limits.command_bytes_max, found=len(payload))
             raise Rejected(Reason.TOO_LARGE, detail)
         is_heavy = self._slots_bytes + len(payload) > limits.proposals_bytes_max
         if is_heavy or len(self._slots) >= limits.peer_queue_frames_max:

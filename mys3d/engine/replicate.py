@@ -22,6 +22,8 @@ from mys3d.engine.get import read_blob
 from mys3d.engine.holdings import homes_holding, keep_touched
 from mys3d.engine.scheme import others, present_copy_scheme, present_layout
 from mys3d.errors import Damaged, Unavailable, WritesPaused
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
@@ -53,7 +55,7 @@ def refuse_without_quorum(ports: ObjectPorts) -> None:
         return
     if len(up) == 1 and len(homes) == 2 and any(member.is_witness for member in members):
         why = single_machine.obstacle(members, homes, queries.settings(ports.registry.view()))
-        raise WritesPaused(f"one of the two storage machines is down, and the other does not write alone because {why}")
+        raise WritesPaused(Message("s3.no-writes-alone", cause=recognize(why)))
     raise Unavailable(f"{len(up)} of the {needed} nodes that a write needs are within reach of this one")
 
 

@@ -14,6 +14,7 @@ import msgspec
 from mys3d import limits
 from mys3d.api.restrictions import Granted
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.buckets import ABAC
 from mys3d.model.names import BucketName
 from mys3d.operations import granting
@@ -56,7 +57,7 @@ async def put_bucket_abac(call: Call, request: PutBucketAbac) -> Response:
     bucket = await bucket_for_write(call, request.bucket)
     older = members.below(call.services.ports.registry.view(), members.BUCKET_TAG_CONDITIONS)
     if older and wanted.status == _ENABLED:
-        raise S3Error("InvalidRequest", f"Upgrade {', '.join(older)} first: policies do not see bucket tags there.")
+        raise S3Error("InvalidRequest", Message("s3_settings.abac-needs-upgrade", nodes=", ".join(older)))
     command = _STATUS.put(bucket.id, wanted) if wanted.status == _ENABLED else _STATUS.drop(bucket.id)
     await propose_for(call, bucket, command)
     return Response(200)

@@ -19,6 +19,7 @@ from mys3d.auth.needs import ANY
 from mys3d.duties.access_logs import BY_EVENT, LOGGING, LogTarget, needs_of
 from mys3d.duties.delivery import origin_of, target_now
 from mys3d.errors import Rejected, S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import account_number
 from mys3d.model.acl import Grants
 from mys3d.model.buckets import Bucket
@@ -86,7 +87,7 @@ async def put_bucket_logging(call: Call, request: PutBucketLogging) -> Response:
         return Response(200)
     dates = _dates_of(wanted.keys)
     if len(wanted.prefix.encode()) > limits.access_log_prefix_bytes_max:
-        why = f"TargetPrefix has at most {limits.access_log_prefix_bytes_max} bytes."
+        why = Message("s3_settings.logging-prefix", most=limits.access_log_prefix_bytes_max)
         raise S3Error("InvalidArgument", why, ArgumentName="TargetPrefix", ArgumentValue=wanted.prefix)
     ports = call.services.ports
     key = access_log.key_of(wanted.prefix, _folder(call.services, bucket, dates), ports.clock.now(), ANY)
@@ -128,21 +129,16 @@ async def _target(call: Call, bucket: Bucket, wanted: LoggingEnabled, key: str) 
             target_now(ports, Service.LOGS, origin_of(view, bucket), target.name, key)
         except Rejected as refusal:
             raise S3Error("InvalidTargetBucketForLogging", _FOREIGN_TARGET, TargetBucket=target.name) from refusal
-    faults = {
-        "is Requester Pays": target.charges_requesters,
-        "locks every new object": target.lock is not None and target.lock.mode is not None,
-    }
-    fault = next((text for text, is_true in faults.items() if is_true), "")
-    if fault:
-        why = f"The target bucket {target.name} {fault}."
-        raise S3Error("InvalidArgument", why, ArgumentName="TargetBucket", ArgumentValue=target.name)
-    return target
+    if target.charges_requesters:
+        why = Message("s3_settings.logging-requester-pays", bucket=target.name)
+    elif target.lock is not None and target.lock.mode is not None:
+        why = Message("s3_settings.logging-locked", bucket=target.name)
+    else:
+        return target
+    raise S3Error("InvalidArgument", why, ArgumentName="TargetBucket", ArgumentValue=target.name)
 
 
-_FOREIGN_TARGET: Final = (
-    "The target bucket belongs to another account. Its policy has to allow s3:PutObject to the service "
-    f"{Service.LOGS.value}, or its access control list has to let the group LogDelivery write."
-)
+_FOREIGN_TARGET: Final = Message("s3_settings.logging-other-account", service=Service.LOGS.value)
 
 
 async def _grants(call: Call, target: Bucket, wanted: AccessControlList | None) -> Grants:

@@ -20,6 +20,7 @@ import msgspec
 from mys3d import limits
 from mys3d.api.restrictions import Granted
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.model.acl import (
     ALL_USERS,
     GROUPS,
@@ -116,7 +117,7 @@ def kept(bucket: Bucket, acl: Acl) -> Acl | None:
 def check_public(bucket: Bucket, grants: Grants) -> None:
     """Raise S3Error AccessDenied for a public list where these are blocked. S3 User Guide, "BlockPublicAcls"."""
     if bucket.blocks(grants):
-        raise S3Error("AccessDenied", "The bucket blocks public access control lists.")
+        raise S3Error("AccessDenied", Message("s3.public-acl"))
 
 
 async def requested_grants(
@@ -130,10 +131,10 @@ async def requested_grants(
     if listed:
         raise S3Error("InvalidRequest", "Specifying both Canned ACLs and Header Grants is not allowed")
     if request.acl == _OF_AWS:
-        raise S3Error("NotImplemented", f"The canned ACL {_OF_AWS} is not implemented", Header="x-amz-acl")
+        raise S3Error("NotImplemented", Message("s3.canned-acl-unsupported", name=_OF_AWS), Header="x-amz-acl")
     grants = canned_list(request.acl)
     if grants is None:
-        raise S3Error("InvalidArgument", "Unknown canned ACL", ArgumentName="x-amz-acl", ArgumentValue=request.acl)
+        raise S3Error("InvalidArgument", Message("s3.canned-acl"), ArgumentName="x-amz-acl", ArgumentValue=request.acl)
     return ordered(grants)
 
 
@@ -146,7 +147,7 @@ async def resolved(call: Call, wanted: Wanted, known: Sequence[UserId]) -> Grant
     A user that is not known here may have been made through another node a moment ago. Raises S3Error, Unavailable.
     """
     if len(wanted) > limits.acl_grants_max:
-        raise S3Error("MalformedACLError", f"An access control list has at most {limits.acl_grants_max} grants.")
+        raise S3Error("MalformedACLError", Message("s3.too-many-grants", most=limits.acl_grants_max))
     registry = call.services.ports.registry
     candidates = (*known, call.caller.user)
     try:
@@ -166,7 +167,7 @@ def _name_of(reader: Reader, grantee: Grantee, known: Sequence[UserId]) -> str:
     match grantee.kind:
         case Kind.GROUP:
             if value not in GROUPS:
-                raise grantee.refused("Invalid group uri")
+                raise grantee.refused(Message("s3.grantee-group"))
             return value
         case Kind.EMAIL:
             user = queries.user_of_email(reader, value) if value else None
@@ -178,7 +179,7 @@ def _name_of(reader: Reader, grantee: Grantee, known: Sequence[UserId]) -> str:
                 return value
             found = next((each for each in known if each and owner_element(reader, each)["ID"] == value), None)
             if found is None:
-                raise grantee.refused("Invalid id")
+                raise grantee.refused(Message("s3.grantee-id"))
             return found
 
 
@@ -323,7 +324,7 @@ async def _wanted(
         raise S3Error("UnexpectedContent")
     if policy.owner.id != owner_element(call.services.ports.registry.view(), before.owner)["ID"]:
         await resolved(call, [(_user(policy.owner.id), Permission.FULL_CONTROL)], known)  # refused as unknown, if it is
-        raise S3Error("AccessDenied", "The owner of a bucket or object does not change.")
+        raise S3Error("AccessDenied", Message("s3.owner-stays"))
     return await resolved(call, wanted_of(policy.access_control_list), known)
 
 

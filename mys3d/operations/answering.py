@@ -13,7 +13,8 @@ from mys3d import limits
 from mys3d.api.pipeline import Exchange
 from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
-from mys3d.errors import Damaged, OutcomeUnknown, S3Error, Unavailable, WritesPaused
+from mys3d.errors import Damaged, OutcomeUnknown, S3Error, Unavailable, WritesPaused, message_of
+from mys3d.messages import Message
 from mys3d.meters import Counter
 from mys3d.operations import access_logging, cors
 from mys3d.ports import SPENT, Event
@@ -53,7 +54,9 @@ class HttpExchange(Exchange[Response]):
             event.claimed_key = error.fields.get("AWSAccessKeyId", "")[: limits.audit_text_chars_max]
         ERRORS.add(1, refusal.code)
         services.mismatches.explain(self.request, error, services.ports.clock.now())
-        return self.render(refusal)
+        response = self.render(refusal)
+        response.refusal = message_of(refusal) if refusal.message else None
+        return response
 
     def finish(self, answer: Response | None) -> None:
         services, request, event = self.services, self.request, self.event
@@ -84,16 +87,16 @@ def failure_of(request: Request, error: Exception) -> S3Error:
     match error:
         case WritesPaused():
             log.warning("unavailable", request=request.id, why=str(error))
-            return S3Error("SlowDown", f"Nothing was changed: {error}.")
+            return S3Error("SlowDown", Message("s3.writes-paused", cause=message_of(error)))
         case Unavailable():
             log.warning("unavailable", request=request.id, why=str(error))
-            return S3Error("SlowDown", "The cluster cannot answer now; nothing was changed.")
+            return S3Error("SlowDown", Message("s3.unavailable"))
         case OutcomeUnknown():
             log.warning("outcome unknown", request=request.id, operation=error.operation_id.hex())
-            return S3Error("ServiceUnavailable", "It is not known whether the request took effect.")
+            return S3Error("ServiceUnavailable", Message("s3.unknown-outcome"))
         case Damaged():
             log.error("damaged", request=request.id, why=str(error))
-            return S3Error("ServiceUnavailable", "The object cannot be read now.")
+            return S3Error("ServiceUnavailable", Message("s3.unreadable"))
         case _:
             log.error("internal error", request=request.id, method=request.method, exc_info=error)
             return S3Error("InternalError")

@@ -17,6 +17,7 @@ from mys3d.api.services import Services
 from mys3d.auth import needs
 from mys3d.auth.decisions import in_slices
 from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.messages import Message
 from mys3d.model.access import ROOT_ACCOUNT
 from mys3d.model.acl import Grants, Ownership, is_public, private_to
 from mys3d.model.buckets import Bucket, BucketConfiguration, Versioning
@@ -179,7 +180,7 @@ def ownership_of(text: str | None) -> Ownership:
     if text is None:
         return Ownership.UNSET
     if text not in ("BucketOwnerEnforced", "BucketOwnerPreferred", "ObjectWriter"):
-        message = f"Invalid x-amz-object-ownership header: {text}"
+        message = Message("s3_settings.ownership", found=text)
         raise S3Error("InvalidArgument", message, ArgumentName="x-amz-object-ownership", ArgumentValue=text)
     return Ownership(text)
 
@@ -286,7 +287,7 @@ async def _delete(call: Call, bucket: Bucket) -> None:
             raise
         need = needs.to_delete_snapshots(bucket)
         if not await call.may_also(need):
-            why = f"The bucket has snapshots, so deleting it takes the permission {need.action} as well."
+            why = Message("s3.deleting-snapshots", name=need.action)
             raise S3Error("AccessDenied", why) from refusal
         await _delete_with_snapshots(call, bucket)
 
@@ -296,11 +297,11 @@ async def _delete_with_snapshots(call: Call, bucket: Bucket) -> None:
         await propose_for(call, bucket, commands.DeleteBucketWithSnapshots(bucket.id, bucket.name))
     except Rejected as refusal:
         if refusal.reason is Reason.STILL_NEEDED:
-            raise S3Error("OperationAborted", "A snapshot of the bucket is being restored.") from refusal
+            raise S3Error("OperationAborted", Message("s3.being-restored")) from refusal
         raise
 
 
-_HOLDS_VERSIONS: Final = "The bucket you tried to delete is not empty. You must delete all versions in the bucket."
+_HOLDS_VERSIONS: Final = Message("s3.holds-versions")
 
 
 class ListBuckets(msgspec.Struct, frozen=True):
@@ -421,13 +422,8 @@ class MfaDelete(msgspec.Struct, frozen=True, array_like=True):
 
 _MFA_DELETE: Final = Document("mfa-delete", MfaDelete)
 # Amazon's words. `terraform destroy` suspends versioning first, and continues only after the first of them.
-_LOCK_NEEDS_VERSIONS: Final = (
-    "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed."
-)
-_REPLICATION_NEEDS_VERSIONS: Final = (
-    "A replication configuration is present on this bucket, so you cannot change the versioning state. To change the "
-    "versioning state, first delete the replication configuration."
-)
+_LOCK_NEEDS_VERSIONS: Final = Message("s3_settings.lock-needs-versioning")
+_REPLICATION_NEEDS_VERSIONS: Final = Message("s3_settings.versioning-is-replicated")
 
 
 class PutBucketVersioning(msgspec.Struct, frozen=True):
@@ -475,5 +471,5 @@ def _versioning_of(request: VersioningConfiguration) -> Versioning:
     if request.mfa_delete not in (None, "Disabled", "Enabled") or request.status not in ("Enabled", "Suspended"):
         raise S3Error("MalformedXML")
     if request.mfa_delete == "Enabled":
-        raise S3Error("NotImplemented", "MfaDelete is not implemented: no second factor is checked.")
+        raise S3Error("NotImplemented", Message("s3_settings.mfa-delete"))
     return Versioning(request.status)

@@ -25,7 +25,8 @@ from mys3d.auth.decisions import decide_now, policy_of
 from mys3d.auth.identities import identified_briefly
 from mys3d.auth.needs import Need, places_in_snapshot
 from mys3d.auth.sessions import is_alive
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.model.access import account_number
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.locks import Lock
@@ -48,7 +49,7 @@ from mys3d.s3 import dates, version_ids
 from mys3d.s3.tags import TagSet
 
 Allowed = tuple[Bucket, Version | None]  # a bucket, or one object in it
-_OWNERS_ONLY: Final = "Only the account that owns a bucket may read or change its policy."
+_OWNERS_ONLY: Final = Message("s3.policy-of-owner")
 
 
 class OpenSnapshot(msgspec.Struct, frozen=True):
@@ -62,7 +63,7 @@ class OpenSnapshot(msgspec.Struct, frozen=True):
         """Raises S3Error NoSuchBucket: it was deleted meanwhile."""
         view = view_of(reader, self.bucket.id, self.row)
         if view is None:
-            raise S3Error("NoSuchBucket", "The snapshot was deleted.", BucketName=self.name)
+            raise S3Error("NoSuchBucket", Message("s3.snapshot-deleted"), BucketName=self.name)
         return view
 
 
@@ -176,7 +177,9 @@ def bucket_name(text: str) -> BucketName:
     try:
         return parse_bucket_name(text)
     except ValueError as error:
-        raise S3Error("InvalidBucketName", f"The specified bucket is not valid: {error}", BucketName=text) from error
+        raise S3Error(
+            "InvalidBucketName", Message("s3.bucket-name", cause=message_of(error)), BucketName=text
+        ) from error
 
 
 async def bucket_now(call: Call, name: str) -> Bucket:
@@ -298,7 +301,7 @@ def _check_payer(call: Call, bucket: Bucket) -> None:
     if caller != ANONYMOUS and call.context.headers.get(_PAYER, "").lower() == "requester":
         call.event.is_charged = True
     elif caller == ANONYMOUS or not (caller.is_root or caller.user == bucket.owner):
-        why = f"The bucket {bucket.name} is Requester Pays: sign the request, and send {_PAYER}: requester."
+        why = Message("s3.requester-pays", bucket=bucket.name, header=_PAYER)
         raise S3Error("AccessDenied", why)
 
 
@@ -480,7 +483,7 @@ def source_meant(reader: Reader, bucket: Bucket, key: ObjectKey, named: VersionI
 def check_source_size(size: int) -> None:
     """Raises S3Error InvalidRequest when so many bytes are not copied at once."""
     if size > limits.put_bytes_max:
-        raise S3Error("InvalidRequest", f"{_TOO_LARGE} {limits.put_bytes_max}")
+        raise S3Error("InvalidRequest", Message("s3.source-too-large", most=limits.put_bytes_max))
 
 
 def source_headers(source: Version) -> list[tuple[bytes, bytes]]:
@@ -488,8 +491,7 @@ def source_headers(source: Version) -> list[tuple[bytes, bytes]]:
     return [] if source.is_null else [(b"x-amz-copy-source-version-id", version_ids.of(source).encode())]
 
 
-_TOO_LARGE: Final = "The specified copy source is larger than the maximum allowable size for a copy source:"
-_MARKER: Final = "The source of a copy request may not specifically refer to a delete marker by version id."
+_MARKER: Final = Message("s3.source-is-marker")
 
 
 def version_headers(bucket: Bucket, version: Version) -> list[tuple[bytes, bytes]]:

@@ -13,6 +13,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.operations.answers import XML_TYPE
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
 from mys3d.registry.documents import Document
@@ -59,10 +60,10 @@ async def put(call: Call, request: OfOne, kind: Document[Configuration], wanted:
 def check_id(named: str, written: str, mismatch: str = "MalformedXML") -> None:
     """Raise S3Error InvalidArgument for a bad id, or `mismatch` when the query and the document name different ones."""
     if _ID.fullmatch(named) is None:
-        why = "The id has 1 to 64 letters, digits, dots, hyphens or underscores."
+        why = Message("s3_settings.configuration-id")
         raise S3Error("InvalidArgument", why, ArgumentName="id", ArgumentValue=named)
     if named != written:
-        raise S3Error(mismatch, f"The Id in the document must be {named}, as in the query.")
+        raise S3Error(mismatch, Message("s3_settings.configuration-other-id", name=named))
 
 
 async def get(call: Call, request: OfOne, kind: Document[Any], root: str) -> Response:

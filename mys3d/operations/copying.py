@@ -14,7 +14,8 @@ from msgspec.structs import replace
 from mys3d.auth import needs
 from mys3d.auth.needs import Need
 from mys3d.engine.copy import Known
-from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.errors import Reason, Rejected, S3Error, message_of
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.changes import What
 from mys3d.model.locks import Lock
@@ -196,10 +197,7 @@ class _Wish:
         return replace(source, headers=tuple(headers), storage_class=self._given.storage_class, tags=tagged)
 
 
-_TO_ITSELF: Final = (
-    "This copy request is illegal because it is trying to copy an object to itself without changing the object's "
-    "metadata, storage class, website redirect location or encryption attributes."
-)
+_TO_ITSELF: Final = Message("s3.copy-to-itself")
 
 
 def _replaces(header: str, directive: str) -> bool:
@@ -254,7 +252,7 @@ async def rename_object(call: Call, request: RenameObject) -> Response:
     await call.services.ports.registry.barrier()
     source_key = _source_key(call, bucket, path)
     if key == source_key:
-        raise S3Error("InvalidRequest", "An object is not renamed to the key it has.")
+        raise S3Error("InvalidRequest", Message("s3.same-key"))
     places, of_source = (Place(bucket.id, source_key), Place(bucket.id, key)), _at_source(call, source_key)
     now = call.services.ports.clock.now()
 
@@ -271,7 +269,7 @@ async def rename_object(call: Call, request: RenameObject) -> Response:
         if refusal.reason is Reason.SOURCE_CHANGED:
             raise await unseen(of_source, bucket, S3Error("NoSuchKey", Key=source_key)) from refusal
         if refusal.reason is Reason.LOCKED:
-            raise S3Error("InvalidRequest", f"The object cannot be renamed: {refusal.detail}.") from refusal
+            raise S3Error("InvalidRequest", Message("s3.not-renamed", cause=message_of(refusal))) from refusal
         raise
     return Response(200)
 

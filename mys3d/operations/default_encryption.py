@@ -12,6 +12,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.encryption import DefaultEncryption, Method
 from mys3d.operations.answers import XML_TYPE
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
@@ -77,11 +78,11 @@ def rule_of(configuration: ServerSideEncryptionConfiguration) -> DefaultEncrypti
     if rule.apply is None:
         return DefaultEncryption(None, None, rule.has_bucket_key, blocked)
     if rule.apply.algorithm == "aws:kms:dsse":
-        raise S3Error("NotImplemented", "Objects are encrypted once, and not twice: use aws:kms.")
+        raise S3Error("NotImplemented", Message("s3_settings.double-encryption"))
     if rule.apply.algorithm not in (Method.CLUSTER, Method.NAMED):
         raise S3Error("MalformedXML")
     if rule.apply.key_id and rule.apply.algorithm != Method.NAMED:
-        why = "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms"
+        why = Message("s3_settings.key-without-kms")
         raise S3Error("InvalidArgument", why, ArgumentName="KMSMasterKeyID", ArgumentValue=rule.apply.key_id)
     key_id = checked_key_id("KMSMasterKeyID", rule.apply.key_id) if rule.apply.key_id else None
     return DefaultEncryption(Method(rule.apply.algorithm), key_id, rule.has_bucket_key, blocked)

@@ -20,7 +20,7 @@ from mys3d.api.pipeline import serve
 from mys3d.api.restrictions import Granted
 from mys3d.api.services import Services
 from mys3d.engine.budget import BufferBudget, Reservation
-from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.errors import Reason, Rejected, S3Error, message_of
 from mys3d.model.declarations import Declaration, Impact
 from mys3d.model.snapshots import BUCKET_PREFIX
 from mys3d.operations import (
@@ -119,7 +119,7 @@ class S3Exchange(HttpExchange):
                 return error
             case Rejected():
                 if error.reason is Reason.QUOTA_EXCEEDED:
-                    return S3Error(errors.code_of(error.reason), error.detail)
+                    return errors.quota_error(message_of(error))
                 fields = {"Condition": error.detail} if error.reason in _OF_CONDITIONS else {}
                 return errors.error_of(error.reason, **fields)
             case _:
@@ -318,7 +318,7 @@ async def _document(field: Field, payload: Payload, held: Reservation) -> object
     except S3Error as error:
         if error.code != "MalformedXML":
             raise
-        raise S3Error(field.place.malformed, error.message) from error
+        raise S3Error(field.place.malformed, error.record or error.message) from error
 
 
 _RETRY: Final = ((b"retry-after", b"1"),)

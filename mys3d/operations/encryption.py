@@ -19,7 +19,8 @@ from typing import Final, Protocol
 from mys3d import limits
 from mys3d.auth import data_keys
 from mys3d.auth.data_keys import KEY_BYTES, DataKey, KeyRefused, NoSuchKey, WrongCustomerKey
-from mys3d.errors import S3Error
+from mys3d.errors import S3Error, message_of
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.encryption import DefaultEncryption, Method
 from mys3d.model.objects import Sealing
@@ -110,10 +111,7 @@ _NO_KEY: Final = "The secret key was invalid for the specified algorithm."
 _NOT_SECURE: Final = (
     "Requests specifying Server Side Encryption with Customer provided keys must be made over a secure connection."
 )
-_NOT_GIVEN: Final = (
-    "The object was stored using a form of Server Side Encryption. The correct parameters must be provided to retrieve "
-    "the object."
-)
+_NOT_GIVEN: Final = Message("s3.customer-key-needed")
 _NOT_AS_BEGUN: Final = (
     "The multipart upload initiate requested encryption. Subsequent part requests must include the appropriate "
     "encryption parameters."
@@ -163,9 +161,9 @@ def using_key(sealing: Sealing) -> Iterator[None]:
     try:
         yield
     except NoSuchKey as error:
-        raise _invalid(_KEY_ID, sealing.key_id, str(error)) from error
+        raise _invalid(_KEY_ID, sealing.key_id, message_of(error)) from error
     except KeyRefused as error:
-        raise S3Error("AccessDenied", str(error)) from error
+        raise S3Error("AccessDenied", message_of(error)) from error
 
 
 def _of_customer(sealing: Sealing, key: DataKey, customer: CustomerKey) -> Encrypted:
@@ -180,7 +178,7 @@ def _wanted(rule: DefaultEncryption, request: Encrypting) -> Sealing | None:
             raise _invalid(_METHOD, "", f"{_KEY_ID} needs {_METHOD}: aws:kms.")
         return rule.wanted()
     if method == "aws:kms:dsse":
-        raise S3Error("NotImplemented", "Objects are encrypted once, and not twice: use aws:kms.", Header=_METHOD)
+        raise S3Error("NotImplemented", Message("s3_settings.double-encryption"), Header=_METHOD)
     if method not in (Method.CLUSTER, Method.NAMED):
         raise _invalid(_METHOD, method, "The encryption method specified is not supported")
     if method == Method.CLUSTER and (key_id is not None or request.encryption_context is not None):
@@ -203,7 +201,7 @@ def _context_of(text: str | None) -> str:
     return text
 
 
-def _invalid(name: str, value: str, message: str) -> S3Error:
+def _invalid(name: str, value: str, message: str | Message) -> S3Error:
     return S3Error("InvalidArgument", message, ArgumentName=name, ArgumentValue=value)
 
 

@@ -13,6 +13,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.lifecycle import Lifecycle, Minimum
 from mys3d.model.names import ObjectKey, UploadId
@@ -41,15 +42,18 @@ class PutBucketLifecycleConfiguration(msgspec.Struct, frozen=True):
 @operation("PUT", "/{Bucket}?lifecycle", PutBucketLifecycleConfiguration, action=_PUT)
 async def put_bucket_lifecycle_configuration(call: Call, request: PutBucketLifecycleConfiguration) -> Response:
     if request.minimum not in tuple(Minimum):
-        raise S3Error("InvalidRequest", f"{_MINIMUM} must be {Minimum.ALL} or {Minimum.VARIES}.")
+        raise S3Error(
+            "InvalidRequest",
+            Message("s3_settings.lifecycle-minimum", header=_MINIMUM, one=Minimum.ALL, other=Minimum.VARIES),
+        )
     bucket = await bucket_for_write(call, request.bucket)
     stem = call.services.ports.entropy.token(6).hex()
     rules = await in_turn(partial(lifecycle.rules_of, request.configuration, stem))
     document = Lifecycle(rules, Minimum(request.minimum))
     command = LIFECYCLE.put(bucket.id, document)
     if len(command.data) > limits.document_bytes_max:
-        sizes = f"Stored, these rules take {len(command.data)} bytes, and the limit is {limits.document_bytes_max}."
-        raise S3Error("InvalidRequest", f"{sizes} Use fewer rules, or shorter ids and filters.")
+        sizes = Message("s3_settings.lifecycle-size", size=len(command.data), most=limits.document_bytes_max)
+        raise S3Error("InvalidRequest", sizes)
     await propose_for(call, bucket, command)
     return Response(200, _minimum_headers(document))
 

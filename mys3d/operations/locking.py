@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.locks import Lock, LockRules, Mode
 from mys3d.model.names import Instant
@@ -41,7 +42,7 @@ _NUMBER: Final = re.compile(r"-?[0-9]{1,9}")
 _HEADERS: Final = "x-amz-object-lock-"
 _ON: Final = "ON"
 _OFF: Final = "OFF"
-_NOT_LOCKABLE: Final = "Bucket is missing Object Lock Configuration"
+_NOT_LOCKABLE: Final = Message("s3.not-lockable")
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,11 +97,11 @@ def rules_of(request: ObjectLockConfiguration) -> LockRules:
     if retention is None or (retention.days is None) == (retention.years is None):
         raise S3Error("MalformedXML")
     if retention.event_hold is not None:
-        raise S3Error("NotImplemented", "DefaultEventHold is not implemented.")
+        raise S3Error("NotImplemented", Message("s3_settings.default-event-hold"))
     mode = _mode_of(retention.mode)
     days, years = _period_of(retention.days), _period_of(retention.years)
     if days + 365 * years > limits.retention_days_max:
-        raise S3Error("InvalidRetentionPeriod", "Default retention period is too large.")
+        raise S3Error("InvalidRetentionPeriod", Message("s3_settings.retention-too-long"))
     return LockRules(mode, days, years)
 
 
@@ -323,9 +324,9 @@ def _moment(call: Call, text: str) -> Instant:
     if found is None:
         raise S3Error("MalformedXML")
     if found <= call.services.ports.clock.now():
-        raise _invalid("RetainUntilDate", text, "The retain until date must be in the future!")
+        raise _invalid("RetainUntilDate", text, Message("s3.retention-in-past"))
     return found
 
 
-def _invalid(name: str, value: str, message: str) -> S3Error:
+def _invalid(name: str, value: str, message: str | Message) -> S3Error:
     return S3Error("InvalidArgument", message, ArgumentName=name, ArgumentValue=value)

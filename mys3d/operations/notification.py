@@ -11,6 +11,7 @@ import msgspec
 from mys3d import limits
 from mys3d.duties.held_events import needs_of
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.events import Rules
 from mys3d.operations.answers import XML_TYPE
 from mys3d.operations.authoring import author_of, check_author
@@ -38,7 +39,7 @@ async def put_bucket_notification_configuration(call: Call, request: PutBucketNo
     await ports.registry.barrier()  # a target may just have been added through another node
     for rule in () if request.skips_validation else rules:
         if receiver(ports.registry.view(), rule.target, bucket) is None:
-            why = f"This bucket has no target {rule.target} for events. An operator adds one with: mys3d target add"
+            why = Message("s3_settings.no-event-target", name=rule.target)
             raise S3Error("InvalidArgument", why, ArgumentName=rule.element, ArgumentValue=rule.arn)
     author = author_of(call)
     await check_author(call, author, needs_of(bucket, rules))

@@ -14,6 +14,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.buckets import PAYMENT
 from mys3d.operations.answers import XML_TYPE
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
@@ -83,7 +84,7 @@ async def put_bucket_accelerate_configuration(call: Call, request: PutBucketAcce
         raise S3Error("MalformedXML")
     bucket = await bucket_for_write(call, request.bucket)
     if "." in bucket.name:
-        message = "S3 Transfer Acceleration is not supported for buckets with periods (.) in their names"
+        message = Message("s3_settings.acceleration")
         raise S3Error("InvalidRequest", message)
     await propose_for(call, bucket, _ACCELERATION.put(bucket.id, request.configuration))
     return Response(200)

@@ -14,6 +14,7 @@ from mys3d.api.restrictions import Granted
 from mys3d.auth.decisions import in_slices, policy_of
 from mys3d.auth.principals import EXPECTED, named_in, unknown_among
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.acl import is_public
 from mys3d.model.buckets import Bucket
 from mys3d.operations import granting
@@ -71,7 +72,7 @@ async def put_bucket_policy(call: Call, request: PutBucketPolicy) -> Response:
     policy = await _read(call, bucket, _text_to_store(call, bucket, request.policy))
     await _check_principals(call, policy)
     if bucket.public_access is not None and bucket.public_access.block_policy and policy.is_public:
-        raise S3Error("AccessDenied", "The policy is public, and BlockPublicPolicy is set for this bucket.")
+        raise S3Error("AccessDenied", Message("s3_settings.public-policy"))
     await propose_for(
         call, bucket, documents.put_bucket_policy(call.services.ports.registry.view(), bucket.id, policy.text)
     )

@@ -15,6 +15,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import Instant
 from mys3d.objects.bulk_delete import delete_batch, delete_one, halves, split
@@ -218,7 +219,7 @@ async def _remove(call: Call, bucket: Bucket, batch: Sequence[Removal]) -> Seque
     except Unavailable:
         return [S3Error("SlowDown")] * len(batch)
     except OutcomeUnknown:
-        return [S3Error(_UNKNOWN, "It is not known whether the key was removed.")] * len(batch)
+        return [S3Error(_UNKNOWN, Message("s3.unknown-removal"))] * len(batch)
     except Rejected as refusal:
         if refusal.reason is not Reason.TOO_LARGE:
             raise

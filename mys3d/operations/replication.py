@@ -11,7 +11,8 @@ import msgspec
 
 from mys3d import limits
 from mys3d.duties.copying import needs_of, with_authors
-from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.errors import Reason, Rejected, S3Error, message_of
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.locks import Lock
 from mys3d.model.names import NULL_VERSION, ObjectKey
@@ -61,10 +62,10 @@ async def put_bucket_replication(call: Call, request: PutBucketReplication) -> R
     except Rejected as refusal:
         if refusal.reason is Reason.NOT_VERSIONED:
             # Amazon's words: Terraform's provider retries after them, until its other request has enabled versioning.
-            why = "Versioning must be 'Enabled' on the bucket to apply a replication configuration"
+            why = Message("s3_settings.replication-needs-versioning")
             raise S3Error("InvalidRequest", why) from refusal
         if refusal.reason in (Reason.NO_SUCH_TARGET, Reason.TOO_MANY):
-            raise S3Error("InvalidRequest", refusal.detail) from refusal
+            raise S3Error("InvalidRequest", message_of(refusal)) from refusal
         raise
     return Response(200)
 

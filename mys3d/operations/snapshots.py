@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from mys3d.auth import needs
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.snapshots import address_of
 from mys3d.operations.call import Call, OpenSnapshot
 from mys3d.registry.snapshot_buckets import real_bucket, snapshot_at
@@ -27,7 +28,7 @@ async def enter_snapshot(call: Call, row: Row, name: str) -> Call:
     if bucket is not None:
         event.bucket, event.bucket_row, event.fields = bucket.name, bucket, {"in_snapshot": name}
     if not row.reads_snapshots:
-        why = f"{name} is the name of a snapshot. You can only list and read its objects: {row.name} is not available."
+        why = Message("s3.snapshot-is-read-only", name=name, operation=row.name)
         raise S3Error("AccessDenied", why)
     return await _open(call, name)
 
@@ -48,8 +49,8 @@ async def _open(call: Call, name: str) -> Call:
         raise S3Error("NoSuchBucket", BucketName=name)
     need = needs.to_read_snapshots(bucket)
     if not await call.may_also(need):
-        raise S3Error("AccessDenied", f"Reading a snapshot takes the permission {need.action}.")
+        raise S3Error("AccessDenied", Message("s3.snapshot-permission", name=need.action))
     snapshot = snapshot_at(registry.view(), bucket.id, address)
     if snapshot is None:
-        raise S3Error("NoSuchBucket", f"The bucket {bucket.name} has no such snapshot.", BucketName=name)
+        raise S3Error("NoSuchBucket", Message("s3.no-such-snapshot", bucket=bucket.name), BucketName=name)
     return replace(call, snapshot=OpenSnapshot(name, bucket, snapshot))

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.messages import Message
 from mys3d.model.names import BucketName
 from mys3d.operations.answers import XML_TYPE, arn_of
 from mys3d.operations.call import (
@@ -71,7 +72,7 @@ def _document_of(found: TagSet) -> bytes:
 
 def not_authorized(action: str, name: BucketName) -> S3Error:
     """Refuse a tag action of S3 Control in Amazon's words. After them Terraform tries S3's own tag operations."""
-    return S3Error("AccessDenied", f'The caller is not authorized to perform: {action} on resource: "{arn_of(name)}"')
+    return S3Error("AccessDenied", Message("s3.not-authorized", name=action, resource=arn_of(name)))
 
 
 class PutBucketTagging(msgspec.Struct, frozen=True):
@@ -111,7 +112,7 @@ async def delete_bucket_tagging(call: Call, request: DeleteBucketTagging) -> Res
 async def _tag_bucket(call: Call, name: str, wanted: TagSet) -> None:
     bucket = await bucket_for_write(call, name)
     if bucket.has_abac:
-        why = "This bucket has attribute-based access control: change its tags with TagResource and UntagResource."
+        why = Message("s3.tags-control-access")
         raise S3Error("InvalidRequest", why)
     await propose_for(call, bucket, commands.TagBucket(bucket.id, wanted))
 

@@ -20,6 +20,7 @@ import msgspec
 from mys3d import limits
 from mys3d.engine.hashing import combined, hash_of
 from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketId, ObjectKey, UploadId
 from mys3d.model.objects import Checksum, Replica
@@ -306,7 +307,7 @@ async def _upload_to_complete(call: Call, bucket: Bucket, request: CompleteMulti
             raise
         return None  # it may have been completed already
     if bucket.blocks(bucket.acl_of(upload.record.acl).grants):
-        message = "The bucket blocks public access control lists, and this upload was begun with one. Begin it without."
+        message = Message("s3.upload-with-public-acl")
         raise S3Error("AccessDenied", message)
     return upload.record
 
@@ -344,14 +345,14 @@ def _telling_of_sizes() -> Iterator[None]:
     except Rejected as refusal:
         if refusal.reason is not Reason.TOO_LARGE:
             raise
-        message = "The object has too many large parts that differ in size. Upload parts of one size."
+        message = Message("s3.uneven-parts")
         raise S3Error("EntityTooLarge", message, MaxSizeAllowed=str(limits.object_bytes_max)) from refusal
 
 
 def _check_list(parts: Sequence[CompletedPart]) -> None:
     """Raises S3Error MalformedXML, InvalidArgument, InvalidPartOrder."""
     if not parts:
-        raise S3Error("MalformedXML", "You must specify at least one part")
+        raise S3Error("MalformedXML", Message("s3.no-parts"))
     if any(part.part_number < 1 for part in parts):
         raise S3Error("InvalidArgument", "PartNumber must be >= 1", ArgumentName="PartNumber", ArgumentValue="0")
     if any(before.part_number >= after.part_number for before, after in pairwise(parts)):

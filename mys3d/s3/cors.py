@@ -11,6 +11,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.cors import CorsRule
 from mys3d.s3.message import CONTROL
 
@@ -37,7 +38,7 @@ def check(rules: Sequence[CorsRule]) -> None:
     if len(rules) > limits.cors_rules_max:
         raise S3Error(
             "InvalidRequest",
-            f"The number of CORS rules should not exceed allowed limit of {limits.cors_rules_max} rules.",
+            Message("s3_settings.cors-rules", most=limits.cors_rules_max),
         )
     for rule in rules:
         _check_rule(rule)
@@ -47,21 +48,19 @@ def _check_rule(rule: CorsRule) -> None:
     if not rule.methods or not rule.origins or (rule.max_age_seconds or 0) >= _AGE_STOP:
         raise S3Error("MalformedXML")
     if len(rule.id) > limits.cors_rule_id_chars_max:
-        raise S3Error("InvalidRequest", f"The ID of a rule has at most {limits.cors_rule_id_chars_max} characters.")
+        raise S3Error("InvalidRequest", Message("s3_settings.cors-id", most=limits.cors_rule_id_chars_max))
     for method in rule.methods:
         if method not in METHODS:
-            raise S3Error(
-                "InvalidRequest", f"Found unsupported HTTP method in CORS config. Unsupported method is {method}"
-            )
+            raise S3Error("InvalidRequest", Message("s3_settings.cors-method", method=method))
     for name, patterns in (("AllowedOrigin", rule.origins), ("AllowedHeader", rule.headers)):
         for pattern in patterns:
             if pattern.count(_ANY) > 1:
-                raise S3Error("InvalidRequest", f'{name} "{pattern}" can not have more than one wildcard.')
+                raise S3Error("InvalidRequest", Message("s3_settings.cors-wildcards", name=name, pattern=pattern))
     for name in rule.exposed:
         if _ANY in name:
-            raise S3Error("InvalidRequest", f'ExposeHeader "{name}" contains wildcard. There is none in ExposeHeader.')
+            raise S3Error("InvalidRequest", Message("s3_settings.cors-exposed-wildcard", name=name))
         if _HEADER_NAME.fullmatch(name) is None:
-            raise S3Error("InvalidRequest", f'ExposeHeader "{name}" is not a header name.')
+            raise S3Error("InvalidRequest", Message("s3_settings.cors-exposed-name", name=name))
 
 
 def rule_for(origins: tuple[str, ...]) -> CorsRule:

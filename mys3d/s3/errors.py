@@ -14,6 +14,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.errors import Reason, S3Error
+from mys3d.messages import Message
 from mys3d.s3 import xml
 
 
@@ -71,9 +72,7 @@ CATALOGUE: Final[Mapping[str, Kind]] = {
     ),
     "InvalidLocationConstraint": Kind(400, "The specified location-constraint is not valid"),
     # S3 uses this code for archived objects. SDKs do not retry it, nor mistake it for a missing object or an outage.
-    "InvalidObjectState": Kind(
-        403, "The bytes of this object are lost: no node has a good copy. Operators can list them with: mys3d lost"
-    ),
+    "InvalidObjectState": Kind(403, "The operation is not valid for the current state of the object."),
     "InvalidPart": Kind(
         400,
         "One or more of the specified parts could not be found.  The part may not have been uploaded, or the "
@@ -225,7 +224,24 @@ def error_of(reason: Reason, **fields: str) -> S3Error:
     return S3Error(code_of(reason), _MESSAGES.get(reason, ""), **fields)
 
 
-_MESSAGES: Final[Mapping[Reason, str]] = {Reason.LOCKED: "Access Denied because object protected by object lock."}
+_MESSAGES: Final[Mapping[Reason, Message]] = {
+    Reason.LOCKED: Message("s3.locked"),
+    Reason.BYTES_LOST: Message("s3.bytes-lost"),
+}
+_QUOTAS: Final = {
+    "registry.bucket-bytes-quota": ("bucket", "bytes"),
+    "registry.bucket-objects-quota": ("bucket", "objects"),
+    "registry.owner-bytes-quota": ("owner", "bytes"),
+    "registry.owner-objects-quota": ("owner", "objects"),
+}
+
+
+def quota_error(message: Message) -> S3Error:
+    """Return QuotaExceeded with the quota in fields, from which the console's uploads word it in the browser."""
+    if message.id not in _QUOTAS:
+        return S3Error("QuotaExceeded", message)
+    holder, unit = _QUOTAS[message.id]
+    return S3Error("QuotaExceeded", message, QuotaHolder=holder, QuotaLimit=str(message.values["most"]), QuotaUnit=unit)
 
 
 def status_of(error: S3Error) -> int:

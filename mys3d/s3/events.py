@@ -11,6 +11,7 @@ from urllib.parse import quote_plus
 
 import msgspec
 
+from mys3d import messages
 from mys3d.errors import S3Error
 from mys3d.model.changes import THE_STORE, Noted, Requester, What
 from mys3d.model.events import Message
@@ -59,11 +60,11 @@ def whats_of(names: Iterable[str], *, is_minio: bool) -> tuple[What, ...]:
     for name in names:
         meant = [what for what, full in known if name in (full, f"s3:{full.split(':')[1]}:*")]
         if not meant and not name.startswith(_NEVER):
-            message = "The event is not supported for notifications"
+            message = messages.Message("s3_settings.events-unknown")
             raise S3Error("InvalidArgument", message, ArgumentName="Event", ArgumentValue=name)
         found += meant
     if not found:
-        raise S3Error("NotImplemented", "Only changes of objects cause events. Add one, such as s3:ObjectCreated:*.")
+        raise S3Error("NotImplemented", messages.Message("s3_settings.events-no-change"))
     return tuple(dict.fromkeys(found))
 
 

@@ -11,6 +11,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 
 
 class Kind(enum.Enum):
@@ -27,7 +28,7 @@ class Grantee:
     value: str
     argument: str = ""  # its name in an error; empty: that of its kind
 
-    def refused(self, message: str) -> S3Error:
+    def refused(self, message: Message) -> S3Error:
         return S3Error(
             "InvalidArgument", message, ArgumentName=self.argument or self.kind.value, ArgumentValue=self.value
         )

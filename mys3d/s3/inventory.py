@@ -16,6 +16,7 @@ from typing import Annotated, Final, NamedTuple
 from urllib.parse import quote
 
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.acl import GROUPS, Acl
 from mys3d.model.body import PartsBody
 from mys3d.model.buckets import Bucket
@@ -196,10 +197,10 @@ def check(wanted: InventoryConfiguration) -> None:
     if not set(fields) <= _OPTIONAL.keys() or place.format not in ("CSV", "ORC", "Parquet"):
         raise S3Error("MalformedXML")
     if not place.bucket.startswith(_ARN) or not place.name:
-        why = f"The destination is the ARN of a bucket, such as {_ARN}lists."
+        why = Message("s3_settings.inventory-destination", prefix=_ARN)
         raise S3Error("InvalidArgument", why, ArgumentName="Bucket", ArgumentValue=place.bucket)
     if place.format != "CSV":
-        raise S3Error("NotImplemented", "Inventories are written as CSV; ORC and Parquet are not implemented.")
+        raise S3Error("NotImplemented", Message("s3_settings.inventory-format"))
     if place.encryption is not None and place.encryption.kms is not None:
         if place.encryption.s3 is not None:
             raise S3Error("MalformedXML")

@@ -8,6 +8,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 
 _KEY_ID: Final = re.compile(r"[\w:/.-]+", re.ASCII)
 
@@ -15,6 +16,6 @@ _KEY_ID: Final = re.compile(r"[\w:/.-]+", re.ASCII)
 def checked_key_id(field: str, text: str) -> str:
     """Return the name, alias or ARN of a key. Raises S3Error InvalidArgument."""
     if len(text) > limits.encryption_text_chars_max or not _KEY_ID.fullmatch(text):
-        why = f"The id of a key has 1 to {limits.encryption_text_chars_max} letters, digits and : / _ . -"
+        why = Message("s3_settings.key-id", most=limits.encryption_text_chars_max)
         raise S3Error("InvalidArgument", why, ArgumentName=field, ArgumentValue=text)
     return text

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.lifecycle import CLASSES, Action, Form, Rule, precedence
 from mys3d.model.names import Instant
 from mys3d.s3 import dates, tags, xml
@@ -103,33 +104,33 @@ def rules_of(document: LifecycleConfiguration, stem: str) -> tuple[Rule, ...]:
     found: dict[str, Rule] = {}
     for given in document.rules:
         if given.id in found or len(given.id) > _ID_CHARS_MAX:
-            raise _invalid("ID", given.id, f"must be unique, and have at most {_ID_CHARS_MAX} characters")
+            raise _invalid("ID", given.id, Message("s3_settings.lifecycle-id", most=_ID_CHARS_MAX))
         rule = _with_actions(_with_conditions(given, given.id or f"{stem}-{len(found) + 1}"), given)
         _check(rule)
         found[rule.id] = rule
     return tuple(found.values())
 
 
-def _invalid(name: str, value: object, expected: str) -> S3Error:
-    message = f"'{name}' of a lifecycle rule {expected}."
+def _invalid(name: str, value: object, expected: Message) -> S3Error:
+    message = Message("s3_settings.lifecycle-field", name=name, expected=expected)
     return S3Error("InvalidArgument", message, ArgumentName=name, ArgumentValue=str(value))
 
 
 def _with_conditions(given: LifecycleRule, name: str) -> Rule:
     if given.status not in ("Enabled", "Disabled"):
-        raise S3Error("MalformedXML", "'Status' of a lifecycle rule must be Enabled or Disabled.")
+        raise S3Error("MalformedXML", Message("s3_settings.lifecycle-status"))
     outer = given.filter or Filter()
     parts = (Conditions(given.prefix), outer, outer.joined or Conditions())
     prefixes = [part.prefix for part in parts if part.prefix is not None]
     prefix = max(prefixes, key=len, default=None)
     if prefix and (len(prefix.encode()) > limits.key_bytes_max or not all(map(prefix.startswith, prefixes))):
-        raise _invalid("Prefix", prefix, f"must be given once, and have at most {limits.key_bytes_max} bytes")
+        raise _invalid("Prefix", prefix, Message("s3_settings.lifecycle-prefix", most=limits.key_bytes_max))
     pairs = tuple((tag.key, tag.value) for part in parts for tag in part.tags)
     tags.checked(pairs, limits.object_tags_max)
     above = max((part.above_bytes for part in parts if part.above_bytes is not None), default=None)
     below = min((part.below_bytes for part in parts if part.below_bytes is not None), default=None)
     if below is not None and below <= (above or 0):
-        raise _invalid("ObjectSizeLessThan", below, "must be greater than 0 and than ObjectSizeGreaterThan")
+        raise _invalid("ObjectSizeLessThan", below, Message("s3_settings.lifecycle-sizes"))
     count = len(pairs) + sum(each is not None for each in (prefix, above, below))
     form = Form.RULE if given.filter is None else Form.AND if outer.joined or count > 1 else Form.FILTER
     return Rule(name, given.status == "Enabled", form, prefix, tags=pairs, above_bytes=above, below_bytes=below)
@@ -141,7 +142,7 @@ def _with_actions(rule: Rule, given: LifecycleRule) -> Rule:
     expiration = given.expiration or Expiration()
     if expiration.days is not None or expiration.date is not None:
         if expiration.removes_markers:
-            raise S3Error("MalformedXML", "ExpiredObjectDeleteMarker cannot be combined with Days or Date.")
+            raise S3Error("MalformedXML", Message("s3_settings.lifecycle-markers"))
         current.append(_current(expiration, ""))
     if given.noncurrent_expiration is not None:
         noncurrent.append(_noncurrent(given.noncurrent_expiration, ""))
@@ -156,19 +157,19 @@ def _with_actions(rule: Rule, given: LifecycleRule) -> Rule:
 
 def _target(storage_class: str) -> str:
     if storage_class not in CLASSES:
-        message = f"The storage class of a transition must be one of {', '.join(CLASSES)}."
+        message = Message("s3_settings.lifecycle-class", classes=", ".join(CLASSES))
         raise S3Error("InvalidStorageClass", message, StorageClassRequested=storage_class)
     return storage_class
 
 
 def _current(given: When, storage_class: str) -> Action:
     if given.days is not None and given.date is not None:
-        raise S3Error("MalformedXML", "An expiration or transition cannot have both Days and Date.")
+        raise S3Error("MalformedXML", Message("s3_settings.lifecycle-days-and-date"))
     if given.date is None:  # mc leaves out the days of a transition when they are 0
         return Action(_days("Days", given.days or 0, 0 if storage_class else 1), storage_class)
     date = dates.parse_iso_date(given.date)
     if date is None or date < 0 or date % limits.day_ms:
-        message = "'Date' must be at midnight GMT, such as 2030-01-01T00:00:00Z."
+        message = Message("s3_settings.lifecycle-midnight")
         raise S3Error("InvalidArgument", message, ArgumentName="Date", ArgumentValue=given.date)
     return Action(None, storage_class, date=Instant(date))
 
@@ -176,26 +177,28 @@ def _current(given: When, storage_class: str) -> Action:
 def _noncurrent(given: Noncurrent, storage_class: str) -> Action:
     """As in MinIO, a transition or a number of versions needs no days."""
     if given.days is None and not given.kept_count and not storage_class:
-        raise S3Error("MalformedXML", "NoncurrentVersionExpiration needs NoncurrentDays.")
+        raise S3Error("MalformedXML", Message("s3_settings.lifecycle-noncurrent-days"))
     if (given.kept_count or 0) > _KEPT_MAX:
-        raise _invalid("NewerNoncurrentVersions", given.kept_count, f"must be at most {_KEPT_MAX}")
+        raise _invalid(
+            "NewerNoncurrentVersions", given.kept_count, Message("s3_settings.lifecycle-at-most", most=_KEPT_MAX)
+        )
     return Action(_days("NoncurrentDays", given.days, 0 if storage_class else 1), storage_class, given.kept_count)
 
 
 def _days(name: str, days: int | None, least: int) -> int | None:
     if days is not None and not least <= days <= _DAYS_MAX:
-        raise _invalid(name, days, f"must be between {least} and {_DAYS_MAX}")
+        raise _invalid(name, days, Message("s3_settings.lifecycle-between", least=least, most=_DAYS_MAX))
     return days
 
 
 def _check(rule: Rule) -> None:
     if not (rule.current or rule.noncurrent or rule.upload_days or rule.removes_markers is not None):
-        raise S3Error("InvalidRequest", "A lifecycle rule needs at least one action.")
+        raise S3Error("InvalidRequest", Message("s3_settings.lifecycle-no-action"))
     if (rule.tags or rule.above_bytes or rule.below_bytes) and (rule.upload_days or rule.removes_markers):
         name = "AbortIncompleteMultipartUpload" if rule.upload_days else "ExpiredObjectDeleteMarker"
-        raise S3Error("InvalidRequest", f"{name} cannot be combined with tags or sizes. Give it a rule of its own.")
+        raise S3Error("InvalidRequest", Message("s3_settings.lifecycle-filtered", name=name))
     if len({action.date is None for action in rule.current}) > 1:
-        raise S3Error("InvalidRequest", "The actions of one lifecycle rule must all have Days, or all a Date.")
+        raise S3Error("InvalidRequest", Message("s3_settings.lifecycle-mixed-times"))
     _check_order(rule.current, "Date" if any(action.date for action in rule.current) else "Days")
     _check_order([action for action in rule.noncurrent if not action.kept_count], "NoncurrentDays")
 
@@ -203,10 +206,11 @@ def _check(rule: Rule) -> None:
 def _check_order(actions: Sequence[Action], name: str) -> None:
     """Refuse an action that an earlier one leaves nothing to do for."""
     if len({action.storage_class for action in actions}) < len(actions):
-        raise S3Error("InvalidRequest", "The transitions of one lifecycle rule must have different storage classes.")
+        raise S3Error("InvalidRequest", Message("s3_settings.lifecycle-same-class"))
     for earlier, later in pairwise(sorted(actions, key=precedence)):
         if (later.date or later.days or 0) <= (earlier.date or earlier.days or 0):
-            expected = f"must be later for {later.storage_class or 'the expiration'} than for {earlier.storage_class}"
+            action = later.storage_class or Message("s3_settings.lifecycle-expiration")
+            expected = Message("s3_settings.lifecycle-order", later=action, earlier=earlier.storage_class)
             raise _invalid(name, later.days if later.date is None else dates.iso_date(later.date), expected)
 
 

@@ -16,6 +16,7 @@ from typing import Final, Protocol
 import msgspec
 
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.s3 import uri
 from mys3d.s3.uri import QueryPairs
 
@@ -143,6 +144,7 @@ class Response(msgspec.Struct):
     length: int | None = None  # of a streamed body (None: it is open-ended), or the Content-Length of a HEAD answer
     operation: str = "none"  # the requested operation, as AWS names it; none: it is not known
     on_sent: Callable[[Sent], None] | None = None  # told at the end; None: no one waits for that
+    refusal: Message | None = None  # for the console, never sent; None: no error, or its code says it all
 
 
 def texts(headers: Headers) -> dict[str, str]:

@@ -8,6 +8,7 @@ import re
 from typing import Final
 
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.access import ROOT_ACCOUNT
 
 HEADER: Final = "x-amz-bucket-namespace"
@@ -27,5 +28,5 @@ def check_name(name: str, namespace: str, account: str, region: str) -> None:
         raise S3Error("InvalidBucketNamespace", why, BucketName=name)
     reserved = _RESERVED.fullmatch(name)
     if reserved is not None and account not in (reserved[1], ROOT_ACCOUNT):
-        why = f"This name is reserved for the account {reserved[1]}. Yours end with {suffix}."
-        raise S3Error("InvalidBucketNamespace", why, BucketName=name)
+        message = Message("s3.name-of-other-account", account=reserved[1], suffix=suffix)
+        raise S3Error("InvalidBucketNamespace", message, BucketName=name)

@@ -14,6 +14,7 @@ from urllib.parse import unquote_plus
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.events import Rule, Selection
 from mys3d.model.targets import Target
 from mys3d.s3.events import whats_of
@@ -85,12 +86,12 @@ def arns_of(target: Target) -> list[str]:
 def rules_of(configuration: NotificationConfiguration, token: str) -> tuple[Rule, ...]:
     """`token` is random, for rules without an id. Raises S3Error: InvalidArgument, NotImplemented."""
     if configuration.bridge is not None:
-        raise S3Error("NotImplemented", "There is no EventBridge. Name a target in a QueueConfiguration.")
+        raise S3Error("NotImplemented", Message("s3_settings.events-bridge"))
     groups: list[Sequence[ToTopic | ToQueue | ToFunction]]
     groups = [configuration.topics, configuration.queues, configuration.functions]
     entries = [(element, entry) for element, group in zip(ELEMENTS, groups, strict=True) for entry in group]
     if len(entries) > limits.event_rules_max:
-        raise _invalid(f"A bucket has at most {limits.event_rules_max} rules.", "Rules", str(len(entries)))
+        raise _invalid(Message("s3_settings.events-rules", most=limits.event_rules_max), "Rules", str(len(entries)))
     rules = tuple(_rule(element, entry, f"{token}-{number}") for number, (element, entry) in enumerate(entries, 1))
     _check_together(rules)
     return rules
@@ -110,16 +111,18 @@ def tree_of(rules: Sequence[Rule]) -> Tree:
 def _rule(element: str, entry: ToTopic | ToQueue | ToFunction, new_id: str) -> Rule:
     named = _OF_MINIO.fullmatch(entry.arn) or _OF_AMAZON.fullmatch(entry.arn)
     if named is None:
-        raise _invalid("Expected arn:aws:sqs:::TARGET or arn:minio:sqs::TARGET:KIND.", element, entry.arn)
+        raise _invalid(Message("s3_settings.events-arn"), element, entry.arn)
     if len(entry.id) > _ID_CHARS_MAX:
-        raise _invalid(f"An id has at most {_ID_CHARS_MAX} characters.", "Id", entry.id)
+        raise _invalid(Message("s3_settings.events-id", most=_ID_CHARS_MAX), "Id", entry.id)
     is_minio, ends = named.re is _OF_MINIO, dict[str, str]()
     filters = tuple((each.name, each.value) for each in entry.filter.key.rules)
     for name, text in filters:
         if name.lower() not in ("prefix", "suffix") or name.lower() in ends:
-            raise _invalid("A filter has at most one prefix and one suffix, and nothing else.", "FilterRule.Name", name)
+            raise _invalid(Message("s3_settings.events-filter"), "FilterRule.Name", name)
         if len(text.encode()) > limits.key_bytes_max:
-            raise _invalid(f"A filter has at most {limits.key_bytes_max} bytes.", "FilterRule.Value", text)
+            raise _invalid(
+                Message("s3_settings.events-filter-size", most=limits.key_bytes_max), "FilterRule.Value", text
+            )
         ends[name.lower()] = text if is_minio else unquote_plus(text)  # Amazon has them encoded, as keys in messages
     selection = Selection(whats_of(entry.events, is_minio=is_minio), **ends)
     return Rule(entry.id or new_id, named[1], selection, is_minio, element, entry.arn, entry.events, filters)
@@ -130,7 +133,7 @@ def _check_together(rules: Sequence[Rule]) -> None:
     sharing = {rule.id: {rule.target} for rule in rules}
     for first, second in combinations(rules, 2):
         if first.id == second.id:
-            raise _invalid("Two rules have the same id.", "Id", first.id)
+            raise _invalid(Message("s3_settings.events-same-id"), "Id", first.id)
         if not first.selection.overlaps(second.selection):
             continue
         if first.target == second.target:
@@ -139,16 +142,12 @@ def _check_together(rules: Sequence[Rule]) -> None:
         broad, narrow = sorted((first, second), key=lambda rule: len(rule.selection.prefix + rule.selection.suffix))
         sharing[narrow.id].add(broad.target)
         if len(sharing[narrow.id]) > limits.event_targets_max:
-            raise _invalid(f"Overlapping rules name at most {limits.event_targets_max} targets.", "Id", narrow.id)
+            raise _invalid(Message("s3_settings.events-targets", most=limits.event_targets_max), "Id", narrow.id)
 
 
-# `mc event add --ignore-existing` looks for the second sentence.
-_OVERLAP: Final = (
-    "Configurations overlap: two rules send the same event to one target. An object key name filtering rule defined "
-    "with overlapping prefixes, overlapping suffixes, or overlapping combinations of prefixes and suffixes for the "
-    "same event types is not allowed."
-)
+# `mc event add --ignore-existing` looks for the second sentence of its English.
+_OVERLAP: Final = Message("s3_settings.events-overlap")
 
 
-def _invalid(message: str, name: str, value: str) -> S3Error:
+def _invalid(message: Message, name: str, value: str) -> S3Error:
     return S3Error("InvalidArgument", message, ArgumentName=name, ArgumentValue=value)

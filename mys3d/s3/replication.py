@@ -10,6 +10,7 @@ from typing import Annotated, Final
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.replication import Replication, ReplicationRule
 from mys3d.s3 import schema, tags, xml
 from mys3d.s3.schema import Element
@@ -118,8 +119,7 @@ def target_of(arn: str, usable: Mapping[str, str]) -> str:
         case ["arn", _, "s3", "", "", name] if list(usable.values()).count(name) == 1:
             return next(target for target, bucket in usable.items() if bucket == name)
     known = ", ".join(f"arn:aws:s3:::{name}" for name in usable) or "none"
-    advice = "An operator adds one with: mys3d replicate add"
-    raise S3Error("InvalidRequest", f"{arn} is not a target of this bucket. Its targets: {known}. {advice}")
+    raise S3Error("InvalidRequest", Message("s3_settings.no-replication-target", arn=arn, known=known))
 
 
 def by_priority(configuration: ReplicationConfiguration) -> list[Rule]:
@@ -130,16 +130,16 @@ def parse(configuration: ReplicationConfiguration, name_of: Callable[[str], str]
     """`name_of` gives the target of a destination. Raises S3Error."""
     ids = [rule.id for rule in configuration.rules if rule.id]
     if len(set(ids)) < len(ids) or any(len(each) > _ID_CHARS_MAX for each in ids):
-        raise S3Error("InvalidRequest", f"The ID of a rule is unique, and has at most {_ID_CHARS_MAX} characters.")
+        raise S3Error("InvalidRequest", Message("s3_settings.replication-id", most=_ID_CHARS_MAX))
     priorities = [rule.priority for rule in configuration.rules if rule.priority is not None]
     if len(set(priorities)) < len(priorities):
-        raise S3Error("InvalidRequest", "Two rules have the same priority.")
+        raise S3Error("InvalidRequest", Message("s3_settings.replication-priority"))
     rules = tuple(_rule(each, name_of(each.destination.bucket)) for each in by_priority(configuration))
     found = Replication(rules, xml.write(ROOT, schema.tree_of(configuration)))
     if len(found.targets()) > limits.replication_targets_max:
-        raise S3Error("InvalidRequest", f"A bucket is replicated to at most {limits.replication_targets_max} targets.")
+        raise S3Error("InvalidRequest", Message("s3_settings.replication-targets", most=limits.replication_targets_max))
     if len(found.xml) > limits.xml_setting_bytes_max:
-        raise S3Error("InvalidRequest", f"The configuration is longer than {limits.xml_setting_bytes_max} bytes.")
+        raise S3Error("InvalidRequest", Message("s3_settings.replication-size", most=limits.xml_setting_bytes_max))
     return found
 
 
@@ -149,10 +149,10 @@ def _rule(rule: Rule, target: str) -> ReplicationRule:
     if sum(given) > 1 or given[-1] or not rule.status:
         raise S3Error("MalformedXML")
     if _is_on(place.deadline, usually=False):
-        raise S3Error("NotImplemented", "ReplicationTime is not guaranteed. Alert on mys3d_replication_lag_seconds.")
+        raise S3Error("NotImplemented", Message("s3_settings.replication-time"))
     named = [tag for tag in (wanted.tag, *wanted.both.tags) if tag != Tag()]
     if named and _is_on(rule.markers, usually=False):
-        raise S3Error("InvalidRequest", "Delete markers have no tags, so a rule with a tag cannot replicate them.")
+        raise S3Error("InvalidRequest", Message("s3_settings.replication-markers"))
     return ReplicationRule(
         target,
         is_enabled=_is_on(Switch(rule.status), usually=False),

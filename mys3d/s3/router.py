@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.s3.uri import Target
 
 # method, level, name, marks: query keys that must be there (`key=value`: with that value), `?key` that may be there,
@@ -213,7 +214,7 @@ def route(method: str, target: Target, query: Mapping[str, str], headers: Mappin
     if "events" in query and method == "GET" and level in LISTENING and not named:
         return LISTENING[level]
     if query and not _OF_MC_REPLICATE.isdisjoint(query):  # they would pass for ListObjects and CreateBucket
-        raise S3Error("NotImplemented", "Use `mys3d replicate status` or `mys3d replicate resync`.")
+        raise S3Error("NotImplemented", Message("s3.replication-calls"))
     for name, parameter, value in _OPERATIONS.get(selector, ()):
         if not parameter or (parameter in query and value in ("", query[parameter])):
             return name

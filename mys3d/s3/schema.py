@@ -18,6 +18,7 @@ from xml.parsers import expat
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.s3.xml import XSI_NAMESPACE, Node
 
 Record = TypeVar("Record")
@@ -176,7 +177,7 @@ class _Builder:
         slot = self._elements.get(name) or self._elements.get(_ANY)
         if slot is None:
             shown = name[:_SHOWN_CHARS_MAX]
-            raise S3Error("MalformedXML", f"The element {shown} is not supported at this place in the document.")
+            raise S3Error("MalformedXML", Message("s3_settings.element", name=shown))
         if slot.field in self.values and not slot.is_repeated:
             raise _Refused("an element that occurs twice")
         self._around.append((self._elements, self.values, slot))

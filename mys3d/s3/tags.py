@@ -11,6 +11,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.s3 import uri
 
 TagSet = tuple[tuple[str, str], ...]  # sorted by key
@@ -53,16 +54,16 @@ def checked(pairs: Iterable[tuple[str, str]], tags_max: int) -> TagSet:
     found: dict[str, str] = {}
     for key, value in pairs:
         if key.lower().startswith(_RESERVED):
-            raise S3Error("InvalidTag", f"Your TagKey cannot be prefixed with {_RESERVED}", TagKey=key)
+            raise S3Error("InvalidTag", Message("s3.tag-reserved", prefix=_RESERVED), TagKey=key)
         if not key or len(key) > limits.tag_key_max or not _is_plain(key):
-            raise S3Error("InvalidTag", "The TagKey you have provided is invalid", TagKey=key)
+            raise S3Error("InvalidTag", Message("s3.tag-key"), TagKey=key)
         if len(value) > limits.tag_value_max or not _is_plain(value):
-            raise S3Error("InvalidTag", "The TagValue you have provided is invalid", TagKey=key, TagValue=value)
+            raise S3Error("InvalidTag", Message("s3.tag-value"), TagKey=key, TagValue=value)
         if key in found:
-            raise S3Error("InvalidTag", "Cannot provide multiple Tags with the same key", TagKey=key)
+            raise S3Error("InvalidTag", Message("s3.tag-twice"), TagKey=key)
         found[key] = value
     if len(found) > tags_max:
-        raise S3Error("InvalidTag", f"There are more than {tags_max} tags")
+        raise S3Error("InvalidTag", Message("s3.too-many-tags", most=tags_max))
     return tuple(sorted(found.items()))
 
 

@@ -8,6 +8,7 @@ import base64
 from typing import Final
 
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 
 _FORM: Final = b"1"
 
@@ -27,6 +28,4 @@ def read(token: str | None) -> str:
             raise ValueError(f"unknown form {raw[:1]!r}")
         return raw[1:].decode()
     except ValueError as error:
-        raise S3Error(
-            "InvalidArgument", "The continuation token provided is incorrect", ArgumentName="continuation-token"
-        ) from error
+        raise S3Error("InvalidArgument", Message("s3.continuation-token"), ArgumentName="continuation-token") from error

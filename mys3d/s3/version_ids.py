@@ -11,6 +11,7 @@ from functools import lru_cache
 from typing import Final
 
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.names import NULL_VERSION, VersionId
 from mys3d.model.objects import Version
 
@@ -57,5 +58,5 @@ def _check(index: bytes) -> bytes:
     return hashlib.blake2b(index, digest_size=_CHECK_BYTES, person=b"mys3d version id").digest()
 
 
-def _refusal(text: str, message: str = "Invalid version id specified") -> S3Error:
-    return S3Error("InvalidArgument", message, ArgumentName="versionId", ArgumentValue=text)
+def _refusal(text: str, message: str = "") -> S3Error:
+    return S3Error("InvalidArgument", message or Message("s3.version-id"), ArgumentName="versionId", ArgumentValue=text)

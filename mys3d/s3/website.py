@@ -14,6 +14,7 @@ from typing import Annotated, Final
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.s3 import uri
 from mys3d.s3.schema import Element
 
@@ -75,21 +76,21 @@ def check(wanted: WebsiteConfiguration) -> None:
     """Raise S3Error InvalidArgument, InvalidRequest for what S3 would not serve."""
     if wanted.all_to is not None:
         if wanted != WebsiteConfiguration(all_to=wanted.all_to):
-            why = "RedirectAllRequestsTo cannot be provided in conjunction with other Routing Rules."
+            why = Message("s3_settings.website-redirect-all")
             raise _invalid("RedirectAllRequestsTo", "not null", why)
         _check_place(wanted.all_to.host, wanted.all_to.protocol)
         return
     if wanted.index is None:
-        why = "A value for IndexDocument Suffix must be provided if RedirectAllRequestsTo is empty"
+        why = Message("s3_settings.website-no-index")
         raise _invalid("IndexDocument", "null", why)
     if not wanted.index.suffix or "/" in wanted.index.suffix:
-        raise _invalid("IndexDocument", wanted.index.suffix, "The IndexDocument Suffix is not well formed")
+        raise _invalid("IndexDocument", wanted.index.suffix, Message("s3_settings.website-index"))
     if wanted.error is not None and not 1 <= len(wanted.error.key.encode()) <= limits.key_bytes_max:
-        raise _invalid("ErrorDocument", wanted.error.key, "The ErrorDocument Key is not well formed")
+        raise _invalid("ErrorDocument", wanted.error.key, Message("s3_settings.website-error-page"))
     rules = () if wanted.routing is None else wanted.routing.rules
     if len(rules) > limits.routing_rules_max:
-        why = f"the number of routing rules in a website configuration is limited to {limits.routing_rules_max}."
-        raise S3Error("InvalidRequest", f"{len(rules)} routing rules provided, {why}")
+        why = Message("s3_settings.website-rules", count=len(rules), most=limits.routing_rules_max)
+        raise S3Error("InvalidRequest", why)
     for rule in rules:
         _check_rule(rule)
 
@@ -97,31 +98,29 @@ def check(wanted: WebsiteConfiguration) -> None:
 def _check_rule(rule: RoutingRule) -> None:
     redirect, condition = rule.redirect, rule.condition
     if condition == Condition():
-        advice = "To redirect all requests without a condition, the condition element shouldn't be present."
-        raise S3Error("InvalidRequest", f"Condition cannot be empty. {advice}")
+        raise S3Error("InvalidRequest", Message("s3_settings.website-empty-condition"))
     if redirect == Redirect():
-        raise S3Error("InvalidRequest", "Redirect cannot be empty.")
+        raise S3Error("InvalidRequest", Message("s3_settings.website-empty-redirect"))
     if redirect.prefix is not None and redirect.key is not None:
-        raise S3Error("InvalidRequest", "You can only define ReplaceKeyPrefix or ReplaceKey but not both.")
+        raise S3Error("InvalidRequest", Message("s3_settings.website-two-keys"))
     if redirect.code is not None and redirect.code not in _REDIRECTS:
-        why = f"The provided HTTP redirect code ({redirect.code}) is not valid. Valid codes are 3XX except 300."
+        why = Message("s3_settings.website-redirect-code", code=redirect.code)
         raise S3Error("InvalidRequest", why)
     error = None if condition is None else condition.error
     if error is not None and not (len(error) == 3 and error.isascii() and error.isdigit() and error[0] in "45"):
-        why = f"The provided HTTP error code ({error}) is not valid. Valid codes are 4XX or 5XX."
+        why = Message("s3_settings.website-error-code", code=error)
         raise S3Error("InvalidRequest", why)
     _check_place(redirect.host, redirect.protocol)
 
 
 def _check_place(host: str | None, protocol: str | None) -> None:
     if host is not None and _HOST.fullmatch(host) is None:
-        raise _invalid("HostName", host, "This is not a host name.")
+        raise _invalid("HostName", host, Message("s3_settings.website-host"))
     if protocol not in (None, "http", "https"):
-        advice = "If not defined the protocol will be selected automatically."
-        raise S3Error("InvalidRequest", f"Invalid protocol, protocol can be http or https. {advice}")
+        raise S3Error("InvalidRequest", Message("s3_settings.website-protocol"))
 
 
-def _invalid(name: str, value: str, message: str) -> S3Error:
+def _invalid(name: str, value: str, message: Message) -> S3Error:
     return S3Error("InvalidArgument", message, ArgumentName=name, ArgumentValue=value)
 
 
