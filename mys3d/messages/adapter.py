@@ -21,7 +21,7 @@ _LETTERS_MIN: Final = 4  # a wording with fewer letters of its own would match t
 _CACHED_MAX: Final = 256
 _WHOLE_NUMBERS: Final = ("count", "d")
 # Without these, a short wording such as "node {id:hex}: {cause}" would match sentences that only begin like it.
-_SHAPES: Final = {"hex": re.compile(r"[0-9a-f]+"), "word": re.compile(r"\S+")}
+_SHAPES: Final = {"hex": re.compile(r"[0-9a-f]+"), "field": re.compile(r"[a-z_]+"), "word": re.compile(r"\S+")}
 # With these reasons a detail is never a sentence for people. It is an object key, or has epochs, ids and timestamps.
 REASONS_WITHOUT_SENTENCE: Final = frozenset(
     {

@@ -14,7 +14,7 @@ A placeholder may name a format:
 | `{causes:messages:; }`      | a tuple of messages  | their sentences, joined by the separator |
 | `{names}`, `{names:list:/}` | a tuple              | its items, joined by commas or otherwise |
 
-`{n:d}`, `{id:hex}` and `{name:word}` print the value as it is, and tell the adapter what can stand there.
+`{n:d}`, `{id:hex}`, `{name:field}` and `{name:word}` change nothing, and tell the adapter what can stand there.
 Any other format is one of `str.format`. Values are never read as templates.
 """
 

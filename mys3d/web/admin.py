@@ -38,7 +38,7 @@ def admin_routes(answer: Answer, calls: Mapping[str, Call] = CALLS, note: Note =
         try:
             given = msgspec.json.decode(await request.get_data() or b"{}", type=call.record)
         except msgspec.ValidationError as error:
-            return _json(HTTPStatus.BAD_REQUEST, {"error": refusal(call.record, error)})
+            return _json(HTTPStatus.BAD_REQUEST, _error(ValueError(refusal(call.record, error))))
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             return _json(HTTPStatus.BAD_REQUEST, {"error": str(error)})
         return await _run(AdminExchange(call, given, Event("", ADMIN, request.remote_addr or "", name), answer, note))

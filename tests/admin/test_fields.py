@@ -27,4 +27,5 @@ def test_a_field_out_of_its_bounds_is_named_with_what_was_expected(name: str, fi
     record = CALLS[name].record
     with pytest.raises(msgspec.ValidationError) as error:
         msgspec.convert(fields, record)
-    assert refusal(record, error.value) == why
+    assert str(refusal(record, error.value)) == why
+    assert refusal(record, error.value).field == why.rpartition(": expected")[0]

@@ -116,7 +116,7 @@ def _fields(call: Call) -> Iterator[list[str]]:
     command = admin.get_command(click.Context(admin), call.name)
     flags = {each.name: each.opts[0] for each in command.params} if command else {}
     for field in fields_of(call.record):
-        kind = expected(kind_of(field))
+        kind = str(expected(kind_of(field)))
         if field.required:
             kind += "; required"
         elif field.default is not NODEFAULT and field.default:

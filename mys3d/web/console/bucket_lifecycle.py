@@ -181,7 +181,7 @@ async def save_text(visit: Visit) -> Response:
     try:
         document = await in_turn(partial(_pasted, visit, _minimum(visit, bucket)))
     except S3Error as error:
-        raise FieldError(pasted.FIELD, error.message or visit.explain(error)[1]) from error
+        raise FieldError(pasted.FIELD, visit.explain(error)[1]) from error
     with visit.field(pasted.FIELD):
         await _save(visit, bucket, before, document)
     return saved(visit, _TAB)

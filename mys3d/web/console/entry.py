@@ -22,6 +22,7 @@ from mys3d.auth.identities import principal_of
 from mys3d.auth.vault import NONCE_BYTES
 from mys3d.errors import S3Error, Unavailable
 from mys3d.iam.passwords import Login, begin_by_password
+from mys3d.messages import Message
 from mys3d.model.access import Credential
 from mys3d.model.names import AccessKey, Instant
 from mys3d.model.sessions import Session
@@ -70,7 +71,7 @@ async def begin_as_root(parts: Parts) -> str:
     registry, now = parts.services.ports.registry, parts.services.ports.clock.now()
     found = await registry.scan(queries.root_credential)
     if found is None:
-        raise S3Error("InvalidAccessKeyId", "This cluster has no root key.")
+        raise S3Error("InvalidAccessKeyId", Message("pages.no-root-key"))
     return ticket_of(
         parts, _session(parts, found, parts.services.vault.accepted(found.access_key, found.sealed_secret, now)[0])
     )

@@ -15,6 +15,7 @@ from quart import Response
 from mys3d import limits
 from mys3d.admin.calls import CALLS, Call, Request, Settings
 from mys3d.admin.fields import fields_of, help_of, kind_of
+from mys3d.errors import Rejected, message_of
 from mys3d.messages.wire import to_plain
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
@@ -56,7 +57,14 @@ async def make(visit: Visit) -> Response:
             button=visit.t("Run"),
         )
     pruning = _Pruning(limits.console_answer_values_max)
-    answer = pruning.pruned(to_plain(await visit.visitor.ask(request)))
+    try:
+        response = await visit.visitor.ask(request)
+    except Rejected as error:
+        if not (concerned := message_of(error).field):
+            raise
+        status, sentence = visit.explain(error)
+        raise FieldError(f"field-{concerned}", sentence, status=status) from error
+    answer = pruning.pruned(to_plain(response))
     return visit.show("call_answer.html", call=call, answer=answer, is_cut=pruning.is_cut, is_table=_is_table)
 
 

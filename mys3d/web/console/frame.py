@@ -106,6 +106,10 @@ class Visit:
         cluster = queries.cluster(self.parts.services.ports.registry.view())
         return "mys3d" if cluster is None else f"mys3d_{cluster.cluster_id.hex()[:8]}"
 
+    @property
+    def upload_refusals(self) -> dict[str, str]:
+        return messages.upload_refusals(self.language)
+
     def listed(self, name: str) -> list[str]:
         """All values of a field."""
         return self._listed(name)

@@ -9,8 +9,9 @@ from typing import Final
 import structlog
 
 from mys3d import limits
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable, message_of
+from mys3d.errors import OutcomeUnknown, Rejected, S3Error, Unavailable, message_of
 from mys3d.messages import Message, verbatim
+from mys3d.messages.catalogue import entry_of
 from mys3d.s3 import errors
 from mys3d.web.console import drawing, words
 from mys3d.web.console.forms import FieldError
@@ -54,6 +55,10 @@ _BY_CODE: Final = {
     "SlowDown": "pages.busy",
     "TooManyConfigurations": "pages.too-many-configurations",
 }
+_OF_UPLOADS: Final = (
+    "AccessDenied", "EntityTooLarge", "ExpiredToken", "InternalError", "KeyTooLongError", "NoSuchBucket",
+    "NoSuchUpload", "PreconditionFailed", "QuotaExceeded",
+)  # fmt: skip
 
 
 def explain(error: Exception, language: str, page: str) -> tuple[int, str]:
@@ -61,12 +66,18 @@ def explain(error: Exception, language: str, page: str) -> tuple[int, str]:
     if isinstance(error, FieldError):
         return error.status, error.message
     status, message = _status_and_message(error, page)
-    if message.is_a("general.verbatim"):
-        text = words.retold(language, words.translate(language, str(message), {}))
-        if text != str(message) or not isinstance(error, Unavailable):
+    if untranslated := message.find("general.verbatim"):
+        text = words.retold(language, words.translate(language, str(untranslated), {}))
+        if text != str(untranslated) and str(untranslated) == str(message):
             return status, text
-        message = Message("pages.unavailable", detail=message)
     return status, drawing.say(language, message)
+
+
+def upload_refusals(language: str) -> dict[str, str]:
+    """Sentences by error code for `uploads.js`, which talks to S3 itself. That of "" takes S3's text as {detail}."""
+    other = _marked(verbatim("{detail}"), "pages.refused")
+    messages = {code: Message(_BY_CODE[code]) for code in _OF_UPLOADS} | {"": other}
+    return {code: drawing.say(language, message) for code, message in messages.items()}
 
 
 def _status_and_message(error: Exception, page: str) -> tuple[int, Message]:
@@ -74,9 +85,9 @@ def _status_and_message(error: Exception, page: str) -> tuple[int, Message]:
         case S3Error():
             return error.status if isinstance(error, Refusal) else errors.status_of(error), _of_s3(error)
         case Rejected():
-            return HTTPStatus.CONFLICT, message_of(error)
+            return HTTPStatus.CONFLICT, _marked(message_of(error), "pages.refused")
         case Unavailable() | OutcomeUnknown():
-            return HTTPStatus.SERVICE_UNAVAILABLE, message_of(error)
+            return HTTPStatus.SERVICE_UNAVAILABLE, _marked(message_of(error), "pages.unavailable")
         case ValueError(args=(Message() as message,)):
             return HTTPStatus.BAD_REQUEST, message
         case KeyError() | ValueError():
@@ -87,17 +98,21 @@ def _status_and_message(error: Exception, page: str) -> tuple[int, Message]:
 
 
 def _of_s3(error: S3Error) -> Message:
+    summary = _BY_CODE.get(error.code, "pages.refused")
     if error.record is not None:
-        return error.record
-    if error.message == errors.error_of(Reason.LOCKED).message:
-        return Message("reason.locked")
-    if error.code == "QuotaExceeded" and error.message:
-        return message_of(Rejected(Reason.QUOTA_EXCEEDED, error.message))
-    standard = errors.CATALOGUE[error.code].message if error.code in errors.CATALOGUE else ""
-    if error.message and error.message != standard and "XML" not in error.message:
+        return _marked(error.record, summary)
+    if error.message:  # a page has worded it, in the language of its reader
         return verbatim(error.message)
-    return (
-        verbatim(standard)
-        if standard and error.code not in _BY_CODE
-        else Message(_BY_CODE.get(error.code, "pages.refused"))
-    )
+    if error.code in _BY_CODE or error.code not in errors.CATALOGUE:
+        return Message(summary)
+    return _marked(verbatim(errors.CATALOGUE[error.code].message), summary)
+
+
+def _marked(message: Message, summary_id: str) -> Message:
+    """A message that has no translation follows a summary that has one, as a technical detail."""
+    if message.is_a("refusals.at-node") and isinstance(cause := message.values.get("cause"), Message):
+        return _marked(cause, summary_id)
+    entry = entry_of(message.id)
+    if entry is not None and entry.fr and not message.is_a("general.verbatim"):
+        return message
+    return Message("pages.with-detail", summary=Message(summary_id), detail=message)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from urllib.parse import unquote, urlencode
 
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.s3.signer import path_of
 from mys3d.web.console.frame import Visit
 
@@ -68,5 +69,5 @@ def split(path: str) -> tuple[str, str]:
     """Bucket and key of an encoded path. Raises S3Error InvalidArgument."""
     bucket, _, key = path.removeprefix("/").partition("/")
     if not bucket or not key:
-        raise S3Error("InvalidArgument", f"A path such as /bucket/key was expected, not {path!r}.")
+        raise S3Error("InvalidArgument", Message("pages.path", path=path))
     return unquote(bucket), unquote(key)

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.s3 import xml
 from mys3d.s3.message import Response, texts
 
@@ -56,7 +57,7 @@ class Reply:
 class Refusal(S3Error):
     """S3 answered with an error. `request`: its id, for "why?"."""
 
-    def __init__(self, status: int, code: str, message: str, request: str) -> None:
+    def __init__(self, status: int, code: str, message: str | Message, request: str) -> None:
         super().__init__(code, message)
         self.status = status
         self.request = request
@@ -72,7 +73,7 @@ async def reply_of(response: Response) -> Reply:
         return Reply(response.status, headers, body)
     found: dict[str, Any] = _error_in(body)
     code = found.get("Code") or _CODES.get(response.status, "InternalError")
-    raise Refusal(response.status, code, found.get("Message") or "", headers.get("x-amz-request-id", ""))
+    raise Refusal(response.status, code, response.refusal or "", headers.get("x-amz-request-id", ""))
 
 
 def _error_in(body: bytes) -> dict[str, Any]:
@@ -97,7 +98,7 @@ async def _whole(response: Response) -> bytes:
         async for piece in pieces:
             found += piece
             if len(found) > limits.page_bytes_max:
-                raise S3Error("EntityTooLarge", "The console reads no answer that is longer than a page of a list.")
+                raise S3Error("EntityTooLarge", Message("pages.long-response"))
     return bytes(found)
 
 

@@ -15,7 +15,6 @@ from mys3d.web.console import bucket_documents, pasted
 from mys3d.web.console.documents import EVENTS, Document
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit
-from mys3d.web.console.replies import Refusal
 
 # The fields of event rules that the AWS CLI does not name as their XML elements.
 _ELEMENTS: Final = {
@@ -90,10 +89,4 @@ def _renamed(value: object, depth: int) -> object:
 async def put_typed(visit: Visit, bucket: Bucket, document: Document, record: object) -> None:
     """Store what `record_in` has read. Raises FieldError."""
     with visit.field(pasted.FIELD):
-        try:
-            await bucket_documents.write(visit.visitor, bucket.name, document, schema.tree_of(record))
-        except Refusal as refusal:
-            if "An operator adds one" not in refusal.message:
-                raise
-            why = visit.t("A rule names a target that does not exist, or that this bucket may not use.")
-            raise FieldError(pasted.FIELD, why) from refusal
+        await bucket_documents.write(visit.visitor, bucket.name, document, schema.tree_of(record))

@@ -15,6 +15,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.s3 import xml
 from mys3d.s3.signer import path_of
 from mys3d.web.console import links, listing
@@ -40,9 +41,9 @@ async def sign(visit: Visit) -> Response:
     try:
         pieces = _PIECES.decode(visit.given["pieces"])
     except (msgspec.DecodeError, UnicodeError) as error:
-        raise S3Error("InvalidArgument", f"The pieces of an upload were expected as JSON: {error}") from error
+        raise S3Error("InvalidArgument", Message("pages.upload-pieces", detail=str(error))) from error
     if len(pieces) > limits.upload_links_max:
-        raise S3Error("InvalidArgument", f"At most {limits.upload_links_max} links are signed at a time.")
+        raise S3Error("InvalidArgument", Message("pages.too-many-links", most=limits.upload_links_max))
     return _json({"links": [_link(visit, bucket, each) for each in pieces]})
 
 

@@ -22,6 +22,7 @@ from mys3d.api.pipeline import Demand, serve
 from mys3d.auth.authors import author_of
 from mys3d.auth.decisions import decide_at_once, decide_now
 from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.messages import Message
 from mys3d.model.access import bare
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import AccessKey, BucketName, UserId
@@ -105,7 +106,7 @@ class Visitor:
     ) -> Response:
         for name, text in headers.items():
             if _TEXT.fullmatch(text) is None:
-                raise S3Error("InvalidArgument", f"Expected one line of text for {name}.")
+                raise S3Error("InvalidArgument", Message("pages.one-line", name=name))
         path, written = path_of(bucket, key), query_of(query)
         given = {"host": HOST, "user-agent": _AGENT, "content-length": str(len(body)), **headers}
         signed = self.signer.headers(method, path, written, given, body, self.ports.clock.now())
@@ -125,7 +126,7 @@ class Visitor:
         Unavailable, OutcomeUnknown. `exchange`: decides who may make the call."""
         call, context = call_of(record), self._context()
         event = Event(os.urandom(8).hex().upper(), ADMIN, self.remote, call.name, self.principal, agent=_AGENT)
-        missing = f"You need the permission {right_to(call.record)}."
+        missing = Message("pages.permission-needed", name=right_to(call.record))
         resource = admin_resource(right_to(call.record), getattr(record, "bucket", ""))
         demand = Demand(resource, context, Refusal(HTTPStatus.FORBIDDEN, "AccessDenied", missing, event.request))
 

@@ -260,9 +260,11 @@ class Sending {
   static errorOf(request) {
     const { status } = request;
     const found = status ? new DOMParser().parseFromString(request.responseText, "text/xml") : null;
-    const said = found?.querySelector("Message")?.textContent || "";
-    const isOld = found?.querySelector("Code")?.textContent === "AccessDenied" && /expired/i.test(said);
-    return Object.assign(new Error(said), {
+    const field = (name) => found?.querySelector(name)?.textContent || "";
+    const isOld = field("Code") === "AccessDenied" && field("Expires") !== ""; // the link has expired
+    return Object.assign(new Error(field("Message")), {
+      s3Code: field("Code"),
+      quota: { holder: field("QuotaHolder"), most: field("QuotaLimit"), unit: field("QuotaUnit") },
       status,
       isPassing: !status || status === 408 || status === 429 || status >= 500 || isOld,
       request: status ? request.getResponseHeader("x-amz-request-id") : "",

@@ -69,19 +69,21 @@
 
   // --- The list ---
 
-  // A refusal comes straight from S3, in English and in bytes. messages.py retells it for the other forms.
-  const retold = (message) => {
-    const [, holder, most, unit] = /^The quota of (this bucket|the bucket's owner) is (\d+) (bytes|objects),/.exec(message) ?? [];
-    if (!holder) return message;
+  // An error with a code comes straight from S3, in English. The console has worded any other already.
+  const refusals = JSON.parse(words.refusals);
+  const sentenceOf = ({ message, s3Code, quota }) => {
+    if (!s3Code) return message;
+    const { holder, most, unit } = quota;
+    if (!holder) return fill(refusals[s3Code] ?? refusals[""], { detail: message });
     const limit = unit === "bytes" ? sizeOf(Number(most)) : fill(most === "1" ? words.object : words.objects, { count: decimal(Number(most)) });
-    return fill(holder === "this bucket" ? words.bucketQuota : words.ownerQuota, { limit });
+    return fill(holder === "bucket" ? words.bucketQuota : words.ownerQuota, { limit });
   };
 
   const stateOf = (item) => {
     const { reason } = item;
     if (item.state === "running" && reason) return words.trying;
     if (item.state === "failed" && reason.isUnreadable) return words.unreadable;
-    if (item.state === "failed") return fill(words.failed, { reason: retold(reason.message) || (reason.status === 413 && words.proxy) || reason.status || words.silent });
+    if (item.state === "failed") return fill(words.failed, { reason: sentenceOf(reason) || (reason.status === 413 && words.proxy) || reason.status || words.silent });
     const text = fill(words[item.state], { sent: sizeOf(arrived(item)), size: sizeOf(item.size) });
     return item.state === "running" ? text + paceOf(item) : text;
   };
