@@ -19,6 +19,7 @@ from mys3d.meters import Counter
 from mys3d.operations import access_logging, cors
 from mys3d.ports import SPENT, Event
 from mys3d.registry.codec import RowDamaged
+from mys3d.s3.errors import own_message
 from mys3d.s3.message import BodySource, Request, Response
 
 ERRORS: Final = Counter("mys3d_s3_errors_total", "S3 error responses, by error code.", "code")
@@ -55,7 +56,7 @@ class HttpExchange(Exchange[Response]):
         ERRORS.add(1, refusal.code)
         services.mismatches.explain(self.request, error, services.ports.clock.now())
         response = self.render(refusal)
-        response.refusal = message_of(refusal) if refusal.message else None
+        response.refusal = own_message(refusal)
         return response
 
     def finish(self, answer: Response | None) -> None:

@@ -135,7 +135,7 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
     await check_bypass(call, bucket, bypasses=request.bypasses and not is_by_key)
     may_remove_versions = is_by_key or await by_version.may(Resource(bucket))
     asks_for_tags = is_by_key and asks(call, bucket, TAGS_KEPT)
-    refused: list[str] = []
+    refused: list[tuple[str, Message | None]] = []
     wanted: list[Removal] = []
     keys: list[tuple[str, str, str]] = []
     call.event.keys = keys
@@ -154,7 +154,7 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
             keys.clear()  # the request is refused as a whole
             raise
         except S3Error as error:
-            refused.append(_error_row(each.key, each.version_id, error))
+            refused.append((_error_row(each.key, each.version_id, error), errors.own_message(error)))
             keys.append((each.key, each.version_id or "", error.code))
     removed: list[str] = []
     for batch in await split(call.services.ports, bucket, wanted):
@@ -164,10 +164,11 @@ async def delete_objects(call: Call, request: DeleteObjects) -> Response:
                 keys.append((removal.key, named(removal) or "", ""))
             else:
                 wrong = _error_of(found)
-                refused.append(_error_row(removal.key, named(removal), wrong))
+                refused.append((_error_row(removal.key, named(removal), wrong), errors.own_message(wrong)))
                 keys.append((removal.key, named(removal) or "", wrong.code))
     rows = [] if request.delete.quiet else removed
-    return Response(200, [XML_TYPE], xml.write_list("DeleteResult", {}, rows + refused))
+    body = xml.write_list("DeleteResult", {}, rows + [row for row, _ in refused])
+    return Response(200, [XML_TYPE], body, key_refusals=tuple(message for _, message in refused))
 
 
 def _removal(request: ObjectIdentifier, *, bypasses: bool) -> Removal:

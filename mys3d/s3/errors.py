@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from mys3d import limits
-from mys3d.errors import Reason, S3Error
+from mys3d.errors import Reason, S3Error, message_of
 from mys3d.messages import Message
 from mys3d.s3 import xml
 
@@ -242,6 +242,11 @@ def quota_error(message: Message) -> S3Error:
         return S3Error("QuotaExceeded", message)
     holder, unit = _QUOTAS[message.id]
     return S3Error("QuotaExceeded", message, QuotaHolder=holder, QuotaLimit=str(message.values["most"]), QuotaUnit=unit)
+
+
+def own_message(error: S3Error) -> Message | None:
+    """None: the error has only the standard message of its code."""
+    return message_of(error) if error.message else None
 
 
 def status_of(error: S3Error) -> int:

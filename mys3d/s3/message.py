@@ -145,6 +145,7 @@ class Response(msgspec.Struct):
     operation: str = "none"  # the requested operation, as AWS names it; none: it is not known
     on_sent: Callable[[Sent], None] | None = None  # told at the end; None: no one waits for that
     refusal: Message | None = None  # for the console, never sent; None: no error, or its code says it all
+    key_refusals: tuple[Message | None, ...] = ()  # the same for each Error in the result of DeleteObjects
 
 
 def texts(headers: Headers) -> dict[str, str]:

@@ -123,3 +123,17 @@ def parts(person: Person, bucket: str) -> int:
     client = person.cluster.client()
     (upload,) = client.list_multipart_uploads(Bucket=bucket)["Uploads"]
     return len(client.list_parts(Bucket=bucket, Key=upload["Key"], UploadId=upload["UploadId"]).get("Parts", ()))
+
+
+@pytest.mark.slow
+def test_a_refused_upload_is_explained_by_its_code(person: Person, bucket: str, tmp_path: Path) -> None:
+    for name in ("large.bin", "other.bin"):
+        (tmp_path / name).write_bytes(bytes(3000))
+    assert person.cluster.command("quota", bucket, "--size", "2KB").returncode == 0
+    person.open(f"objects?bucket={bucket}")
+    choose(person, "files", tmp_path / "large.bin")
+    person.sees("This does not fit into the quota of the bucket, 2")
+    person.cluster.client().delete_bucket(Bucket=bucket)
+    choose(person, "files", tmp_path / "other.bin")
+    person.sees("This bucket does not exist.")
+    person.complaints()  # the browser notes the status of each refusal

@@ -3,7 +3,9 @@
 import pytest
 
 from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.messages import Message
 from mys3d.minio import errors
+from tests.messages.nonsense import nonsense
 
 
 @pytest.mark.parametrize("reason", Reason)
@@ -26,3 +28,10 @@ def test_an_error_of_s3_keeps_its_code_and_has_its_sentence() -> None:
         503,
     )
     assert errors.status_of("unknown") == 500
+
+
+def test_what_is_still_in_use_gets_its_code_by_the_record() -> None:
+    with nonsense():
+        records = [Message("registry.group-has-members", name="a"), Message("registry.policy-in-use", name="a")]
+        codes = [errors.of_rejected(Rejected(Reason.STILL_NEEDED, record)).code for record in records]
+    assert codes == ["XMinioAdminGroupNotEmpty", "XMinioIAMPolicyInUse"]

@@ -67,7 +67,7 @@ async def empty(visit: Visit) -> Response:
     if "pause" in given:
         return _show(visit, progress=progress, is_paused=True, **values)
     try:
-        await go_on(visit.visitor, name, prefix, progress)
+        await go_on(visit.visitor, name, prefix, progress, visit.language)
         if progress.is_done and with_bucket and not progress.kept_count:
             await _delete_bucket(visit, name, progress.until)
             return visit.go("buckets", visit.t("{name} was deleted.", name=name))

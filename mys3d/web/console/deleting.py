@@ -77,10 +77,10 @@ async def _delete_part(batch: Batch, before: str) -> None:
             targets.append(Target(row.key, row.version))
         else:
             batch.fail(row.key, visit.t("It was written after the folder was counted."))
-    result = await delete_targets(visit.visitor, batch.walk.selection.bucket, targets)
+    result = await delete_targets(visit.visitor, batch.walk.selection.bucket, targets, visit.language)
     batch.done_count += result.removed_count
     for key, message in result.refused:
-        batch.fail(key, visit.explain(S3Error("AccessDenied", message))[1])
+        batch.fail(key, message)
 
 
 def _outcome(batch: Batch, bucket: Bucket, undo: dict[str, str]) -> Response:

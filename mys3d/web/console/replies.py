@@ -47,6 +47,7 @@ class Reply:
     status: int
     headers: Mapping[str, str]  # names in lower case
     body: bytes
+    key_refusals: tuple[Message | None, ...] = ()  # as in `Response`
 
     @property
     def tree(self) -> dict[str, Any]:
@@ -70,7 +71,7 @@ async def reply_of(response: Response) -> Reply:
     if response.length is not None:
         headers["content-length"] = str(response.length)
     if response.status < 400:
-        return Reply(response.status, headers, body)
+        return Reply(response.status, headers, body, response.key_refusals)
     found: dict[str, Any] = _error_in(body)
     code = found.get("Code") or _CODES.get(response.status, "InternalError")
     raise Refusal(response.status, code, response.refusal or "", headers.get("x-amz-request-id", ""))

@@ -94,10 +94,10 @@ async def _remove_markers(batch: Batch, prefix: str, marks: range, *, is_folder:
     listed = await listing.versions(visitor, bucket, prefix, after, deep=True, count_max=count_max)
     newest = (row for row in listed.rows if row.is_marker and row.is_latest and (is_folder or row.key == prefix))
     markers = [Target(row.key, row.version) for row in newest if (version_ids.parse(row.version) or -1) in marks]
-    result = await delete_targets(visitor, bucket, markers)
+    result = await delete_targets(visitor, bucket, markers, batch.visit.language)
     batch.done_count += result.removed_count
     for key, message in result.refused:
-        batch.fail(key, batch.visit.explain(S3Error("AccessDenied", message))[1])
+        batch.fail(key, message)
     return listed.next.get("after", "")  # the further versions of that key are not its newest
 
 

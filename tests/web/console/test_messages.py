@@ -71,10 +71,10 @@ async def test_the_record_of_an_s3_error_reaches_the_console(
     stranger: Reader, setting: str, document: str, french: str
 ) -> None:
     visitor = await stranger.visitor_with(ACCESS_KEY, SECRET)
-    await visitor.s3("PUT", "photos")
+    await visitor.s3("PUT", "pictures")
     with nonsense():
         with pytest.raises(S3Error) as refused:
-            await visitor.s3("PUT", "photos", query={setting: ""}, body=document.encode())
+            await visitor.s3("PUT", "pictures", query={setting: ""}, body=document.encode())
         assert explain(refused.value, "fr", "")[1].startswith(french)
 
 
@@ -97,8 +97,8 @@ async def test_a_field_out_of_its_bounds_is_marked_and_explained_in_french(stran
 async def test_an_upload_in_the_browser_gets_its_sentences_by_code(stranger: Reader) -> None:
     await stranger.sign_in()
     await stranger.post("settings", language="fr")
-    await (await stranger.visitor_with(ACCESS_KEY, SECRET)).s3("PUT", "photos")
-    page = await stranger.get("objects?bucket=photos")
+    await (await stranger.visitor_with(ACCESS_KEY, SECRET)).s3("PUT", "pictures")
+    page = await stranger.get("objects?bucket=pictures")
     sentences = json.loads(unescape(page.html.partition('data-refusals="')[2].partition('"')[0]))
     assert sentences["AccessDenied"] == explain(S3Error("AccessDenied"), "fr", "")[1]
     assert sentences[""].endswith("Détail technique (en anglais) : {detail}")

@@ -4,6 +4,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import verbatim
 from mys3d.s3.message import Response
 from mys3d.web.console.replies import Given, Refusal, Reply, reply_of
 
@@ -16,8 +17,9 @@ def test_what_may_come_more_than_once_is_a_list() -> None:
 
 async def test_an_error_has_the_words_and_the_request_of_s3() -> None:
     headers = [(b"x-amz-request-id", b"42")]
+    body = b"<Error><Code>NoSuchKey</Code><Message>No.</Message></Error>"
     with pytest.raises(Refusal) as refused:
-        await reply_of(Response(404, headers, b"<Error><Code>NoSuchKey</Code><Message>No.</Message></Error>"))
+        await reply_of(Response(404, headers, body, refusal=verbatim("No.")))
     assert (refused.value.code, refused.value.message, refused.value.request) == ("NoSuchKey", "No.", "42")
 
 
