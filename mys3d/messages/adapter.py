@@ -5,23 +5,28 @@ wording, and a text that it does not know is kept as it is.
 LIMIT: a value that contains the words which follow it in the sentence is cut at these words.
 """
 
-import ast
 import re
 import shlex
 from functools import cache, lru_cache
 from string import Formatter
 from typing import Final, NamedTuple
 
-from mys3d.messages.catalogue import all_entries, entry_of
+from mys3d.messages.catalogue import all_entries, entries_about, entry_of
 from mys3d.messages.records import Message, Value, verbatim
 
 _LENGTH_MAX: Final = 8192  # characters; longer texts are not ours
 _DEPTH_MAX: Final = 4  # messages inside messages
 _LETTERS_MIN: Final = 4  # a wording with fewer letters of its own would match the sentences of others
+_DIGITS_MAX: Final = 19  # more do not fit into the 64 bits of msgpack
 _CACHED_MAX: Final = 256
 _WHOLE_NUMBERS: Final = ("count", "d")
 # Without these, a short wording such as "node {id:hex}: {cause}" would match sentences that only begin like it.
-_SHAPES: Final = {"hex": re.compile(r"[0-9a-f]+"), "field": re.compile(r"[a-z_]+"), "word": re.compile(r"\S+")}
+_SHAPES: Final = {
+    "hex": re.compile(r"[0-9a-f]+"),
+    "field": re.compile(r"[a-z_]+"),
+    "word": re.compile(r"\S+"),
+    "repr": re.compile(r"""'[^'\\]*'|"[^"\\]*\""""),
+}
 # With these reasons a detail is never a sentence for people. It is an object key, or has epochs, ids and timestamps.
 REASONS_WITHOUT_SENTENCE: Final = frozenset(
     {
@@ -37,11 +42,12 @@ class _Pattern(NamedTuple):
     message_id: str
     literals: tuple[str, ...]
     slots: tuple[tuple[str, str], ...]
+    longest: str  # of the literals; looking for it first rules out most wordings cheaply
 
 
-def recognize(text: str) -> Message:
-    """The record of a sentence. Its `str` is this text again."""
-    return _recognize(text, _DEPTH_MAX) if 0 < len(text) <= _LENGTH_MAX else verbatim(text)
+def recognize(text: str, subjects: tuple[str, ...] = ()) -> Message:
+    """The record of a sentence. Its `str` is this text again. `subjects`: only these files of the catalogue count."""
+    return _recognize(text, _DEPTH_MAX, subjects) if 0 < len(text) <= _LENGTH_MAX else verbatim(text)
 
 
 def recognize_refusal(reason: str, detail: str) -> Message:
@@ -75,24 +81,25 @@ def recognize_with_advice(text: str) -> tuple[Message, Message]:
 
 
 @lru_cache(_CACHED_MAX)
-def _recognize(text: str, depth: int) -> Message:
-    for pattern in _patterns() if depth else ():
-        if (pieces := _split(text, pattern.literals)) is not None:
+def _recognize(text: str, depth: int, subjects: tuple[str, ...]) -> Message:
+    for pattern in _patterns(subjects) if depth else ():
+        if pattern.longest in text and (pieces := _split(text, pattern.literals)) is not None:
             slots = list(zip(pattern.slots, pieces, strict=True))
             if any(spec in _SHAPES and not _SHAPES[spec].fullmatch(piece) for (_, spec), piece in slots):
                 continue
-            values = {name: _value(piece, spec, depth - 1) for (name, spec), piece in slots}
+            values = {name: _value(piece, spec, depth - 1, subjects) for (name, spec), piece in slots}
             if all(isinstance(values[name], int) for name, spec in pattern.slots if spec in _WHOLE_NUMBERS):
                 return Message(pattern.message_id, **values).received_as(text)
     return verbatim(text)
 
 
 @cache
-def _patterns() -> list[_Pattern]:
+def _patterns(subjects: tuple[str, ...]) -> list[_Pattern]:
     """The most specific first."""
     patterns = [
         pattern
-        for message_id, entry in all_entries().items()
+        for entries in (map(entries_about, subjects) if subjects else [all_entries()])
+        for message_id, entry in entries.items()
         for wording in (*entry.legacy, entry.line)
         for pattern in _patterns_of(message_id, wording)
         if sum(map(str.isalpha, "".join(pattern.literals))) >= _LETTERS_MIN
@@ -111,7 +118,7 @@ def _patterns_of(message_id: str, wording: str) -> list[_Pattern]:
         if name is not None and kind != "plural":
             slots.append((name, spec or ""))
             variants = [(*each, "") for each in variants]
-    return [_Pattern(message_id, literals, tuple(slots)) for literals in variants]
+    return [_Pattern(message_id, literals, tuple(slots), max(literals, key=len)) for literals in variants]
 
 
 def _split(text: str, literals: tuple[str, ...]) -> list[str] | None:
@@ -130,19 +137,17 @@ def _split(text: str, literals: tuple[str, ...]) -> list[str] | None:
     return [*pieces, text[start:stop]]
 
 
-def _value(piece: str, spec: str, depth: int) -> Value:
+def _value(piece: str, spec: str, depth: int, subjects: tuple[str, ...]) -> Value:
     kind, _, separator = spec.partition(":")
     if kind == "message":
-        return _recognize(piece, depth)
+        return _recognize(piece, depth, subjects)
     if kind == "messages":
-        return tuple(_recognize(each, depth) for each in piece.split(separator or ", "))
+        return tuple(_recognize(each, depth, subjects) for each in piece.split(separator or ", "))
     try:
-        if kind in _WHOLE_NUMBERS:
+        if kind in _WHOLE_NUMBERS and len(piece.replace(",", "")) <= _DIGITS_MAX:
             return int(piece.replace(",", ""))
         if kind == "shell":
             return " ".join(shlex.split(piece))
-        if kind == "repr" and piece.startswith(("'", '"')):
-            return str(ast.literal_eval(piece))
-    except (ValueError, SyntaxError, RecursionError, MemoryError):
+    except ValueError:
         return piece
-    return piece
+    return piece[1:-1] if kind == "repr" else piece

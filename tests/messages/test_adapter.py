@@ -28,3 +28,13 @@ def test_a_stored_wording_outlives_a_rewording(examples: None) -> None:
 @given(st.text())
 def test_any_text_is_kept(text: str) -> None:
     assert str(recognize(text)) == text
+
+
+@pytest.mark.parametrize("quoted", ["'',{[]}", r"'\ud800'", "'open"])
+def test_a_quoted_value_is_never_evaluated(examples: None, quoted: str) -> None:
+    text = f"{quoted} has 1 crate of 1 B: run `unload a`"
+    assert recognize(text, ("general",)) == verbatim(text)
+
+
+def test_other_subjects_can_be_left_out(examples: None) -> None:
+    assert recognize("3 boxes of 1 B lie in /a", ("start",)).is_a("general.verbatim")
