@@ -18,6 +18,7 @@ _REFUSALS: Final = {  # what the machine refuses, and what an operator can do ab
     Cause.ALREADY_OPEN: "this process has it open already",
     Cause.LOCKED: "another process runs on it: stop that one first",
     Cause.PERMISSION_DENIED: "give this user the right to read and write it",
+    Cause.QUOTA_EXCEEDED: "raise the disk quota or free some space, and restart the node",
     Cause.READ_ONLY: "mount its file system for writing",
     Cause.TOO_MANY_FILES: "raise the limit of open files (ulimit -n) of this process",
     Cause.CLOSED: "this node is stopping",

@@ -20,6 +20,7 @@ KINDS = {"are stalled": StoreStalled, "another process": StoreBusy, "ulimit": St
         ("IO error: lock hold by current process, acquire time 1795702744", "open already"),
         ("IO error: While lock file: /registry/LOCK: Resource temporarily unavailable", "another process"),
         ("IO error: While open a file for random read: Permission denied", "the right to read"),
+        ("IO error: While appending to file: 000019.sst: Disk quota exceeded", "raise the disk quota"),
         ("IO error: Read-only file system", "for writing"),
         ("IO error: Too many open files", "ulimit"),
         ("DB instance already closed", "is stopping"),
