@@ -25,7 +25,6 @@ from mys3d.health.space import capacities_of, capacity_bytes, excess_on_disks, r
 from mys3d.health.states import Tolerance
 from mys3d.health.tolerance import planned_tolerance
 from mys3d.messages import Message
-from mys3d.messages.adapter import recognize
 from mys3d.model.names import NodeId
 from mys3d.model.shards import FailureDomains, Goal, ShardTable
 from mys3d.placement import copies_per_node, replicas_count
@@ -291,8 +290,8 @@ def progress_of(reports: Reports, nodes: Iterable[NodeId]) -> StorageProgress:
         blockers += _blockers(reports, name, answer)
     return StorageProgress(
         left_bytes + shard_bytes_left(reports),
-        (*waits_for, *map(recognize, coding_work(reports))),
-        tuple(dict.fromkeys((*blockers, *map(recognize, coding_obstacles(reports))))),
+        (*waits_for, *coding_work(reports)),
+        tuple(dict.fromkeys((*blockers, *coding_obstacles(reports)))),
     )
 
 
@@ -319,7 +318,7 @@ def _work(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
 
 def _blockers(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
     if answer.copies.is_stuck:
-        yield Message("plans.copying-blocked", node=name, cause=recognize(answer.copies.obstacle))
+        yield Message("plans.copying-blocked", node=name, cause=answer.copies.cause)
     if _lacks_disks(reports, answer):
         count = len(rooms_of(answer.disk))
         yield Message("plans.lacks-disks", node=name, needed=reports.disk_copies_count, count=count)

@@ -1,6 +1,7 @@
 """The warnings that follow from the registry.        Floor: admin. Called by: status.
 
-Law: they are made from the rows that this node has applied, without waiting, so they are known without a majority.
+Invariant: they are made from the rows that this node has applied, without waiting, so they are known without a
+majority.
 """
 
 from collections.abc import Iterable

@@ -1,8 +1,8 @@
 """Sends the problems of the cluster, and their end, to a webhook.        Floor: duties. Called by: node.
 
-Law: nothing here needs a leader or a majority. Of the nodes that reach each other, the one that has run longest sends.
-With each look it tells the others that it does, and merges its alerts with theirs; each keeps them in a file. An alert
-reaches the others before it reaches the webhook, so whoever sends next knows whose end to tell. Without a webhook the
+Invariant: nothing here needs a leader or a majority. Of the nodes that reach each other, the one that has run longest
+sends. With each look it tells the others that it does, and merges its alerts with theirs; each keeps them in a file. An
+alert reaches the others before it reaches the webhook, so the next sender can report its end. Without a webhook the
 duty sleeps.
 Source: docs/decisions/0053.
 """
@@ -86,7 +86,13 @@ class Kept(msgspec.Struct, frozen=True):
 
 
 class Alerts:
-    """The part of one node. `survey` raises Unavailable; `load` and `save` keep the file."""
+    """The part of one node. `survey` raises Unavailable; `load` and `save` keep the file.
+
+    A node is in one of three states. Without a webhook it sleeps. It stands by while it has recently heard from a node
+    with a better `Rank`, and then only merges the alerts that it is told. Otherwise it is the sender, and has a
+    debouncer. That is discarded when another node takes over, because its durations count only what this node saw.
+    There is no election, so that alerts work without a majority: both sides of a network partition may send.
+    """
 
     def __init__(
         self, ports: Ports, vault: Vault, survey: Callable[[], Awaitable[Survey]], load: Load, save: Save

@@ -22,6 +22,7 @@ from mys3d.duties.duty import NEVER, Duty, caught_up, on_commands
 from mys3d.duties.reference_walk import Interrupted, some_of, walk
 from mys3d.duties.repair_queue import rescan_seconds
 from mys3d.errors import Unavailable
+from mys3d.messages.adapter import has_wording
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.members import Layout
@@ -29,7 +30,6 @@ from mys3d.model.names import Instant, NodeId, Partition
 from mys3d.model.shards import Form, Goal
 from mys3d.ports import AppliedEntry, Ports
 from mys3d.ports.asking import is_within_reach
-from mys3d.ports.shards import SILENT
 from mys3d.registry import queries
 from mys3d.registry.commands import (
     BeginLayout,
@@ -232,7 +232,7 @@ class Conversion:
                 raise Interrupted
             owed = backlog.owed[partition]
             found = self._converter.obstacle(batch, partition, limits.blob_bytes_max)
-            if not found and owed.obstacle.endswith(SILENT):
+            if not found and has_wording(owed.obstacle, "shards.node-silent"):
                 backlog.lift(owed.obstacle)
             owed.obstacle, owed.is_passing = found, False
             if found:

@@ -8,8 +8,8 @@ from collections import Counter
 from typing import Final, NamedTuple
 
 from mys3d import limits
+from mys3d.messages import Message
 from mys3d.model.names import GcEpoch
-from mys3d.ports.shards import NO_ROOM, ROOM_COMING
 
 
 class Demand(NamedTuple):
@@ -48,10 +48,10 @@ class ConversionRoom:
             used_bytes and 2 * self._nodes_count * (used_bytes + demand.needed_bytes) > room_bytes + used_bytes
         )
         if frees_space and is_step_full:
-            return f"{demand.name} {ROOM_COMING}"
+            return str(Message("shards.room-coming", place=demand.name))
         if frees_space and room_bytes - demand.needed_bytes >= limits.conversion_reserve_bytes_min:
             return ""
-        return f"{demand.name} {NO_ROOM}"
+        return str(Message("blobs.full", path=demand.name))
 
     def take(self, demand: Demand) -> None:
         if not self._spares_reserve(demand):

@@ -24,6 +24,7 @@ from mys3d.engine.replicate import put_on
 from mys3d.engine.scheme import CopyScheme, present_copy_scheme
 from mys3d.engine.shard_holders import complete_in, put_shards
 from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
@@ -32,7 +33,6 @@ from mys3d.model.shards import CodingPlan, Form, shard_bytes
 from mys3d.placement import copies_per_node, replicas_of
 from mys3d.ports import Bytes, Ports
 from mys3d.ports.asking import ask_all
-from mys3d.ports.shards import REBALANCING, SILENT
 from mys3d.registry import queries
 from mys3d.registry.commands import SetForm
 
@@ -68,7 +68,7 @@ class Converter:
         await self.load.refresh()
         view, scheme = ports.registry.view(), present_copy_scheme(ports)
         if (plan := queries.coding_plan(view)) is None:
-            raise Unavailable("the plan of erasure coding was removed")
+            raise Unavailable(Message("shards.plan-removed"))
         members, touch = queries.members(view), queries.gc_epoch(view)
         self._room.begin_batch(touch, max(1, sum(member.is_storage() for member in members)))
         disks_count = copies_per_node(replicas_of(scheme.layout), queries.settings(view).survive)
@@ -88,21 +88,21 @@ class Converter:
     def _absence(self, batch: Batch, partition: Partition) -> str:
         disks = self.load.disks
         if batch.form is Form.SHARDS and partition in batch.plan.moving:
-            return REBALANCING
+            return str(Message("status.rebalancing"))
         for place in (slot.place for slot in batch.plan.target[partition] if batch.form is Form.SHARDS):
             name, usage = batch.names.get(place.node, place.node), self.load.directories.get(place.directory)
             if place.node not in disks:
-                return f"{name} {SILENT}"
+                return str(Message("shards.node-silent", node=name))
             if usage is None:
-                return f"a disk of {name} is out of service"
+                return str(Message("shards.disk-offline", node=name))
             if usage.is_leaving:
-                return f"{name} ({usage.path}) is being removed"
+                return str(Message("shards.disk-leaving", node=name, path=usage.path))
         for node in batch.scheme.final_homes(partition) if batch.form is Form.COPIES else ():
             name = batch.names.get(node, node)
             if node not in disks:
-                return f"{name} {SILENT}"
+                return str(Message("shards.node-silent", node=name))
             if disks[node].copies_count < batch.disks_count and any(each.offline for each in disks[node].directories):
-                return f"{name} has too few disks in service for {batch.disks_count} copies"
+                return str(Message("shards.few-disks", node=name, count=batch.disks_count))
         return ""
 
     def _demands(self, batch: Batch, partition: Partition, length: int) -> list[Demand]:
@@ -188,7 +188,7 @@ class Converter:
                     raise
                 batch = batch._replace(touch=queries.gc_epoch(self._ports.registry.view()))
                 complete = await self._confirm(batch, stored)
-                results = {blob: "a node did not confirm what it had stored" for blob in stored if blob not in complete}
+                results = {blob: str(Message("shards.unconfirmed")) for blob in stored if blob not in complete}
                 await self._propose(batch, complete)
         except (Rejected, Unavailable, OutcomeUnknown) as error:
             results = dict.fromkeys(stored, str(error) or type(error).__name__)

@@ -12,12 +12,12 @@ from typing import Final, NamedTuple
 import trio
 
 from mys3d import limits
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import Partition
 from mys3d.model.shards import CodedTotals, CodingPlan, DirectoryId, ShardAt, Slots, shard_bytes
 from mys3d.ports import DirectoryUsage, Ports
-from mys3d.ports.shards import NO_ROOM
 from mys3d.registry.coding_plans import bits_of
 
 
@@ -183,8 +183,9 @@ class ShardBacklog:
         """Why it takes no shards. Empty: it does."""
         if (usage := self.serving.get(directory)) is None:
             paths = (each.path for each in self._ports.blobs.usage().directories if each.id == directory)
-            return f"{next(paths, 'one of its disks')} is not in service"
-        return "" if usage.is_writable else f"{usage.path} {NO_ROOM}"
+            path = next(paths, None)
+            return str(Message("shards.disk-gone") if path is None else Message("shards.directory-offline", path=path))
+        return "" if usage.is_writable else str(Message("blobs.full", path=usage.path))
 
     def publish(self, *, is_urgent: bool = True) -> None:
         """What is not urgent is left out if it would come too often: the status stays as pessimistic as it was."""

@@ -18,6 +18,7 @@ from mys3d.engine.coding import encode
 from mys3d.engine.shard_holders import check_pieces, holder_of
 from mys3d.engine.sources import source_of
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message
 from mys3d.meters import Counter
 from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.copies import CopyState
@@ -89,7 +90,7 @@ class ShardFetcher:
             except Unavailable as error:
                 return str(error) or type(error).__name__
             return ""
-        return f"directory {directory} took longer than {limits.push_deadline_seconds} s for a write"
+        return str(Message("shards.slow-write", directory=directory, seconds=limits.push_deadline_seconds))
 
     def _note(self, blob: BlobRef, *, is_unfound: bool) -> None:
         with suppress(Unavailable):  # the next attempt decides

@@ -19,6 +19,7 @@ from mys3d.cluster_settings import ErasureCoding
 from mys3d.duties.duty import NEVER, Duty, is_in_charge
 from mys3d.duties.layouts import gains, next_homes, nodes_of
 from mys3d.duties.shard_plans import Decision, Hardware, Stock, decide
+from mys3d.messages import Message
 from mys3d.model.members import Layout, Member, MemberState
 from mys3d.model.names import NodeId
 from mys3d.model.shards import CodingPlan, DirectoryId, ShardPlace
@@ -275,7 +276,7 @@ class ShardPlanning:
         disks = {node: answer.disk for node, answer in (await statuses(ports)).items()}
         disks[ports.node] = ports.blobs.usage()
         if old := sorted(each.name for each in without_shards(queries.members(ports.registry.view()), disks)):
-            self._pause(f"erasure coding needs newer software on all members: upgrade {', '.join(old)}")
+            self._pause(str(Message("shards.old-software", nodes=", ".join(old))))
         else:
             await self._plan(disks)
 
@@ -356,7 +357,7 @@ def _awaited(
     """
     if plan is None:
         silent = ", ".join(each.name for each in everyone if each.is_storage() and each.id not in disks)
-        return silent and f"erasure coding begins when every node answers: start {silent}, or remove what is lost"
+        return silent and str(Message("shards.awaits-nodes", nodes=silent))
     if not any(each.state is MemberState.LEAVING and each.id in plan.nodes for each in everyone):
         return ""
     new = [each for each in everyone if each.is_staying() and not each.is_witness and each.id not in plan.nodes]
@@ -365,4 +366,4 @@ def _awaited(
         for each in new
         if (each.state is MemberState.JOINING if each.id in disks else not each.is_excluded and not is_dead(each.id))
     ]
-    return f"the shards of a removed member are rebuilt when {', '.join(joining)} has joined: wait" if joining else ""
+    return str(Message("shards.awaits-join", nodes=", ".join(joining))) if joining else ""

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
 from mys3d import limits
-from mys3d.messages.units import size
+from mys3d.messages import Message
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
 from mys3d.model.shards import CodedTotals, CodingPlan, DirectoryId, FailureDomains, Goal, ShardPlace, ShardTable
@@ -22,7 +22,7 @@ from mys3d.shard_placement import best_shape, gains_of, goal_of, held_table, loa
 
 PlanStep = SetCodingPlan | SetCodingGoal | DropCodingPlan
 
-_FAILURES: Final = {1: "one failure", 2: "two failures"}
+_FAILURES: Final = {1: Message("shards.one-failure"), 2: Message("shards.two-failures")}
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,7 +196,7 @@ def _lacking(hardware: Hardware, stock: Stock, held: ShardTable, table: ShardTab
 
 def _unfit(survive: int) -> str:
     failures = _FAILURES[survive]
-    return f"there are too few disks and machines for shards that survive {failures}: add one, or lower `survive`"
+    return str(Message("shards.too-few", failures=failures))
 
 
 def _too_few(hardware: Hardware, survive: int) -> str:
@@ -204,18 +204,19 @@ def _too_few(hardware: Hardware, survive: int) -> str:
     if not broken:
         return _unfit(survive)
     names = ", ".join(member.name for member in hardware.members if member.id in broken)
-    return (
-        f"the disks that still work are too few for shards that survive {_FAILURES[survive]}: "
-        f"replace what has failed on {names}, or add a disk or a machine"
-    )
+    return str(Message("shards.too-few-working", failures=_FAILURES[survive], nodes=names))
 
 
 def _no_room(hardware: Hardware, stock: Stock, lacking: Mapping[DirectoryId, int]) -> str:
     place = max(hardware.places, key=lambda each: lacking.get(each.directory, 0))
     name = next(member.name for member in hardware.members if member.id == place.node)
-    others = f", and {len(lacking) - 1} more of the disks are too full" if len(lacking) > 1 else ""
-    return (
-        f"{stock.paths[place.directory]} on {name} needs {size(lacking[place.directory])} more room for its share of "
-        f"the shards{others}: add a disk or a machine, or delete objects. Room that a rebalance frees is available two "
-        "garbage collection periods later"
+    path, others_count = stock.paths[place.directory], len(lacking) - 1
+    return str(
+        Message(
+            "shards.disks-too-full" if others_count else "shards.disk-too-full",
+            path=path,
+            node=name,
+            size=lacking[place.directory],
+            count=others_count,
+        )
     )

@@ -26,6 +26,7 @@ from mys3d.duties.shard_losses import StrandedBlobs
 from mys3d.duties.shard_scan import ShardScan
 from mys3d.duties.throttle import Throttle
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.members import partitions_of
@@ -219,7 +220,7 @@ class MissingShards:
     async def _repair_single(self, blob: BlobRef) -> str:
         """Returns why it has to be tried again. Raises Unavailable."""
         self._backlog.look_at_disks()
-        gap, why = self._gap_of(blob.digest), "another shard was lost during the repair"
+        gap, why = self._gap_of(blob.digest), str(Message("shards.lost-meanwhile"))
         if gap is not None and not self._backlog.is_left_to_scans(gap):
             refusals = {slot.directory: self._backlog.obstacle_of(slot.directory) for slot in gap.slots}
             if all(refusals.values()):
@@ -252,7 +253,7 @@ class MissingShards:
             if not self._is_following:
                 self._follow()
             if not self._is_following:
-                raise Unavailable("the plan of erasure coding cannot be read here at present")
+                raise Unavailable(Message("shards.plan-unreadable"))
             if backlog.plan is None and not backlog.stale:
                 break
             self._look_around()

@@ -1,6 +1,6 @@
 """The webhook for problems: how it is stored, and one request to it.        Floor: duties. Called by: alerts, admin.
 
-Law: its URL is a secret. It is sealed like that of any target, and no error quotes it or the body of an answer.
+Invariant: its URL is a secret. It is sealed like that of any target, and no error quotes it or the body of an answer.
 """
 
 from urllib.parse import urlsplit

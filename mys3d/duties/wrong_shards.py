@@ -20,6 +20,7 @@ from mys3d.engine.coding import encode
 from mys3d.engine.shard_holders import holder_of
 from mys3d.engine.shard_sources import may_hold_shards
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, partition_of
@@ -156,7 +157,7 @@ async def _wrong_among(blob: BlobRef, data: Bytes, records: _Records) -> _Record
     }
     # Encoding verifies the bytes of the shards, but a bit may also flip in one of their digests.
     if wrong and right != await _right_fingerprints(blob, data, numbers):
-        raise Unavailable(f"two encodings of blob {blob.digest.hex()} differ: test the memory of this machine")
+        raise Unavailable(Message("shards.encodings-differ", blob=blob.digest.hex()))
     for node, found in wrong.items():
         for each in found:
             log.error("shard.wrong", blob=blob.digest.hex(), number=each.at.number, nodes=[node])
@@ -167,13 +168,13 @@ async def _right_fingerprints(blob: BlobRef, data: Bytes, numbers: Iterable[int]
     try:
         return {shard.number: fingerprint_of(shard.pieces) for shard in await encode(blob, data, numbers)}
     except Damaged as error:
-        raise Unavailable(f"a verified blob could not be encoded: {error}") from error
+        raise Unavailable(Message("shards.not-encoded", why=str(error))) from error
 
 
 async def _quarantine(ports: Ports, node: NodeId, records: Sequence[Fingerprinted]) -> None:
     """Raises Unavailable."""
     if not _knows_fingerprints(ports, node):
-        raise Unavailable("its software cannot quarantine a wrong shard: upgrade it")
+        raise Unavailable(Message("shards.cannot-quarantine"))
     _, errors = await ask_all(records, holder_of(ports, node).quarantine)
     if errors:
         raise Unavailable("; ".join(errors.values()))

@@ -1,7 +1,7 @@
 """The problem of a member that is down, and its remedy in each state.        Floor: admin (pure). Called by: problems.
 
-Law: no command is suggested that the cluster would refuse. Without a leader nothing can be changed, so the only remedy
-is then to start the node.
+Invariant: no command is suggested that the cluster would refuse. Without a leader nothing can be changed, so the only
+remedy is then to start the node.
 """
 
 from collections.abc import Iterable, Iterator

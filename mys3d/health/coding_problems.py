@@ -12,11 +12,11 @@ from typing import Final
 from mys3d import limits
 from mys3d.health.reports import Reports
 from mys3d.messages import Message
+from mys3d.messages.adapter import has_wording, recognize
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.model.shards import Goal, ShardPlace
-from mys3d.ports.shards import NO_ROOM, REBALANCING, ROOM_COMING, SILENT
 
 _CRITICAL, _DEGRADED, _WARNING = Severity
 
@@ -204,7 +204,8 @@ def _blocked(reports: Reports) -> Iterator[Problem]:
             yield _fitting(reports, why, MOVE_FULL, MOVE_BLOCKED, MOVE_RETRIED).problem(name, node=name, why=why)
         elif not is_moving and (why := conversion_obstacle(reports, node).removesuffix(".")):  # else it waits for that
             template = _fitting(reports, why, CONVERSION_FULL, CONVERSION_BLOCKED, CONVERSION_RETRIED)
-            yield (CONVERSION_IN_STEPS if why.endswith(ROOM_COMING) else template).problem(name, node=name, why=why)
+            template = CONVERSION_IN_STEPS if has_wording(why, "shards.room-coming") else template
+            yield template.problem(name, node=name, why=why)
     if reports.planning_obstacle and reports.coded.blobs_count and not reports.shards.stranded:
         yield PLAN_BLOCKED.problem(why=reports.planning_obstacle.removesuffix("."))
 
@@ -213,12 +214,13 @@ def conversion_obstacle(reports: Reports, node: NodeId) -> str:
     """Empty also if these reports show that it has gone, which its node notices only at its next attempt."""
     why = reports.answers[node].coding.conversion_obstacle
     heard = reports.answers.keys() & set(reports.answers[node].reaches or ())
-    return "" if why in (REBALANCING, *(f"{reports.named([each])} {SILENT}" for each in heard)) else why
+    outdated = [Message("shards.node-silent", node=reports.named([each])) for each in heard]
+    return "" if recognize(why) in (Message("status.rebalancing"), *outdated) else why
 
 
 def _fitting(reports: Reports, why: str, full: Template, away: Template, retried: Template) -> Template:
     """The remedy refers to other problems only if there are some."""
-    if why.endswith(NO_ROOM):
+    if has_wording(why, "blobs.full"):
         return full
     has_failed_disk = any(each.offline for answer in reports.answers.values() for each in answer.disk.directories)
     return away if reports.down or reports.shards.away or has_failed_disk else retried

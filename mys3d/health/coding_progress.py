@@ -11,7 +11,8 @@ from mys3d.cluster_settings import ErasureCoding
 from mys3d.duties.shard_planning import holders_of, places_of_members
 from mys3d.health.coding_problems import conversion_obstacle
 from mys3d.health.reports import Reports
-from mys3d.messages.units import size, span
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.shards import Goal, places_of
 from mys3d.shard_placement import best_shape, goal_of
 
@@ -23,7 +24,7 @@ def shard_bytes_left(reports: Reports) -> int:
     return state.bytes_missing + state.bytes_to_move + state.coded_bytes * (state.goal == "copies")
 
 
-def coding_work(reports: Reports) -> Iterator[str]:
+def coding_work(reports: Reports) -> Iterator[Message]:
     """What goes on by itself."""
     if reports.coding is None:
         return
@@ -31,41 +32,43 @@ def coding_work(reports: Reports) -> Iterator[str]:
     is_planning = reports.leader in states and not any(each.planning_obstacle for each in states.values())
     if is_planning and _is_outdated(reports) and not _has_too_few_disks(reports):
         if reports.coding.is_on and (failed := ", ".join(_failed_disks(reports))):
-            delay = span(reports.settings.dead_after_ms / 1000)
-            yield f"the rebuild of shards waits up to {delay} for {failed} to return"
+            delay = reports.settings.dead_after_ms / 1000
+            yield Message("shards.awaits-disks", delay=delay, disks=failed)
         else:
-            yield "the places of the shards are being planned"
+            yield Message("shards.planning")
     if plan is None or not reports.coded.blobs_count:
         return
     for node, state in states.items():
         if state.repair_obstacle:
             continue
         if node in plan.awaited:
-            yield f"{reports.names[node]} receives {size(state.bytes_coming)} of shards"
+            yield Message("shards.receiving", node=reports.names[node], size=state.bytes_coming)
         if node in reports.shards.lacking:
-            yield f"{reports.names[node]} repairs {size(state.bytes_missing)} of shards"
+            yield Message("shards.repairing", node=reports.names[node], size=state.bytes_missing)
         elif node in reports.shards.unchecked:
-            yield f"{reports.names[node]} checks its shards"
+            yield Message("shards.checking", node=reports.names[node])
     if plan.goal is Goal.COPIES and not any(conversion_obstacle(reports, node) for node in states):
-        yield f"{size(reports.coded.bytes_count)} of objects are converted back to copies"
+        yield Message("shards.converting-back", size=reports.coded.bytes_count)
 
 
-def coding_obstacles(reports: Reports) -> Iterator[str]:
+def coding_obstacles(reports: Reports) -> Iterator[Message]:
     """What needs a person."""
     plan = reports.plan
     if reports.coding is None:
         return
     is_going_back = plan is not None and plan.goal is Goal.COPIES
     for node, answer in reports.answers.items():
-        found = (answer.coding.repair_obstacle, conversion_obstacle(reports, node) * is_going_back)
-        yield from filter(None, [answer.coding.planning_obstacle])
-        yield from (f"{reports.names[node]}: {obstacle}" for obstacle in found if obstacle)
+        causes = (answer.coding.repair_obstacle, conversion_obstacle(reports, node) * is_going_back)
+        yield from map(recognize, filter(None, [answer.coding.planning_obstacle]))
+        yield from (
+            Message("status.on-node", node=reports.names[node], cause=recognize(each)) for each in causes if each
+        )
     if not reports.planning_obstacle and _has_too_few_disks(reports):
-        yield "too few disks work to rebuild the missing shards: replace what has failed, or add a disk or a machine"
+        yield Message("shards.cannot-rebuild")
     if reports.leader not in reports.answers:
-        yield "no leader answers, so the places of the shards are not planned: mys3d status"
+        yield Message("shards.no-leader")
     for node in sorted(plan.nodes - reports.answers.keys()) if plan is not None else ():
-        yield f"{reports.named([node])} does not answer: mys3d status"
+        yield Message("plans.node-down", node=reports.named([node]))
 
 
 def _failed_disks(reports: Reports) -> list[str]:

@@ -1,7 +1,7 @@
 """The state of each disk of a node, and its next step.        Floor: admin (pure).
 
 Called by: problems, status, disk_changes.
-Law: the next step of a disk is the remedy of its problem, so all surfaces give the same one.
+Invariant: the next step of a disk is the remedy of its problem, so all surfaces give the same one.
 """
 
 from collections.abc import Iterator

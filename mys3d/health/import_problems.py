@@ -1,6 +1,6 @@
 """What an import needs a person for.        Floor: admin. Called by: imports, status.
 
-Law: the warnings follow from the rows that this node has applied, so they are known without a majority.
+Invariant: the warnings follow from the rows that this node has applied, so they are known without a majority.
 """
 
 from collections.abc import Collection

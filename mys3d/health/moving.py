@@ -1,7 +1,7 @@
 """How far a layout change is.        Floor: admin. Called by: status.
 
-Law: this is an estimate, and shown as one: digests spread blobs evenly, so a few partitions give the size of all. No
-decision depends on it.
+Invariant: this is an estimate, and shown as one: digests spread blobs evenly, so a few partitions give the size of all.
+No decision depends on it.
 """
 
 from collections.abc import Mapping

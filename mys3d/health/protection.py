@@ -1,7 +1,8 @@
 """Whether the disks of a node protect it as `survive` says.        Floor: admin (pure). Called by: problems.
 
-Law: protection below the setting degrades the cluster. Advice to raise the setting is a warning, since such a node
-works as it always has. Unchecked copies count only shortly after the restart of a node that had reached the setting.
+Invariant: protection below the setting degrades the cluster. Advice to raise the setting is a warning, since such a
+node works as it always has. Unchecked copies count only shortly after the restart of a node that had reached the
+setting.
 """
 
 from collections.abc import Iterator

@@ -1,6 +1,6 @@
 """What the disks of one node protect it from.        Floor: admin (pure). Called by: reports, disks.
 
-Law: directories and mirrors on one disk count once, and a disk that is out of service does not count.
+Invariant: directories and mirrors on one disk count once, and a disk that is out of service does not count.
 """
 
 from collections.abc import Iterable

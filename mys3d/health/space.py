@@ -1,8 +1,8 @@
 """How much a cluster holds, and how much more fits.        Floor: admin (pure). Called by: status, plans.
 
-Law: free space is given in bytes of objects, after their copies on machines and disks, and the reserve of each disk. It
-ends when the first home is full, because that node's partitions then lack a copy. A witness is the home of nothing.
-With erasure coding it is that for large objects, and ends when the first disk of the plan is full.
+Invariant: free space is given in bytes of objects, after their copies on machines and disks, and the reserve of each
+disk. It ends when the first home is full, because that node's partitions then lack a copy. A witness is the home of
+nothing. With erasure coding it is that for large objects, and ends when the first disk of the plan is full.
 """
 
 from collections import Counter, defaultdict

@@ -1,9 +1,9 @@
 """Which failures a cluster survives.        Floor: admin (pure). Called by: reports, problems, status, members.
 
-Law: this is the only model of failures. A loss is survived when every object stays readable, and every node that serves
-requests now and remains can still read and write. Two weaker promises have figures of their own: that reads continue,
-and that nothing acknowledged is lost. What is not known to work does not count. With erasure coding,
-each figure is the lower one of that for copies and metadata, and that for shards.
+Invariant: this is the only model of failures. A loss is survived when every object stays readable, and every node that
+serves requests now and remains can still read and write. Two weaker promises have figures of their own: that reads
+continue, and that nothing acknowledged is lost. What is not known to work does not count. With erasure coding, each
+figure is the lower one of that for copies and metadata, and that for shards.
 """
 
 from collections import Counter, defaultdict

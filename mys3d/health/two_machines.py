@@ -1,7 +1,7 @@
 """The problems of two machines and of their witness.        Floor: admin (pure). Called by: problems.
 
-Law: two machines without a witness work as they always have, so the advice to add one is a warning. Writes that only
-one machine has degrade the cluster until another one has them.
+Invariant: two machines without a witness work as they always have, so the advice to add one is a warning. Writes that
+only one machine has degrade the cluster until another one has them.
 """
 
 from collections.abc import Iterator

@@ -80,6 +80,25 @@ def recognize_with_advice(text: str) -> tuple[Message, Message]:
     return recognize(text).received_as(wrong), verbatim(advice)
 
 
+def recognize_error(text: str) -> Message:
+    """The record of a stored error, which may begin with its reason, its S3 code or a node, and a colon."""
+    label, _, detail = text.partition(": ")
+    if entry_of(f"reason.{label}") is not None:
+        return recognize_refusal(label, detail).received_as(text)
+    whole = recognize(text)
+    if not whole.is_a("general.verbatim") or " " in label or recognize(detail).is_a("general.verbatim"):
+        return whole
+    return Message("status.on-node", node=label, cause=recognize(detail)).received_as(text)
+
+
+def has_wording(text: str, message_id: str) -> bool:
+    """True if a text fits this message, even where it fits another one better."""
+    entry = entry_of(message_id)
+    assert entry is not None, f"{message_id} is not in the catalogue"
+    patterns = (each for wording in (*entry.legacy, entry.line) for each in _patterns_of(message_id, wording))
+    return any(_split(text, each.literals) is not None for each in patterns)
+
+
 @lru_cache(_CACHED_MAX)
 def _recognize(text: str, depth: int, subjects: tuple[str, ...]) -> Message:
     for pattern in _patterns(subjects) if depth else ():

@@ -1,6 +1,6 @@
 """Which problems a webhook has been told of, and which it is still owed.        Floor: model (pure). Called by: duties.
 
-Law: a problem is sent once it has lasted, and its end once it has stayed away, so restarts and flapping cause few
+Invariant: a problem is sent once it has lasted, and its end once it has stayed away, so restarts and flapping cause few
 messages. What cannot be seen now has not ended. Two lists of alerts merge to the same list in any order, so nodes agree
 without a majority.
 """
@@ -22,7 +22,12 @@ _BLINDING: Final = (Kind.NO_MAJORITY, Kind.NO_LEADER)  # the rows of this node m
 
 
 class Alert(msgspec.Struct, frozen=True):
-    """The last thing to tell about one problem."""
+    """The last thing to tell about one problem.
+
+    An alert opens when its problem has lasted, and is resolved when the problem has stayed away. Each change makes it
+    unsent, until the webhook has accepted it. A resolved alert is kept after it was sent, so that an older, open copy
+    from another node cannot revive it, and so that flapping is noticed.
+    """
 
     problem: Problem  # as plain, short text
     node: str  # the name of the only node that can report it; empty: any can

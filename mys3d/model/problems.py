@@ -18,7 +18,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.messages import Message, Remedy, Value, verbatim
-from mys3d.messages.adapter import recognize
+from mys3d.messages.adapter import recognize, recognize_error
 from mys3d.messages.catalogue import entry_of
 from mys3d.messages.records import VERBATIM, fill, placeholders
 
@@ -219,7 +219,7 @@ def _recognized(name: str, text: str) -> Value:
 def _cause(text: str) -> Message:
     """A full stop may have been added to the original sentence, or taken from it."""
     clause = text.removesuffix(".")
-    known = (each for each in map(recognize, (clause, f"{clause}.")) if not each.is_a(VERBATIM))
+    known = (each for each in map(recognize_error, (clause, f"{clause}.")) if not each.is_a(VERBATIM))
     return next(known, verbatim(clause)).received_as(clause)
 
 

@@ -1,9 +1,9 @@
 """The health checks of a node.        Floor: composition root. Called by: life.
 
-Law: live means that the event loop runs, ready that S3 requests are answered here, cluster that writes are accepted and
-every blob has its copies, stop that this node may be stopped now, drained that it may stay away for good, writes only
-that they are accepted. None of them waits without a deadline.
-Anyone may ask, so one collection of reports runs at a time, and waiting checks share it.
+Invariant: live means that the event loop runs, ready that S3 requests are answered here, cluster that writes are
+accepted and every blob has its copies, stop that this node may be stopped now, drained that it may stay away for good,
+writes only that they are accepted. None of them waits without a deadline. Anyone may ask, so one collection of reports
+runs at a time, and waiting checks share it.
 """
 
 from dataclasses import dataclass, field

@@ -7,7 +7,7 @@ touch a copy of the blob, another shard, or the same shard in another directory.
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
 
 import trio
 
@@ -18,12 +18,6 @@ from mys3d.model.names import GcEpoch, NodeId, Partition
 from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt
 
 Placed = tuple[DirectoryId, Shard]
-
-# How the obstacles in `CodingStatus` end that have a remedy of their own.
-SILENT: Final = "does not answer"
-NO_ROOM: Final = "has too little free space"
-ROOM_COMING: Final = "is nearly full, until the space of converted data is free"
-REBALANCING: Final = "shards are being rebalanced"
 
 
 class StoredShard(NamedTuple):

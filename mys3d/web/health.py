@@ -1,8 +1,8 @@
 """Is this node alive, ready, and is its cluster well?        Floor: web. Called by: app, for load balancers.
 
-Law: answered without authentication, and so without a name, an address or a size of anything. MinIO's addresses give
-the same answers with MinIO's status codes and headers, and its cluster is well while it accepts writes: a load balancer
-that asks there must not give up a cluster that only lacks copies.
+Invariant: answered without authentication, and so without a name, an address or a size of anything. MinIO's addresses
+give the same answers with MinIO's status codes and headers, and its cluster is well while it accepts writes: a load
+balancer that asks there must not give up a cluster that only lacks copies.
 Source: MinIO, "Healthcheck API".
 """
 

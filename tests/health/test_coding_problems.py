@@ -6,11 +6,12 @@ from msgspec import structs
 
 from mys3d.health.problems import problems_of, troubles_of
 from mys3d.health.troubles import Trouble
+from mys3d.messages import Message
 from mys3d.model.problems import by_urgency
 from mys3d.model.shards import Goal
-from mys3d.ports.shards import NO_ROOM, REBALANCING, ROOM_COMING, SILENT
 from mys3d.registry.coding_plans import bits_of
 from tests.coding import rotating
+from tests.messages.nonsense import nonsense
 from tests.reports import coded, disk, moving_to
 
 NO_PLAN = {"n1": {"planning_obstacle": "too few disks remain: add a disk"}}
@@ -97,10 +98,14 @@ def test_each_wait_of_the_conversion_has_its_remedy_and_one_that_has_ended_is_no
         state = coded(3, 4, 12, 1, coding={"n1": {"conversion_obstacle": why}}, **others)
         return [name for name in found(state) if name.startswith("conversion")]
 
-    assert waits(f"n2 {NO_ROOM}") == ["conversion-full"]
-    assert waits(f"n2 {ROOM_COMING}") == ["conversion-in-steps"]
-    assert waits(f"n2 {SILENT}", down=[2]) == ["conversion-blocked"]
-    assert waits(f"n2 {SILENT}") == waits(REBALANCING) == []
+    assert waits("n2 has too little free space") == ["conversion-full"]
+    assert waits("n2 is nearly full, until the space of converted data is free") == ["conversion-in-steps"]
+    assert waits("n2 does not answer", down=[2]) == ["conversion-blocked"]
+    assert waits("n2 does not answer") == waits("shards are being rebalanced") == []
+    with nonsense():
+        assert waits(str(Message("blobs.full", path="n2"))) == ["conversion-full"]
+        assert waits(str(Message("shards.room-coming", place="n2"))) == ["conversion-in-steps"]
+        assert waits(str(Message("shards.node-silent", node="n2"))) == []
 
 
 def test_the_advice_to_recover_says_that_coded_data_needs_the_other_disks():

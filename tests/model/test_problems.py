@@ -91,3 +91,13 @@ def test_the_cause_is_a_record_again_after_it_was_sent_to_a_peer(down, cause):
         problem = msgspec.msgpack.decode(msgspec.msgpack.encode(sent), type=Problem)
         assert problem.cause == problem.explanation.text.find(cause.id) == cause
         assert str(problem.explanation.text) == problem.text
+
+
+@pytest.mark.parametrize(
+    ("stored", "message_id"),
+    [("no-such-bucket: logs", "reason.no-such-bucket"), ("n2: The cellar is flooded.", "general.flooded")],
+)
+def test_a_cause_is_recognized_behind_its_reason_or_its_node(down, stored, message_id):
+    problem = down.problem("n1", why=stored)
+    assert problem.explanation.text.find(message_id) is not None
+    assert str(problem.explanation.text) == problem.text
