@@ -15,11 +15,14 @@ from mys3d.admin.plans import Stored
 from mys3d.admin.survive import plan_survive, protection_of
 from mys3d.cli import admin_client, following
 from mys3d.cli.failure import Exit, Failure
+from mys3d.duties.restores import BUCKET_QUOTA
 from mys3d.messages import Message
 from mys3d.messages.wire import to_plain
-from mys3d.model import schedules
+from mys3d.model import restores, schedules
 from mys3d.model.imports import Phase
 from mys3d.model.reclaim import ReclaimPhase, ReclaimProgress
+from mys3d.model.snapshot_schedules import Retention
+from tests.cli import test_snapshot_restore
 from tests.cli.departures import NODE, status_with
 from tests.import_jobs import import_state
 from tests.reports import machine, reports
@@ -109,7 +112,27 @@ def reclaim_cases() -> Iterator[Case]:
 
 
 def restore_cases() -> Iterator[Case]:
-    yield from ()
+    running = test_snapshot_restore.RUNNING
+    snapshot = calls.SnapshotInfo("photos", "monday", 3, 0, 1, 1, "", "sthree-photos--monday")
+    listed = calls.SnapshotPage([calls.BucketSnapshots("photos", [snapshot], 0, 0, Retention())])
+    plan = calls.RestorePlan("photos", "monday", 3, 0, "undo", running.actions, 1, [], [], "")
+    starts = {
+        "snapshot restore photos monday --yes": (listed, plan, running),
+        "snapshot restore-resume photos": (running,),
+        "snapshot restore-status photos --wait": (running,),
+    }
+    for command, start in starts.items():
+        yield Case(
+            command=command,
+            start=start,
+            poll="snapshot-restore-status",
+            running=running,
+            blocked=replace(running, problem=BUCKET_QUOTA.problem("photos", snapshot="monday")),
+            done=replace(running, state=restores.State.DONE),
+            blocked_code=Exit.DEGRADED,
+            blocked_words="would exceed the quota",
+            hint="mys3d snapshot restore-status photos --wait",
+        )
 
 
 def import_cases() -> Iterator[Case]:
