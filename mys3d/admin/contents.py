@@ -1,8 +1,8 @@
 """Buckets: list, create, count and empty them.        Floor: admin. Called by: the table of calls.
 
-Law: only what an operator was shown is deleted: what was there when it was counted. Every step goes by the rules of the
-registry, and each call does a bounded part, so that it can be interrupted and repeated at any moment. A visitor of
-the console (`caller`) also needs the S3 permissions for the same work, or gets S3Error AccessDenied.
+Invariant: only what an operator was shown is deleted: what was there when it was counted. Every step follows the rules
+of the registry, and each call does a bounded part, so that it can be interrupted and repeated at any moment. A visitor
+of the console (`caller`) also needs the S3 permissions for the same work, or gets S3Error AccessDenied.
 """
 
 import base64
@@ -154,7 +154,7 @@ async def count_contents(ports: Ports, request: calls.CountContents, caller: Aut
 @handles(calls.EmptyBucket)
 async def empty_bucket(ports: Ports, request: calls.EmptyBucket, caller: Author | None = None) -> Emptied:
     """Delete for about a second. Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable, OutcomeUnknown: what
-    was deleted is deleted, and the same call goes on."""
+    was deleted is deleted, and the same call continues."""
     if request.with_bucket and request.prefix:
         raise Rejected(Reason.INVALID_COMMAND, Message("buckets.prefix-with-deletion"))
     await ports.registry.barrier()

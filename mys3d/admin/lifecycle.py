@@ -1,15 +1,14 @@
 """What lifecycle rules have done.        Floor: admin. Called by: the table of calls.
 
-Law: the figures come from the registry, so every node gives the same ones.
+Invariant: the figures come from the registry, so every node gives the same ones.
 """
 
 from mys3d.admin import calls
 from mys3d.admin.calls.lifecycle import LifecycleProgress
+from mys3d.admin.contents import bucket_of
 from mys3d.admin.handlers import handles
-from mys3d.errors import Reason, Rejected
-from mys3d.model.names import BucketName
 from mys3d.ports import Ports
-from mys3d.registry import buckets, imports
+from mys3d.registry import imports
 from mys3d.registry.lifecycle import LIFECYCLE, Done, progress
 
 
@@ -18,9 +17,7 @@ async def status(ports: Ports, request: calls.LifecycleStatus) -> LifecycleProgr
     """Raises Rejected NO_SUCH_BUCKET, Unavailable."""
     await ports.registry.barrier()
     view = ports.registry.view()
-    bucket = buckets.find(view, BucketName(request.bucket))
-    if bucket is None:
-        raise Rejected(Reason.NO_SUCH_BUCKET, request.bucket)
+    bucket = bucket_of(view, request.bucket)
     document, found = LIFECYCLE.of(view, bucket.id), progress(view, bucket.id)
     return LifecycleProgress(
         0 if document is None else sum(rule.is_enabled for rule in document.rules),

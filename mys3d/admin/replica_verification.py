@@ -1,7 +1,7 @@
 """Compares a bucket with its replication target, page by page.        Floor: admin. Called by: services.
 
-Law: one call compares a bounded number of versions and bytes, and returns where the next one continues. No copy is
-deleted or written here: a repair only queues versions. One that changes meanwhile is not reported.
+Invariant: one call compares a bounded number of versions and bytes, and returns where the next one continues. No copy
+is deleted or written here: a repair only queues versions. One that changes meanwhile is not reported.
 """
 
 import os.path
@@ -33,6 +33,13 @@ from mys3d.s3 import version_ids
 
 
 class _Cursor(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Where a comparison continues.
+
+    It has two phases. The first walks the versions of this bucket, and can stop inside a large one, so that a call
+    reads a bounded number of bytes. The second walks the listing of the target, because only that shows the keys which
+    this bucket does not have.
+    """
+
     key: str = ""  # after this version
     version: int | None = None
     reading: int = 0  # the next version, if a part of its bytes was compared
@@ -137,7 +144,7 @@ class _Page:
                 differences = self._known_differences(entry, copy)
                 if differences is None:
                     assert copy is not None, "a version without a copy row needs no request"
-                    differences = await self._ask(entry, copy, span)
+                    differences = await self._compare_with_target(entry, copy, span)
             except Unavailable as error:
                 if not isinstance(error, Refused) or error.is_transient:
                     self._outage = error
@@ -166,7 +173,7 @@ class _Page:
             return {Kind.MISSING: Message("replica_differences.skipped")}
         return None
 
-    async def _ask(self, entry: Entry, copy: Copy, span: range) -> dict[Kind, Message]:
+    async def _compare_with_target(self, entry: Entry, copy: Copy, span: range) -> dict[Kind, Message]:
         route, key, version = self._route, entry.key, entry.version
         version_id = "" if entry.is_latest else route.version_id(key, version.id, copy)
         is_kept = entry.is_latest or (version_id and not version.is_marker)

@@ -1,6 +1,6 @@
 """Sets up the replication of a bucket, and shows how far it is.        Floor: admin. Called by: services, minio.
 
-Law: nothing is changed here before the other store has accepted the credentials. Adding can be repeated.
+Invariant: nothing is changed here before the other store has accepted the credentials. Adding can be repeated.
 """
 
 from collections.abc import Mapping, Sequence
@@ -16,6 +16,7 @@ from mys3d.admin.calls.replication import (
     ReplicationLink,
     TargetCapabilities,
 )
+from mys3d.admin.contents import bucket_of
 from mys3d.admin.handlers import handles
 from mys3d.admin.targets import target_of
 from mys3d.auth import authors
@@ -32,7 +33,7 @@ from mys3d.messages.adapter import recognize
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.capabilities import OPTIONAL, Feature
-from mys3d.model.names import BucketId, BucketName, Instant
+from mys3d.model.names import BucketId, Instant
 from mys3d.model.replication import Replication, ReplicationRule, site_of
 from mys3d.model.targets import ALLOW_WITHOUT, Kind, Target
 from mys3d.ports import Ports
@@ -45,7 +46,7 @@ from mys3d.s3 import replication as syntax
 from mys3d.s3 import schema, version_ids, xml
 from mys3d.s3.replication import DISABLED, ENABLED, ROOT, ReplicationConfiguration, Rule, Switch
 
-_FAILURES_MAX: Final = 100  # of one link in one answer
+_FAILURES_MAX: Final = 100  # of one link in one response
 
 
 @handles(calls.AddReplication)
@@ -75,17 +76,14 @@ async def add(ports: Ports, vault: Vault, request: calls.AddReplication, caller:
         deletes=Switch(ENABLED if request.deletes else DISABLED),
     )
     await _store(ports, bucket, [*others, (target.name, rule)], {target.name: caller})
-    capabilities = _supported(ports.registry.view(), bucket.id, target.name)
+    capabilities = _capabilities(ports.registry.view(), bucket.id, target.name)
     return AddedLink(bucket=bucket.name, target=target.name, notes=notes, capabilities=capabilities)
 
 
 async def bucket_named(ports: Ports, name: str) -> Bucket:
     """Raises Rejected NO_SUCH_BUCKET, Unavailable."""
     await ports.registry.barrier()
-    found = buckets.find(ports.registry.view(), BucketName(name))
-    if found is None:
-        raise Rejected(Reason.NO_SUCH_BUCKET, name)
-    return found
+    return bucket_of(ports.registry.view(), name)
 
 
 async def connect(
@@ -218,11 +216,11 @@ async def retry(ports: Ports, vault: Vault, request: calls.RetryReplication) -> 
     route = await route_to(ports, vault, request.bucket, request.name)
     capabilities = await probing.probe(ports, route.bucket, route.remote, route.rules)
     await probing.store(ports, route.bucket, request.name, capabilities)
-    supported = _supported(ports.registry.view(), route.bucket, request.name)
+    supported = _capabilities(ports.registry.view(), route.bucket, request.name)
     return ProbedLink(bucket=request.bucket, target=request.name, capabilities=supported)
 
 
-def _supported(reader: Reader, bucket: BucketId, name: str) -> TargetCapabilities | None:
+def _capabilities(reader: Reader, bucket: BucketId, name: str) -> TargetCapabilities | None:
     known, target = CAPABILITIES.of(reader, bucket, name), targets.target(reader, name)
     if known is None or target is None:
         return None
@@ -282,7 +280,7 @@ def _all_progress(reader: Reader, request: calls.ReplicationStatus, now: Instant
                     copied_bytes=link.copied_bytes,
                     skipped_count=link.skipped_count,
                     trouble=recognize(link.trouble),
-                    capabilities=_supported(reader, plan.bucket, link.target),
+                    capabilities=_capabilities(reader, plan.bucket, link.target),
                     failures=[_failure(reader, plan, job) for job in failed],
                 )
             )

@@ -1,8 +1,8 @@
 """Plan, begin, follow and cancel the restore of a snapshot.        Floor: admin. Called by: the table of calls.
 
-Law: a plan is made in calls of about a second, and changes nothing. A call that is repeated after a lost answer begins
-no second restore. A visitor of the console (`caller`) becomes the author of its restore, and learns only the keys that
-it may list; each function raises S3Error AccessDenied otherwise.
+Invariant: a plan is made in calls of about a second, and changes nothing. A call that is repeated after a lost response
+begins no second restore. A visitor of the console (`caller`) becomes the author of its restore, and learns only the
+keys that it may list; each function raises S3Error AccessDenied otherwise.
 """
 
 import time
@@ -68,14 +68,14 @@ async def restore_snapshot(
 @handles(calls.ShowRestore)
 async def show_restore(ports: Ports, request: calls.ShowRestore, caller: Author | None = None) -> RestoreStatus:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_RESTORE), Unavailable."""
-    bucket, job = await _named(ports, request.bucket, request.id, caller)
+    bucket, job = await _find_restore(ports, request.bucket, request.id, caller)
     return _status(ports.registry.view(), bucket, job.id)
 
 
 @handles(calls.ResumeRestore)
 async def resume_restore(ports: Ports, request: calls.ResumeRestore, caller: Author | None = None) -> RestoreStatus:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_RESTORE, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
-    bucket, job = await _named(ports, request.bucket, 0, caller)
+    bucket, job = await _find_restore(ports, request.bucket, 0, caller)
     if job.state is State.CANCELLED:
         raise Rejected(Reason.INVALID_COMMAND, Message("restores.cancelled", bucket=bucket.name))
     await _propose_unless_ended(ports, ResumeRestore(bucket.id, job.id, request.skip_blocked))
@@ -85,7 +85,7 @@ async def resume_restore(ports: Ports, request: calls.ResumeRestore, caller: Aut
 @handles(calls.CancelRestore)
 async def cancel_restore(ports: Ports, request: calls.CancelRestore, caller: Author | None = None) -> RestoreStatus:
     """Raises Rejected (NO_SUCH_BUCKET, NO_SUCH_RESTORE), Unavailable, OutcomeUnknown."""
-    bucket, job = await _named(ports, request.bucket, request.id, caller)
+    bucket, job = await _find_restore(ports, request.bucket, request.id, caller)
     await _propose_unless_ended(ports, CancelRestore(bucket.id, job.id))
     return _status(ports.registry.view(), bucket, job.id)
 
@@ -94,11 +94,11 @@ async def _propose_unless_ended(ports: Ports, command: ResumeRestore | CancelRes
     try:
         await ports.registry.propose(command)
     except Rejected as refusal:
-        if refusal.reason is not Reason.NO_SUCH_RESTORE:  # the answer says how it ended
+        if refusal.reason is not Reason.NO_SUCH_RESTORE:  # the response says how it ended
             raise
 
 
-async def _named(ports: Ports, name: str, job_id: int, caller: Author | None) -> tuple[Bucket, Restore]:
+async def _find_restore(ports: Ports, name: str, job_id: int, caller: Author | None) -> tuple[Bucket, Restore]:
     await ports.registry.barrier()
     bucket = bucket_of(ports.registry.view(), name)
     job = _job(ports.registry.view(), bucket, job_id)

@@ -1,6 +1,6 @@
 """Take, list, schedule and delete the snapshots of buckets.        Floor: admin. Called by: the table of calls.
 
-Law: a call that is repeated after a lost answer neither takes nor deletes a second snapshot.
+Invariant: a call that is repeated after a lost response neither takes nor deletes a second snapshot.
 """
 
 from functools import partial

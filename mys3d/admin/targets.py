@@ -1,6 +1,6 @@
 """Adds, lists and removes the targets of events and replication.        Floor: admin. Called by: services.
 
-Law: the secret of a target is never shown again.
+Invariant: the secret of a target is never shown again.
 """
 
 import ssl
@@ -50,11 +50,11 @@ async def add(ports: Ports, vault: Vault, request: calls.AddTarget) -> TargetInf
         request = replace(request, secret=_stored_secret(ports, vault, request))
     target = target_of(ports, vault, request)
     if request.dry_run:
-        if trouble := await _trouble_with(ports, vault, target):
+        if trouble := await _test_connection(ports, vault, target):
             raise Rejected(Reason.INVALID_COMMAND, bounded(trouble))
-        return _shown(ports, target)
+        return _info(ports, target)
     await ports.registry.propose(PutTarget(target, vault.generation, request.replace))
-    return _shown(ports, targets.target(ports.registry.view(), target.name) or target)
+    return _info(ports, targets.target(ports.registry.view(), target.name) or target)
 
 
 def _stored_secret(ports: Ports, vault: Vault, request: calls.AddTarget) -> str:
@@ -95,7 +95,7 @@ def target_of(ports: Ports, vault: Vault, request: calls.AddTarget) -> Target:
 async def list_all(ports: Ports, request: calls.ListTargets) -> list[TargetInfo]:
     """Raises Unavailable."""
     await ports.registry.barrier()
-    return [_shown(ports, each) for each in await ports.registry.scan(targets.targets)]
+    return [_info(ports, each) for each in await ports.registry.scan(targets.targets)]
 
 
 @handles(calls.RemoveTarget)
@@ -122,7 +122,7 @@ async def _receiver(ports: Ports, name: str) -> Target:
 async def skip(ports: Ports, request: calls.SkipEvents, caller: Author | None = None) -> SkippedEvents:
     """Raises as `_receiver`, and OutcomeUnknown; S3Error AccessDenied for a visitor other than root.
 
-    The answer is the only copy of the messages, and they tell of objects in any bucket.
+    The response is the only copy of the messages, and they tell of objects in any bucket.
     """
     if caller is not None and not caller.is_root:
         raise S3Error("AccessDenied", Message("targets.skip-needs-root"))
@@ -137,10 +137,10 @@ async def acknowledge(ports: Ports, request: calls.AcknowledgeDropped) -> Acknow
     dropped = dropped_events.dropped(ports.registry.view(), queue)
     if dropped is not None:
         await ports.registry.propose(AcknowledgeDropped(queue, dropped))
-    return AcknowledgedEvents(name=request.name, dropped=_loss(dropped))
+    return AcknowledgedEvents(name=request.name, dropped=_dropped_events(dropped))
 
 
-def _loss(dropped: Dropped | None) -> DroppedEvents | None:
+def _dropped_events(dropped: Dropped | None) -> DroppedEvents | None:
     if dropped is None:
         return None
     first, last = iso_date(dropped.first_at), iso_date(dropped.last_at)
@@ -151,10 +151,10 @@ def _loss(dropped: Dropped | None) -> DroppedEvents | None:
 async def try_out(ports: Ports, vault: Vault, request: calls.TryTarget) -> TriedTarget:
     """Raises as `_receiver`."""
     target = await _receiver(ports, request.name)
-    return TriedTarget(name=target.name, trouble=await _trouble_with(ports, vault, target) or verbatim(""))
+    return TriedTarget(name=target.name, trouble=await _test_connection(ports, vault, target) or verbatim(""))
 
 
-async def _trouble_with(ports: Ports, vault: Vault, target: Target) -> Message | None:
+async def _test_connection(ports: Ports, vault: Vault, target: Target) -> Message | None:
     """Send a test event, or ask for the bucket of a replication target. None: it worked."""
     try:
         if target.kind is Kind.S3:
@@ -180,10 +180,10 @@ async def ensure_webhook(ports: Ports, vault: Vault, name: str, address: str, to
 
 def all_waiting(ports: Ports) -> tuple[EventBacklog, ...]:
     """Of the targets that events wait for, as applied here."""
-    return tuple(filter(None, (_waiting(ports, each) for each in targets.targets(ports.registry.view()))))
+    return tuple(filter(None, (_backlog(ports, each) for each in targets.targets(ports.registry.view()))))
 
 
-def _waiting(ports: Ports, target: Target) -> EventBacklog | None:
+def _backlog(ports: Ports, target: Target) -> EventBacklog | None:
     found = outbox.backlog(ports.registry.view(), Stream.EVENTS, queue_of(target))
     if found is None:
         return None
@@ -211,7 +211,7 @@ def mistake_in_authority(authority: str) -> Message | None:
     return None
 
 
-def _shown(ports: Ports, target: Target) -> TargetInfo:
+def _info(ports: Ports, target: Target) -> TargetInfo:
     return TargetInfo(
         name=target.name,
         kind=target.kind.value,
@@ -219,6 +219,6 @@ def _shown(ports: Ports, target: Target) -> TargetInfo:
         options=dict(target.options),
         buckets=list(target.buckets),
         arns=[] if target.kind is Kind.S3 else arns_of(target),
-        waiting=_waiting(ports, target),
-        dropped=_loss(dropped_events.dropped(ports.registry.view(), queue_of(target))),
+        waiting=_backlog(ports, target),
+        dropped=_dropped_events(dropped_events.dropped(ports.registry.view(), queue_of(target))),
     )

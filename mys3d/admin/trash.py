@@ -1,8 +1,8 @@
 """The trash: turn it on, list it, empty it, restore from it.        Floor: admin. Called by: the table of calls.
 
-Law: each call does a bounded part and says where the next one continues, so that it can be interrupted and repeated.
-Emptying removes nothing that was deleted after the operator looked. A visitor of the console (`caller`) also needs the
-S3 permissions for the objects concerned; each function raises S3Error AccessDenied without them.
+Invariant: each call does a bounded part and says where the next one continues, so that it can be interrupted and
+repeated. Emptying removes nothing that was deleted after the operator looked. A visitor of the console (`caller`) also
+needs the S3 permissions for the objects concerned; each function raises S3Error AccessDenied without them.
 """
 
 from functools import partial
@@ -43,24 +43,24 @@ async def set_trash(ports: Ports, request: calls.SetTrash) -> Used:
 async def list_trash(ports: Ports, request: calls.ListTrash, caller: Author | None = None) -> TrashPage:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable."""
 
-    def look(reader: Reader) -> TrashPage:
-        bucket = _named(reader, request.bucket)
+    def read(reader: Reader) -> TrashPage:
+        bucket = _find_bucket(reader, request.bucket)
         found, after = _page(reader, Scope(bucket.id, request.prefix), request.after, request.limit)
         used, is_deleted = used_by(reader, bucket), deleted_buckets.find(reader, bucket.id) is not None
         figures = (used.trash_days, used.trash_count, used.trash_bytes, queries.now(reader))
         name = _full_name(bucket) if is_deleted else bucket.name
-        return TrashPage(name, is_deleted, *figures, [_shown(each) for each in found], after)
+        return TrashPage(name, is_deleted, *figures, [_info(each) for each in found], after)
 
     await ports.registry.barrier()
     await _check_listing(ports, caller, request.bucket, request.prefix)
-    return await ports.registry.scan(look)
+    return await ports.registry.scan(read)
 
 
 @handles(calls.ListDeletedBuckets)
 async def list_deleted(ports: Ports) -> list[DeletedBucket]:
     """The newest first. Raises Unavailable."""
 
-    def look(reader: Reader) -> list[DeletedBucket]:
+    def read(reader: Reader) -> list[DeletedBucket]:
         found, shown = islice(deleted_buckets.deleted(reader), limits.buckets_counted_max), []
         for each in nlargest(limits.buckets_listed_max, found, key=lambda each: each.deleted_at):
             used, times = used_by(reader, each.bucket), (each.deleted_at, each.expires_at)
@@ -68,16 +68,16 @@ async def list_deleted(ports: Ports) -> list[DeletedBucket]:
         return shown
 
     await ports.registry.barrier()
-    return await ports.registry.scan(look)
+    return await ports.registry.scan(read)
 
 
 @handles(calls.EmptyTrash)
 async def empty_trash(ports: Ports, request: calls.EmptyTrash, caller: Author | None = None) -> Purged:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
-    bucket = await ports.registry.scan(partial(_named, words=request.bucket))
-    look = partial(_page, scope=Scope(bucket.id, request.prefix), after=request.after, limit=limits.trash_listed_max)
-    found, after = await ports.registry.scan(look)
+    bucket = await ports.registry.scan(partial(_find_bucket, name=request.bucket))
+    read = partial(_page, scope=Scope(bucket.id, request.prefix), after=request.after, limit=limits.trash_listed_max)
+    found, after = await ports.registry.scan(read)
     due = [each for each in found if each.kept.deleted_at <= request.until]
     needed = (needs.to_destroy(bucket, item.key, kept.version.content.tags) for item, kept in due)
     await _check_listing(ports, caller, request.bucket, request.prefix)  # a refusal names a key
@@ -97,8 +97,8 @@ async def empty_trash(ports: Ports, request: calls.EmptyTrash, caller: Author | 
 async def undo_object(ports: Ports, request: calls.UndoObject, caller: Author | None = None) -> Undone:
     """Raises Rejected (NO_SUCH_BUCKET, NOT_IN_TRASH, KEY_CHANGED, STILL_NEEDED), Unavailable, OutcomeUnknown."""
 
-    def look(reader: Reader) -> tuple[Entry, UndoObject]:
-        bucket = (_named if request.only_list else _in_use)(reader, request.bucket)
+    def read(reader: Reader) -> tuple[Entry, UndoObject]:
+        bucket = (_find_bucket if request.only_list else _find_live)(reader, request.bucket)
         item = Item(bucket.id, ObjectKey(request.key), VersionId(request.id))
         start = item.row_key if request.id else b""
         found = next(trash.entries(reader, Scope(item.bucket, item.key, is_exact=True), start), None)
@@ -114,19 +114,19 @@ async def undo_object(ports: Ports, request: calls.UndoObject, caller: Author | 
 
     await ports.registry.barrier()
     bucket = await _check_listing(ports, caller, request.bucket, request.key)
-    found, command = await ports.registry.scan(look)
+    found, command = await ports.registry.scan(read)
     await _check_undo(ports, caller, bucket, found)
     if not request.only_list:
         await ports.registry.propose(command)
-    return Undone([_shown(found)], [])
+    return Undone([_info(found)], [])
 
 
 @handles(calls.UndoObjects)
 async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author | None = None) -> Undone:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND), Unavailable, OutcomeUnknown: what was restored stays."""
 
-    def look(reader: Reader) -> tuple[list[tuple[Entry, UndoObject]], bytes]:
-        bucket = (_named if request.only_list else _in_use)(reader, request.bucket)
+    def read(reader: Reader) -> tuple[list[tuple[Entry, UndoObject]], bytes]:
+        bucket = (_find_bucket if request.only_list else _find_live)(reader, request.bucket)
         scope, since = Scope(bucket.id, request.prefix, request.is_key), request.since
         chosen, start = undo.undoable(
             reader, scope, None if since is None else Instant(since), _start(request.after), limits.trash_listed_max
@@ -135,7 +135,7 @@ async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author 
 
     await ports.registry.barrier()
     bucket = await _check_listing(ports, caller, request.bucket, request.prefix)
-    found, start = await ports.registry.scan(look)
+    found, start = await ports.registry.scan(read)
     refused: dict[Item, Message] = {}
     for entry, _ in found:
         try:
@@ -144,12 +144,12 @@ async def undo_objects(ports: Ports, request: calls.UndoObjects, caller: Author 
             refused[entry.item] = message_of(refusal)
     if not request.only_list:
         refused |= await undo_all(ports, [command for each, command in found if each.item not in refused])
-    return Undone([_shown(each) for each, _ in found if each.item not in refused], list(refused.values()), start.hex())
+    return Undone([_info(each) for each, _ in found if each.item not in refused], list(refused.values()), start.hex())
 
 
-async def _check_listing(ports: Ports, caller: Author | None, words: str, prefix: str) -> Bucket:
+async def _check_listing(ports: Ports, caller: Author | None, name: str, prefix: str) -> Bucket:
     """Return a bucket whose names below `prefix` the caller may learn. Raises Rejected NO_SUCH_BUCKET, S3Error."""
-    bucket = await ports.registry.scan(partial(_named, words=words))
+    bucket = await ports.registry.scan(partial(_find_bucket, name=name))
     await authors.check(ports, caller, [needs.to_list(bucket, prefix)])
     return bucket
 
@@ -165,7 +165,7 @@ async def _check_undo(ports: Ports, caller: Author | None, bucket: Bucket, entry
 async def undo_bucket(ports: Ports, request: calls.UndoBucket, caller: Author | None = None) -> Used:
     """Raises Rejected (NO_SUCH_BUCKET, BUCKET_EXISTS, NOT_IN_TRASH, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     await ports.registry.barrier()
-    bucket = await ports.registry.scan(partial(_deleted, words=request.bucket))
+    bucket = await ports.registry.scan(partial(_find_deleted, name=request.bucket))
     if bucket is None:
         raise Rejected(Reason.NOT_IN_TRASH, Message("trash.no-bucket", bucket=request.bucket))
     try:
@@ -183,24 +183,24 @@ def _full_name(bucket: Bucket) -> str:
     return f"{bucket.name}@{bucket.id}"
 
 
-def _deleted(reader: Reader, words: str) -> Bucket | None:
+def _find_deleted(reader: Reader, name: str) -> Bucket | None:
     """By NAME@ID; or of those with a name, the one that was deleted last."""
     found = islice(deleted_buckets.deleted(reader), limits.buckets_counted_max)
-    fitting = (each for each in found if words in (each.bucket.name, _full_name(each.bucket)))
+    fitting = (each for each in found if name in (each.bucket.name, _full_name(each.bucket)))
     last = max(fitting, key=lambda each: (each.deleted_at, each.bucket.id), default=None)
     return None if last is None else last.bucket
 
 
-def _named(reader: Reader, words: str) -> Bucket:
+def _find_bucket(reader: Reader, name: str) -> Bucket:
     """A bucket in use, else a deleted one. Raises Rejected NO_SUCH_BUCKET."""
-    return queries.bucket(reader, BucketName(words)) or _deleted(reader, words) or bucket_of(reader, words)
+    return queries.bucket(reader, BucketName(name)) or _find_deleted(reader, name) or bucket_of(reader, name)
 
 
-def _in_use(reader: Reader, words: str) -> Bucket:
+def _find_live(reader: Reader, name: str) -> Bucket:
     """Raises Rejected (NO_SUCH_BUCKET, INVALID_COMMAND)."""
-    found = _named(reader, words)
+    found = _find_bucket(reader, name)
     if deleted_buckets.find(reader, found.id) is not None:
-        raise Rejected(Reason.INVALID_COMMAND, Message("trash.bucket-deleted", bucket=words))
+        raise Rejected(Reason.INVALID_COMMAND, Message("trash.bucket-deleted", bucket=name))
     return found
 
 
@@ -216,7 +216,7 @@ def _start(after: str) -> bytes:
         raise Rejected(Reason.INVALID_COMMAND, Message("trash.invalid-cursor")) from error
 
 
-def _shown(entry: Entry) -> Trashed:
+def _info(entry: Entry) -> Trashed:
     item, kept = entry
     times = (kept.deleted_at, kept.expires_at)
     return Trashed(item.key, item.version, kept.version.length, kept.version.modified_at, kept.cause, *times)

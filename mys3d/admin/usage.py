@@ -1,6 +1,7 @@
 """What buckets and users hold, their quotas, and compression.        Floor: admin. Called by: the table of calls.
 
-Law: the figures of one answer are those of one log index, after every write that was acknowledged before the call.
+Invariant: the figures of one response are those of one log index, after every write that was acknowledged before the
+call.
 """
 
 from functools import partial
@@ -40,13 +41,13 @@ def used_by(reader: Reader, bucket: Bucket) -> Used:
 async def of_buckets(ports: Ports, request: calls.BucketUsage) -> list[Used]:
     """Raises Rejected NO_SUCH_BUCKET, Unavailable."""
 
-    def look(reader: Reader) -> list[Used]:
+    def read(reader: Reader) -> list[Used]:
         if request.bucket:
             return [used_by(reader, bucket_of(reader, request.bucket))]
         return [used_by(reader, each) for each in queries.buckets(reader, request.after, limits.buckets_listed_max)]
 
     await ports.registry.barrier()
-    return await ports.registry.scan(look)
+    return await ports.registry.scan(read)
 
 
 @handles(calls.UserUsage)
@@ -54,14 +55,14 @@ async def of_users(ports: Ports, request: calls.UserUsage) -> list[Used]:
     """Raises Rejected NO_SUCH_USER, Unavailable."""
     await ports.registry.barrier()
     if request.user:
-        return [await ports.registry.scan(partial(_of_user, words=request.user))]
+        return [await ports.registry.scan(partial(_of_user, name=request.user))]
     return await ports.registry.scan(_of_all_users)
 
 
-def _of_user(reader: Reader, words: str) -> Used:
-    if words == "root" and queries.find_user(reader, words) is None:
+def _of_user(reader: Reader, name: str) -> Used:
+    if name == "root" and queries.find_user(reader, name) is None:
         return _of_all_users(reader)[0]
-    user = find_user(reader, words)
+    user = find_user(reader, name)
     found, own = counters.of_user(reader, user.id), queries.buckets_of(reader, user.id, "", limits.buckets_max)
     is_counted = not any(counters.is_unfinished(reader, each.id) for each in own)
     return _used(user.name, found.held, found.quota, is_counted=is_counted)

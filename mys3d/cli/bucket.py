@@ -1,6 +1,6 @@
 """`bucket`: list, create, compress, count, empty and delete buckets.        Floor: top. Called by: root.
 
-Law: nothing is deleted that was not counted and confirmed before. An interrupted command may be typed again.
+Invariant: nothing is deleted that was not counted and confirmed before. An interrupted command may be typed again.
 """
 
 from pathlib import Path
@@ -29,14 +29,14 @@ def bucket() -> None:
 def bucket_list(data: str | None, as_json: bool) -> None:
     """List all buckets, one a line: name, owner, and what it holds."""
     directory = data_directory(data)
-    found = page = call(directory, calls.ListBuckets())
+    buckets = page = call(directory, calls.ListBuckets())
     while page:
-        page = call(directory, calls.ListBuckets(found[-1].name))
-        found += page
+        page = call(directory, calls.ListBuckets(buckets[-1].name))
+        buckets += page
     if as_json:
-        echo(json_of(found))
+        echo(json_of(buckets))
         return
-    for each in found:
+    for each in buckets:
         count, length = each.objects_count, each.bytes_count
         held = "not counted yet" if count is None or length is None else f"{count} objects, {size(length)}"
         versions = "  keeps versions" if each.versioning == "Enabled" else ""
@@ -83,8 +83,8 @@ def bucket_compression(data: str | None, as_json: bool, name: str, state: str | 
 @click.argument("place", metavar="BUCKET[/PREFIX]")
 def bucket_count(data: str | None, as_json: bool, place: str) -> None:
     """Count objects, versions, delete markers, unfinished uploads and bytes."""
-    found = _counted(data_directory(data), *place_of(place))
-    echo_result(_counts(found), as_json, _sentence(found))
+    contents = _counted(data_directory(data), *place_of(place))
+    echo_result(_counts(contents), as_json, _sentence(contents))
 
 
 @bucket.command("empty")
@@ -140,34 +140,34 @@ def _counts(contents: calls.Contents) -> dict[str, object]:
     }
 
 
-def _sentence(found: calls.Contents) -> str:
-    place = f"{found.bucket}/{found.prefix}" if found.prefix else found.bucket
-    counts = [f"{found.objects_count} objects"]
+def _sentence(contents: calls.Contents) -> str:
+    place = f"{contents.bucket}/{contents.prefix}" if contents.prefix else contents.bucket
+    counts = [f"{contents.objects_count} objects"]
     more = {
-        "older versions": found.versions_count - found.objects_count,
-        "delete markers": found.markers_count,
-        "unfinished uploads": found.uploads_count,
+        "older versions": contents.versions_count - contents.objects_count,
+        "delete markers": contents.markers_count,
+        "unfinished uploads": contents.uploads_count,
     }
     counts += [f"{count} {what}" for what, count in more.items() if count]
-    return f"{place}: {', '.join(counts)}, {size(found.bytes_count)}"
+    return f"{place}: {', '.join(counts)}, {size(contents.bytes_count)}"
 
 
 def _empty(
     directory: Path, name: str, prefix: str = "", *, dry_run: bool, yes: bool, as_json: bool, with_bucket: bool = False
 ) -> None:
-    found = _counted(directory, name, prefix)
-    lines = [_sentence(found)]
-    if found.has_snapshots:
+    contents = _counted(directory, name, prefix)
+    lines = [_sentence(contents)]
+    if contents.has_snapshots:
         fate = "are deleted with it, for good" if with_bucket else "stay, and keep the space of their objects"
         lines.append(f"{name} has snapshots, which {fate}")
     if dry_run:
-        echo_result(_counts(found), as_json, *lines)
+        echo_result(_counts(contents), as_json, *lines)
         return
     echo(*lines, err=True)
     what = "the bucket with all this" if with_bucket else "all this"
-    days = found.trash_days
+    days = contents.trash_days
     confirm(f"Move {what} to the trash for {days} days?" if days else f"Delete {what} for good?", yes)
-    done = calls.Emptied(0, 0, found.confirm)
+    done = calls.Emptied(0, 0, contents.confirm)
     removed_count = 0
     with progress_display(0) as show:
         while done.confirm:

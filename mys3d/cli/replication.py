@@ -1,6 +1,7 @@
 """`replicate`: keeps a copy of a bucket in another store.        Floor: top. Called by: root.
 
-Law: a secret is typed or read from a file, never given as an argument. A target in trouble shows in the exit code.
+Invariant: a secret is typed or read from a file, never given as an argument. A target in trouble shows in the exit
+code.
 """
 
 import shlex
@@ -110,10 +111,10 @@ def replicate_status(context: click.Context, after: int, data: str | None, as_js
 
     Exit code 8: a target cannot be reached, or copies have failed.
     """
-    found = call(data_directory(data), calls.ReplicationStatus(bucket, after))
-    lines = [line for each in found for line in lines_of(each)] or ["nothing is replicated"]
-    echo(*[json_of(found)] if as_json else lines)
-    context.exit(Exit.DEGRADED if any(each.is_failing for each in found) else Exit.OK)
+    links = call(data_directory(data), calls.ReplicationStatus(bucket, after))
+    lines = [line for each in links for line in lines_of(each)] or ["nothing is replicated"]
+    echo(*[json_of(links)] if as_json else lines)
+    context.exit(Exit.DEGRADED if any(each.is_failing for each in links) else Exit.OK)
 
 
 def lines_of(link: calls.LinkProgress) -> Iterator[str]:
@@ -242,8 +243,8 @@ def replicate_resync(name: str, yes: bool, data: str | None, as_json: bool, buck
     """Send everything again, after the target has lost its copies."""
     directory = data_directory(data)
     confirm(f"Send all of {bucket} again? A store that is not a mys3d keeps what it still has twice.", yes)
-    answer = call(directory, calls.ResyncReplication(bucket, name or bucket))
-    echo_result(answer, as_json, f"sending {bucket} to {name or bucket} again")
+    response = call(directory, calls.ResyncReplication(bucket, name or bucket))
+    echo_result(response, as_json, f"sending {bucket} to {name or bucket} again")
 
 
 @replicate.command("remove")
@@ -257,6 +258,6 @@ def replicate_remove(name: str, yes: bool, data: str | None, as_json: bool, buck
     name = name or bucket
     directory = data_directory(data)
     confirm(f"Stop copying {bucket} to {name}, and discard the changes that wait?", yes)
-    answer = call(directory, calls.RemoveReplication(bucket, name))
+    response = call(directory, calls.RemoveReplication(bucket, name))
     done = f"{bucket} is no longer replicated to {name}; to forget its secret: mys3d target remove {name}"
-    echo_result(answer, as_json, with_data(done))
+    echo_result(response, as_json, with_data(done))

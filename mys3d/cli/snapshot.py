@@ -1,6 +1,6 @@
 """`snapshot`: take, list, schedule and delete the snapshots of buckets.        Floor: top. Called by: root.
 
-Law: only the snapshot that the operator confirmed is deleted, even if its name was used again meanwhile.
+Invariant: only the snapshot that the operator confirmed is deleted, even if its name was used again meanwhile.
 """
 
 import time

@@ -1,7 +1,8 @@
 """`snapshot restore`, and the commands that follow, resume and cancel it.        Floor: top. Called by: snapshot.
 
-Law: nothing begins before its plan was shown, nor while the plan says that it would be blocked. The restore runs in the
-cluster: this command only watches it, and exit code 0 of a command that watched means that every key was restored.
+Invariant: nothing begins before its plan was shown, nor while the plan says that it would be blocked. The restore runs
+in the cluster: this command only watches it, and exit code 0 of a command that watched means that every key was
+restored.
 """
 
 from collections.abc import Iterator

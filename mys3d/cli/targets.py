@@ -1,6 +1,6 @@
 """`target`: the servers that receive events and replicas.        Floor: top. Called by: root.
 
-Law: a secret is read from a file, because every account of a machine can see the arguments of a process.
+Invariant: a secret is read from a file, because every account of a machine can see the arguments of a process.
 """
 
 from typing import IO, Any, Final
@@ -68,8 +68,8 @@ def target_add(
 @json_option
 def target_list(data: str | None, as_json: bool) -> None:
     """List the targets and the events that wait for them."""
-    found = call(data_directory(data), calls.ListTargets())
-    echo(*[json_of(found)] if as_json else (line for each in found for line in _lines(each)))
+    targets = call(data_directory(data), calls.ListTargets())
+    echo(*[json_of(targets)] if as_json else (line for each in targets for line in _lines(each)))
 
 
 @target.command("test")
@@ -104,10 +104,10 @@ def target_skip(count: int, yes: bool, data: str | None, as_json: bool, name: st
 @click.argument("name")
 def target_acknowledge(data: str | None, as_json: bool, name: str) -> None:
     """Clear the warning about the events that were dropped for a target."""
-    answer = call(data_directory(data), calls.AcknowledgeDropped(name))
-    dropped = answer.dropped
+    response = call(data_directory(data), calls.AcknowledgeDropped(name))
+    dropped = response.dropped
     line = f"no events were dropped for {name}" if dropped is None else f"acknowledged: {_dropped_line(dropped)}"
-    echo_result(answer, as_json, line)
+    echo_result(response, as_json, line)
 
 
 @target.command("remove")
@@ -134,10 +134,10 @@ def _dropped_line(dropped: calls.DroppedEvents) -> str:
     return f"events dropped: {count} ({causes}), of changes from {dropped.first} to {dropped.last}"
 
 
-def _lines(shown: calls.TargetInfo) -> list[str]:
-    words = [shown.name, shown.kind, shown.address, *map("=".join, shown.options.items())]
-    if shown.buckets:
-        words.append(f"for {', '.join(shown.buckets)}")
-    backlog = "" if shown.waiting is None else backlog_line(shown.waiting)
-    dropped = _dropped_line(shown.dropped) if shown.dropped else ""
-    return ["  ".join(words), *(f"  {line}" for line in (" or ".join(shown.arns), backlog, dropped) if line)]
+def _lines(info: calls.TargetInfo) -> list[str]:
+    words = [info.name, info.kind, info.address, *map("=".join, info.options.items())]
+    if info.buckets:
+        words.append(f"for {', '.join(info.buckets)}")
+    backlog = "" if info.waiting is None else backlog_line(info.waiting)
+    dropped = _dropped_line(info.dropped) if info.dropped else ""
+    return ["  ".join(words), *(f"  {line}" for line in (" or ".join(info.arns), backlog, dropped) if line)]

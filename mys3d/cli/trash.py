@@ -1,6 +1,6 @@
 """`trash` and `undo`: keep what is deleted for some days, and restore it.        Floor: top. Called by: root.
 
-Law: only emptying the trash destroys something, so only that asks. An interrupted command may be typed again.
+Invariant: only emptying the trash destroys something, so only that asks. An interrupted command may be typed again.
 """
 
 from collections.abc import Sequence
@@ -160,18 +160,18 @@ def undo(
 
 def _restored_bucket(directory: Path, name: str, new_name: str, *, dry_run: bool) -> str:
     """Restore the bucket if it was deleted. Returns what it is called then."""
-    found = call(directory, calls.ListTrash(name, limit=1))
-    if not found.is_deleted:
+    page = call(directory, calls.ListTrash(name, limit=1))
+    if not page.is_deleted:
         if new_name:
             raise Failure(f"{name} is in use: name the deleted one as NAME@ID", "mys3d trash list", Exit.USAGE)
-        if not found.trash_days and not found.trash_count:
+        if not page.trash_days and not page.trash_count:
             raise Failure(
                 f"{name} has no trash",
                 f"`mys3d trash list` shows deleted buckets; `mys3d trash on {name}` keeps what is deleted from now on",
                 Exit.NOT_FOUND,
             )
         return name
-    name = found.bucket if dry_run else call(directory, calls.UndoBucket(found.bucket, new_name)).name
+    name = page.bucket if dry_run else call(directory, calls.UndoBucket(page.bucket, new_name)).name
     echo(f"{'would restore' if dry_run else 'restored'} the bucket {name}", err=True)
     return name
 

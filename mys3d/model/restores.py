@@ -73,7 +73,12 @@ class Obstacle(msgspec.Struct, frozen=True, array_like=True):
 
 
 class State(enum.StrEnum):
-    """The values are stored."""
+    """The state of a restore. The values are stored.
+
+    A restore is running until its cursor has passed the last key, or it is cancelled. Both ends are final. A blocked
+    restore stays running, so that it continues by itself once the cause is corrected. After a recovery of the cluster,
+    or its restore from a backup, it is paused until an operator resumes it, because it may no longer be wanted.
+    """
 
     RUNNING = "running"
     PAUSED = "paused"  # its row comes from a backup, or from a cluster that was lost

@@ -39,7 +39,7 @@ class Contents(msgspec.Struct, frozen=True):
 
 
 class Emptied(msgspec.Struct, frozen=True):
-    """What became of what was counted: versions, delete markers and uploads."""
+    """The progress of emptying a bucket. It counts versions, delete markers and uploads."""
 
     removed_count: int  # by this call
     left_count: int
