@@ -8,6 +8,7 @@ import re
 from typing import Final, NewType
 
 from mys3d import limits
+from mys3d.messages import Message
 
 BucketName = NewType("BucketName", str)
 BucketId = NewType("BucketId", int)  # log index of the bucket's creation: a re-created bucket is another bucket
@@ -37,19 +38,19 @@ _NODE: Final = re.compile(r"[0-9a-f]{32}")
 def parse_bucket_name(text: str) -> BucketName:
     """Return `text` as a bucket name. Raises ValueError with the rule that it breaks."""
     if not limits.bucket_name_min <= len(text) <= limits.bucket_name_max:
-        raise ValueError(f"a bucket name has 3 to 63 characters, found {len(text)}")
+        raise ValueError(Message("buckets.name-length", count=len(text)))
     if _BUCKET.fullmatch(text) is None:
-        raise ValueError("a bucket name has lower-case letters, digits, dots and hyphens, and starts and ends with one")
+        raise ValueError(Message("buckets.name-characters"))
     if ".." in text:
-        raise ValueError("a bucket name has no two dots side by side")
+        raise ValueError(Message("buckets.name-two-dots"))
     if ".-" in text or "-." in text:
-        raise ValueError("a bucket name has no hyphen beside a dot: its parts are labels of a host name")
+        raise ValueError(Message("buckets.name-hyphen-at-dot"))
     if _IPV4.fullmatch(text) is not None:
-        raise ValueError("a bucket name is not formatted as an IP address")
+        raise ValueError(Message("buckets.name-like-address"))
     if text.startswith(_RESERVED_PREFIXES):
-        raise ValueError(f"the prefix {next(filter(text.startswith, _RESERVED_PREFIXES))} is reserved")
+        raise ValueError(Message("buckets.name-prefix", prefix=next(filter(text.startswith, _RESERVED_PREFIXES))))
     if text.endswith(RESERVED_SUFFIXES):
-        raise ValueError(f"the suffix {next(filter(text.endswith, RESERVED_SUFFIXES))} is reserved")
+        raise ValueError(Message("buckets.name-suffix", suffix=next(filter(text.endswith, RESERVED_SUFFIXES))))
     return BucketName(text)
 
 

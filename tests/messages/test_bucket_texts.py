@@ -10,6 +10,7 @@ from mys3d.messages import Message, verbatim
 from mys3d.messages.adapter import recognize, recognize_with_advice
 from mys3d.messages.catalogue import entries_about
 from mys3d.model.capabilities import Capabilities, Feature
+from mys3d.model.names import parse_bucket_name
 from mys3d.remote.errors import Refused, bounded
 
 STORED = ("connection", "remote", "replication")  # as the failure of a target or of a copy
@@ -53,3 +54,10 @@ def test_a_refusal_in_two_fields_keeps_its_record() -> None:
     assert wrong.is_a("registry.too-many-snapshots")
     assert (str(wrong), str(advice)) == ("photos has 9 snapshots", "delete one first")
     assert not advice.is_empty and recognize_with_advice("photos")[1].is_empty
+
+
+@pytest.mark.parametrize("name", ["a", "ABC", "a..b", "a.-b", "10.0.0.1", "sthree-a", "a-s3alias"])
+def test_an_invalid_bucket_name_is_refused_with_a_record(name: str) -> None:
+    with pytest.raises(ValueError, match=r"bucket name|reserved") as refused:
+        parse_bucket_name(name)
+    assert message_of(refused.value).id in entries_about("buckets")
