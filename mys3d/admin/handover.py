@@ -19,6 +19,7 @@ from mys3d.admin.handlers import handles
 from mys3d.admin.rights import change_rights, find_user
 from mys3d.auth.vault import Vault
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import ReadyMade, User
 from mys3d.model.names import BucketName
 from mys3d.ports import Ports
@@ -42,9 +43,9 @@ async def hand_over(ports: Ports, vault: Vault, region: str, request: calls.Hand
     if queries.bucket(view, BucketName(request.bucket)) is not None:
         raise Rejected(Reason.BUCKET_EXISTS, request.bucket)
     if known is not None and not request.user:
-        raise Rejected(Reason.USER_EXISTS, f"there is a user {name} already: name the user that the bucket is for")
+        raise Rejected(Reason.USER_EXISTS, Message("handover.user-exists", name=name))
     if known is None and name == "root":
-        raise Rejected(Reason.INVALID_COMMAND, "root may use every bucket already: name someone else")
+        raise Rejected(Reason.INVALID_COMMAND, Message("handover.not-for-root"))
     undo: list[Step] = []
     try:
         if known is None:
