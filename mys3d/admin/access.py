@@ -1,8 +1,8 @@
 """Users, their access keys, and root's.        Floor: admin. Called by: the table of calls, backup.
 
-Law: the secret of a user is shown once, in the answer to the call that made it; it is stored encrypted. Once a new
-secret is applied, the previous one is refused, unless it is kept for a stated time. Root's secret is shown to anyone
-who has the cluster key, because that key decrypts all secrets anyway.
+Invariant: the secret of a user is shown once, in the answer to the call that made it; it is stored encrypted. Once a
+new secret is applied, the previous one is refused, unless it is kept for a stated time. Root's secret is shown to
+anyone who has the cluster key, because that key decrypts all secrets anyway.
 """
 
 import base64
@@ -26,6 +26,7 @@ from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.rotation import check_software
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message, verbatim
+from mys3d.messages.adapter import recognize
 from mys3d.model.access import ROOT_ACCOUNT, Credential, ReadyMade, User, account_number, is_scoped
 from mys3d.model.names import AccessKey, BucketName, Instant, UserId
 from mys3d.policy.decide import Resource
@@ -78,13 +79,13 @@ async def add_user(ports: ObjectPorts, name: str, email: str = "", **more: Any) 
 def _check_room(users: Sequence[User], account: UserId) -> None:
     """Raise Rejected TOO_LARGE. Accounts other than root's cannot use up the users of the whole cluster."""
     if len(users) >= limits.users_max:
-        raise Rejected(Reason.TOO_LARGE, f"there are {limits.users_max} users already")
+        raise Rejected(Reason.TOO_LARGE, Message("users.too-many", count=limits.users_max))
     if account_number(account) in ("", ROOT_ACCOUNT):
         return
     if sum(user.account == account for user in users) >= limits.account_users_max:
-        raise Rejected(Reason.TOO_LARGE, f"an account has at most {limits.account_users_max} users")
+        raise Rejected(Reason.TOO_LARGE, Message("users.account-full", count=limits.account_users_max))
     if len(users) >= limits.users_max - limits.users_reserved:
-        raise Rejected(Reason.TOO_LARGE, f"the last {limits.users_reserved} users of the cluster are reserved for root")
+        raise Rejected(Reason.TOO_LARGE, Message("users.reserved-for-root", count=limits.users_reserved))
 
 
 @handles(calls.ListUsers)
@@ -129,7 +130,7 @@ async def create_key(ports: ObjectPorts, vault: Vault, request: calls.CreateKey)
     made = CreateKey(
         access_key, sealed, user.id, vault.generation, expires_at, policy, request.title, request.description
     )
-    _check_software(ports.registry.view(), made, "it would accept the key without its limits")
+    _check_software(ports.registry.view(), made, "keys.limits-need-upgrade")
     await ports.registry.propose(made)
     found = Credential(FORMAT, access_key, sealed, user.id, False, ports.clock.now(), expires_at, policy)
     return calls.NewKey(
@@ -145,28 +146,30 @@ async def create_key(ports: ObjectPorts, vault: Vault, request: calls.CreateKey)
 def check_key(request: calls.CreateKey) -> None:
     """Raise Rejected INVALID_COMMAND when no client could sign with such a key."""
     if request.access_key and not (request.access_key.isprintable() and _ACCESS_KEY.fullmatch(request.access_key)):
-        expected = "an access key of 1 to 128 printable characters, without commas or a space at its ends"
-        raise Rejected(Reason.INVALID_COMMAND, f"expected {expected}")
+        expected = Message("keys.invalid-name")
+        raise Rejected(Reason.INVALID_COMMAND, expected)
     if request.access_key.startswith(RING_PREFIX):
-        raise Rejected(Reason.INVALID_COMMAND, f'access keys that begin with "{RING_PREFIX}" are reserved')
+        raise Rejected(Reason.INVALID_COMMAND, Message("keys.reserved-prefix", prefix=RING_PREFIX))
     if request.secret_key and not (
         request.secret_key.isprintable() and _SECRET_CHARS_MIN <= len(request.secret_key) <= _SECRET_CHARS_MAX
     ):
-        expected = f"{_SECRET_CHARS_MIN} to {_SECRET_CHARS_MAX} printable characters"
-        raise Rejected(Reason.INVALID_COMMAND, f"expected a secret of {expected}, found {len(request.secret_key)}")
+        expected = Message(
+            "keys.invalid-secret", least=_SECRET_CHARS_MIN, most=_SECRET_CHARS_MAX, length=len(request.secret_key)
+        )
+        raise Rejected(Reason.INVALID_COMMAND, expected)
 
 
 def _policy_of(request: calls.CreateKey | calls.ChangeKey, before: str = "") -> str:
     """What limits a key that was limited by `before`. Empty: nothing. Raises Rejected INVALID_COMMAND."""
     is_made = request.only is not None or request.buckets != ()
     if request.policy and is_made:
-        raise Rejected(Reason.INVALID_COMMAND, "a policy says itself which buckets and actions it is about")
+        raise Rejected(Reason.INVALID_COMMAND, Message("keys.policy-and-limits"))
     if not is_made:
         return checked_policy(request.policy) if request.policy else before
     origin = origin_of(before) if before else (ReadyMade.ADMINISTRATOR, ())
     if origin is None:
-        expected = "replace it by another one, or drop the limits of the key and give it new ones"
-        raise Rejected(Reason.INVALID_COMMAND, f"the key has a policy of its own: {expected}")
+        expected = Message("keys.has-custom-policy")
+        raise Rejected(Reason.INVALID_COMMAND, expected)
     return text_of(request.only or origin[0], checked_buckets(request.buckets) or origin[1])
 
 
@@ -235,9 +238,7 @@ async def change_key(ports: Ports, request: calls.ChangeKey) -> calls.ChangedKey
     new, former = (policy, before.policy) if policy != before.policy else (None, None)
     words = request.title, request.description
     wanted = ChangeKey(before.access_key, is_disabled, expires_at, new, former, *words)
-    _check_software(
-        ports.registry.view(), wanted, "it would accept the key as before. If that cannot wait, delete the key"
-    )
+    _check_software(ports.registry.view(), wanted, "keys.change-needs-upgrade")
     await ports.registry.propose(wanted)
     found = _key_of_user(ports.registry.view(), request.access_key)
     user = queries.user(ports.registry.view(), UserId(before.user))
@@ -246,17 +247,17 @@ async def change_key(ports: Ports, request: calls.ChangeKey) -> calls.ChangedKey
     return calls.ChangedKey(**asdict(_shown_key(found)), user=user.name, allows=_allowed(ports, user, found))
 
 
-def _check_software(reader: Reader, command: Command, danger: str) -> None:
+def _check_software(reader: Reader, command: Command, message_id: str) -> None:
     """Raise Unavailable, with the names of the nodes to upgrade, while some node would ignore a limit of a key."""
     if why := obstacle(reader, command):
-        raise Unavailable(f"{why}; {danger}")
+        raise Unavailable(Message(message_id, upgrade=recognize(why)))
 
 
 def _key_of_user(reader: Reader, access_key: str) -> Credential | None:
     """Raises Rejected NO_SUCH_ACCESS_KEY: it is root's."""
     found = queries.credential(reader, AccessKey(access_key))
     if found is not None and found.is_root:
-        detail = f"{access_key} is root's key, which always exists: `mys3d key root --reset` gives it another secret"
+        detail = Message("keys.is-root-key", access_key=access_key)
         raise Rejected(Reason.NO_SUCH_ACCESS_KEY, detail)
     return found
 
@@ -271,12 +272,12 @@ async def delete_key(ports: Ports, request: calls.DeleteKey) -> calls.KeyName:
 
 def check_user(request: calls.CreateUser) -> None:
     if not request.name.isprintable():
-        raise Rejected(Reason.INVALID_COMMAND, "a name has printable characters only")
+        raise Rejected(Reason.INVALID_COMMAND, Message("users.unprintable-name"))
     if is_scoped(request.name):
-        expected = "expected a name that does not begin with the number of an account"
-        raise Rejected(Reason.INVALID_COMMAND, f"{expected}: IAM's CreateUser makes the users of an account")
+        expected = Message("users.name-of-account")
+        raise Rejected(Reason.INVALID_COMMAND, expected)
     if request.email and not _EMAIL.fullmatch(request.email):
-        raise Rejected(Reason.INVALID_COMMAND, f"not an e-mail address: {request.email}")
+        raise Rejected(Reason.INVALID_COMMAND, Message("users.invalid-email", email=request.email))
 
 
 def _shown(reader: Reader, user: User) -> calls.UserInfo:
@@ -337,7 +338,7 @@ async def root_key(ports: Ports, vault: Vault, region: str, request: calls.ShowR
     if found is None or not found.is_root:
         found = await ports.registry.scan(queries.root_credential)
     if found is None:
-        raise Rejected(Reason.NO_SUCH_ACCESS_KEY, "this cluster has no root key")
+        raise Rejected(Reason.NO_SUCH_ACCESS_KEY, Message("keys.no-root-key"))
     secret = vault.open(found.access_key, found.sealed_secret)
     return calls.RootKey(access_key=found.access_key, secret_key=secret, region=region)
 
@@ -361,7 +362,7 @@ async def _check_keyring(ports: Ports) -> None:
     check_software(ports.registry.view())
     keyring = queries.keyring(ports.registry.view())
     if keyring is None or keyring.is_due:
-        raise Unavailable("the cluster's own keys are rotated first: try again in a moment")
+        raise Unavailable(Message("keys.cluster-keys-first"))
 
 
 @handles(calls.RotateSecrets)
@@ -369,7 +370,7 @@ async def rotate_secrets(ports: Ports, vault: Vault, request: calls.RotateSecret
     """Raises Rejected (NO_SUCH_ACCESS_KEY, TOO_LARGE, KEYS_ROTATED), Unavailable, OutcomeUnknown."""
     if request.keep_seconds > limits.former_secret_seconds_max:
         days = limits.former_secret_seconds_max // 86400
-        raise Rejected(Reason.INVALID_COMMAND, f"a previous secret is accepted for at most {days} days")
+        raise Rejected(Reason.INVALID_COMMAND, Message("keys.kept-too-long", days=days))
     await _check_keyring(ports)
     found = await _credentials(ports, request)
     secrets = {each.access_key: new_secret(ports.entropy) for each in found}

@@ -1,8 +1,8 @@
 """Adds what a document declares and the cluster lacks.        Floor: admin. Called by: the table of calls, node.
 
-Law: what exists is never changed. At the start of a node each thing is added once for the whole cluster: one that was
-deleted later stays away until someone applies the document by hand. What was begun is noted before, and finished by the
-next start of any node, so a crash leaves nothing half made.
+Invariant: what exists is never changed. At the start of a node each thing is added once for the whole cluster: one that
+was deleted later stays away until someone applies the document by hand. What was begun is noted before, and finished by
+the next start of any node, so a crash leaves nothing half made.
 """
 
 import json
@@ -27,6 +27,7 @@ from mys3d.admin.rights import change_rights, create_group, put_policy
 from mys3d.auth.principals import EXPECTED, named_in, unknown_among
 from mys3d.auth.vault import Vault
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
 from mys3d.model.access import ROOT_ACCOUNT, ReadyMade
 from mys3d.model.buckets import BucketConfiguration, Versioning
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name
@@ -74,9 +75,9 @@ async def apply_document(ports: Ports, vault: Vault, request: calls.Apply) -> ca
     try:
         document = json.loads(request.secret_document)
     except (ValueError, RecursionError) as error:
-        raise Rejected(Reason.INVALID_COMMAND, f"expected a JSON object: {error}") from error
+        raise Rejected(Reason.INVALID_COMMAND, Message("declared.not-json", error=str(error))) from error
     if not isinstance(document, dict):
-        raise Rejected(Reason.INVALID_COMMAND, "expected a JSON object")
+        raise Rejected(Reason.INVALID_COMMAND, Message("declared.not-object"))
     secrets: list[calls.KeyPair] = []
 
     async def keep(key: Key, secret: str) -> None:
@@ -96,7 +97,7 @@ async def add_missing(
     await ports.registry.barrier()
     root = await ports.registry.scan(queries.root_credential)
     if root is None:
-        raise Rejected(Reason.NO_SUCH_ACCESS_KEY, "this cluster has no root key")
+        raise Rejected(Reason.NO_SUCH_ACCESS_KEY, Message("keys.no-root-key"))
     owner = UserId(root.access_key)
     plan = _planned(ports.registry.view(), vault, state, again=again)
     if not (plan.faults or dry_run):
@@ -192,22 +193,24 @@ def _is_of(thing: Thing, users: set[str]) -> bool:
 def _faults_of(reader: Reader, thing: Thing, state: State, *, is_there: bool) -> list[DeclaredFault]:
     """What a thing needs and does not find, neither in the document nor in the cluster."""
     if isinstance(thing, Key):
-        return [DeclaredFault(thing.path, f"{thing.name}: {thing.lack}")] if thing.lack and not is_there else []
+        return (
+            [DeclaredFault(thing.path, Message("declared.no-secret", access_key=thing.name, cause=thing.lack))]
+            if thing.lack and not is_there
+            else []
+        )
     if isinstance(thing, Bucket) and thing.policy:
         return _unknown_principals(reader, thing.name, thing.policy, state)
     if not isinstance(thing, Group | User):
         return []
     path = ("groups" if isinstance(thing, Group) else "users", thing.name)
     policies = [name for name in thing.policies if _attachment(reader, name, state) is None]
-    faults = [
-        DeclaredFault((*path, "policies"), f"there is no policy {name}{_guess(name, state)}") for name in policies
-    ]
+    faults = [DeclaredFault((*path, "policies"), _unknown_policy(name, state)) for name in policies]
     new = {of_group(each.name) for each in state.things if isinstance(each, Group)}
     groups = thing.groups if isinstance(thing, User) else ()
     missing = [name for name in groups if of_group(name) not in new and queries.rights(reader, of_group(name)) is None]
-    faults += [DeclaredFault((*path, "groups"), f"there is no group {name}") for name in missing]
+    faults += [DeclaredFault((*path, "groups"), Message("reason.no-such-group", name=name)) for name in missing]
     if isinstance(thing, User) and thing.email and not is_there and _is_taken(reader, thing, state):
-        faults.append(DeclaredFault((*path, "email"), f"another user has the address {thing.email}"))
+        faults.append(DeclaredFault((*path, "email"), Message("declared.email-taken", email=thing.email)))
     return faults
 
 
@@ -216,7 +219,12 @@ def _unknown_principals(reader: Reader, bucket: str, text: str, state: State) ->
     declared = {f"arn:aws:iam::{account}:user/{name}" for name in users for account in ("", ROOT_ACCOUNT)}
     named = named_in(parse_policy(text, has_principals=True)) - declared
     unknown = unknown_among(reader, named) if named else []
-    return [DeclaredFault(("buckets", bucket, "policy"), f"Principal: {EXPECTED}, found '{name}'") for name in unknown]
+    return [
+        DeclaredFault(
+            ("buckets", bucket, "policy"), Message("declared.unknown-principal", expected=EXPECTED, name=name)
+        )
+        for name in unknown
+    ]
 
 
 def _is_taken(reader: Reader, user: User, state: State) -> bool:
@@ -225,11 +233,13 @@ def _is_taken(reader: Reader, user: User, state: State) -> bool:
     return queries.user_of_email(reader, user.email) is not None or any(each.email == user.email for each in others)
 
 
-def _guess(name: str, state: State) -> str:
-    """A policy of a similar name, else what the names look like."""
+def _unknown_policy(name: str, state: State) -> Message:
+    """Suggest a policy of a similar name, or else the ready-made ones."""
     known = [*ACTIONS, *(each.name for each in state.things if isinstance(each, Policy))]
     near = get_close_matches(name, known, n=1, cutoff=0.7)
-    return f' - did you mean "{near[0]}"?' if near else f", ready-made ones are {', '.join(ReadyMade)}"
+    if near:
+        return Message("declared.misspelled-policy", name=name, near=str(near[0]))
+    return Message("declared.unknown-policy", name=name, known=", ".join(ReadyMade))
 
 
 def _attachment(reader: Reader, name: str, state: State) -> tuple[str, tuple[str, ...]] | None:

@@ -60,9 +60,9 @@ async def examine(ports: Ports, missing: MissingCopies, advice: Callable[[], Ite
     if restored_count > 0:
         sentences.append(Message("damage.restoring", count=restored_count))
     warnings = [Message("damage.not-compared", nodes=tuple(behind))] if behind else []
-    warnings += map(verbatim, await ports.registry.scan(tag_warnings))
-    warnings += map(verbatim, await ports.registry.scan(audience_warnings))
-    warnings += map(verbatim, await ports.registry.scan(deny_warnings))
+    warnings += await ports.registry.scan(tag_warnings)
+    warnings += await ports.registry.scan(audience_warnings)
+    warnings += await ports.registry.scan(deny_warnings)
     warnings += map(verbatim, await trio.to_thread.run_sync(advice))
     return Diagnosis(tuple(sentences), sum(finding.rows_count for finding in findings), tuple(warnings), lost)
 

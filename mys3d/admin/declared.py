@@ -1,7 +1,7 @@
 """What a file may declare: buckets, policies, groups, users and their keys.        Floor: admin. Called by: apply, cli.
 
-Law: a document is read as a whole before anything is changed, and all its faults are found at once. What it does not
-say is not decided by it: a field that is None is left as it is.
+Invariant: a document is read as a whole before anything is changed, and all its faults are found at once. What it does
+not say is not decided by it: a field that is None is left as it is.
 """
 
 import json
@@ -15,14 +15,15 @@ from mys3d.admin import calls
 from mys3d.admin.access import check_key, check_user
 from mys3d.admin.calls import DeclaredFault
 from mys3d.admin.rights import checked_policy
-from mys3d.errors import Rejected, S3Error
+from mys3d.errors import Rejected, S3Error, message_of
+from mys3d.messages import Message
 from mys3d.model.access import ReadyMade
 from mys3d.model.names import BucketName, parse_bucket_name
 from mys3d.model.snapshot_schedules import Period, Retention
 from mys3d.policy.language import VERSIONS, PolicyFault
 from mys3d.policy.minio import check_for_bucket, parse_policy
 from mys3d.policy.ready_made import ACTIONS
-from mys3d.registry.rights import NAME_RULE, is_name
+from mys3d.registry.rights import is_name
 from mys3d.s3.tags import checked
 
 Document = Mapping[str, Any]
@@ -65,7 +66,7 @@ class Key:
     user: str
     path: tuple[str, ...]  # of its table
     secret: str = field(default="", repr=False)  # empty: it gets a random one
-    lack: str = ""  # why a secret that exists elsewhere is not here; empty: it is, or there is none
+    lack: Message | None = None  # why a secret that exists elsewhere is not here; None: it is, or there is none
     new_secret_file: str = ""  # where a random one is written to
     only: ReadyMade | None = None
     buckets: tuple[str, ...] = ()
@@ -109,7 +110,7 @@ def read_state(document: Document) -> State:
         try:
             state.things.append(Policy(name, checked_policy(_document_text(table))))
         except (Rejected, TypeError) as error:
-            state.faults.append(DeclaredFault(("policies", name), getattr(error, "detail", str(error))))
+            state.faults.append(DeclaredFault(("policies", name), message_of(error)))
     for name, table in _named(tables, "groups", _name, state):
         state.things.append(Group(name, **_fields(table, ("groups", name), _OF_GROUPS, state)))
     for name, table in _named(tables, "users", _name, state):
@@ -120,13 +121,13 @@ def read_state(document: Document) -> State:
 def _policy_of_bucket(name: str, found: Mapping[str, Any], state: State) -> str:
     path = ("buckets", name, "policy")
     if "public" in found:
-        state.faults.append(DeclaredFault(path, "expected public or policy, found both"))
+        state.faults.append(DeclaredFault(path, Message("declared.public-and-policy")))
     try:
         text = _document_text(found["policy"])
         check_for_bucket(parse_policy(text, has_principals=True), name)
         return text
     except (PolicyFault, TypeError) as fault:
-        state.faults.append(DeclaredFault(path, str(fault)))
+        state.faults.append(DeclaredFault(path, message_of(fault)))
         return ""
 
 
@@ -144,7 +145,7 @@ def _read_user(name: str, table: Document, state: State) -> None:
     try:
         check_user(calls.CreateUser(name, found.get("email", "")))
     except Rejected as refusal:
-        state.faults.append(DeclaredFault((*path, "email"), refusal.detail))
+        state.faults.append(DeclaredFault((*path, "email"), message_of(refusal)))
     state.things.append(User(name, **found))
     if own:
         _add_key(name, name, path, own, state)
@@ -153,21 +154,29 @@ def _read_user(name: str, table: Document, state: State) -> None:
         if isinstance(value, dict):
             _add_key(access_key, name, place, _fields(value, place, _OF_KEYS | _OF_SECRETS, state), state)
         else:
-            state.faults.append(DeclaredFault(place, "expected a table"))
+            state.faults.append(DeclaredFault(place, Message("declared.table")))
 
 
 def _add_key(name: str, user: str, path: tuple[str, ...], found: dict[str, Any], state: State) -> None:
     sources = [key for key in found if key in _OF_SECRETS]
     if len(sources) > 1:
-        state.faults.append(DeclaredFault((*path, sources[1]), f"expected one secret, found {' and '.join(sources)}"))
+        state.faults.append(
+            DeclaredFault((*path, sources[1]), Message("declared.several-secrets", sources=tuple(sources)))
+        )
     file, variable = found.pop("secret_file", ""), found.pop("secret_env", "")
-    lack = f"{file} cannot be read" if file else f"{variable} is not set" if variable else ""
+    lack = (
+        Message("declared.secret-file", file=file)
+        if file
+        else Message("declared.secret-variable", variable=variable)
+        if variable
+        else None
+    )
     try:
         check_key(calls.CreateKey(user, access_key=name, secret_key=found.get("secret", "")))
     except Rejected as refusal:
-        state.faults.append(DeclaredFault(path, refusal.detail))
+        state.faults.append(DeclaredFault(path, message_of(refusal)))
     if any(isinstance(each, Key) and each.name == name for each in state.things):
-        state.faults.append(DeclaredFault(path, f"the access key {name} is declared twice"))
+        state.faults.append(DeclaredFault(path, Message("declared.repeated-key", access_key=name)))
     state.things.append(Key(name, user, path, lack=lack, **found))
 
 
@@ -179,7 +188,7 @@ def _named(tables: dict[str, Any], kind: str, check: Read, state: State) -> list
             check(name)
             found.append((name, _table(table)))
         except ValueError as error:
-            state.faults.append(DeclaredFault((kind, name), str(error)))
+            state.faults.append(DeclaredFault((kind, name), message_of(error)))
     return found
 
 
@@ -189,62 +198,66 @@ def _fields(table: Document, path: tuple[str, ...], known: Mapping[str, Read], s
     for name, value in table.items():
         if name not in known:
             near = get_close_matches(name, known, n=1, cutoff=0.6)
-            hint = f' - did you mean "{near[0]}"?' if near else f", expected {', '.join(known)}"
-            state.faults.append(DeclaredFault((*path, name), f'unknown name "{name}"{hint}'))
+            fault = (
+                Message("declared.misspelled-name", name=name, near=near[0])
+                if near
+                else Message("declared.unknown-name", name=name, known=tuple(known))
+            )
+            state.faults.append(DeclaredFault((*path, name), fault))
             continue
         try:
             found[name] = known[name](value)
         except ValueError as error:
-            state.faults.append(DeclaredFault((*path, name), str(error)))
+            state.faults.append(DeclaredFault((*path, name), message_of(error)))
     return found
 
 
-def _expect(is_right: bool, expected: str) -> None:
+def _expect(is_right: bool, expected: Message) -> None:
     if not is_right:
-        raise ValueError(f"expected {expected}")
+        raise ValueError(expected)
 
 
 def _table(value: Any) -> Document:
-    _expect(isinstance(value, dict), "a table")
+    _expect(isinstance(value, dict), Message("declared.table"))
     found: Document = value
     return found
 
 
 def _text(value: Any) -> str:
-    _expect(isinstance(value, str) and value != "", "text")
+    _expect(isinstance(value, str) and value != "", Message("declared.text"))
     return str(value)
 
 
 def _bool(value: Any) -> bool:
-    _expect(isinstance(value, bool), "true or false")
+    _expect(isinstance(value, bool), Message("declared.boolean"))
     return bool(value)
 
 
 def _texts(value: Any) -> tuple[str, ...]:
     is_right = isinstance(value, list) and all(isinstance(each, str) for each in value)
-    _expect(is_right, 'a list such as ["a", "b"]')
+    _expect(is_right, Message("declared.list"))
     most = limits.policies_per_holder_max
-    _expect(len(value) <= most, f"at most {most}, found {len(value)}")
+    _expect(len(value) <= most, Message("declared.long-list", most=most, count=len(value)))
     return tuple(value)
 
 
 def _public(value: Any) -> str:
-    _expect(isinstance(value, str) and value in PUBLIC, '"read", "write", "read-write" or "none"')
+    _expect(isinstance(value, str) and value in PUBLIC, Message("declared.public"))
     return PUBLIC[value]
 
 
 def _tags(value: Any) -> tuple[tuple[str, str], ...]:
     is_right = isinstance(value, dict) and all(isinstance(each, str) for each in value.values())
-    _expect(is_right, 'texts by name, such as { team = "web" }')
+    _expect(is_right, Message("declared.tags"))
     try:
         return checked(value.items(), limits.bucket_tags_max)
     except S3Error as error:
-        raise ValueError(error.message) from error
+        raise ValueError(message_of(error)) from error
 
 
 def _retention(value: Any) -> Retention:
     is_right = isinstance(value, dict) and all(name in tuple(Period) and type(value[name]) is int for name in value)
-    _expect(is_right, "counts by period, such as { hourly = 24, daily = 7, weekly = 4 }")
+    _expect(is_right, Message("declared.retention"))
     retention = Retention(**value)
     if fault := retention.fault():
         raise ValueError(fault)
@@ -260,18 +273,18 @@ def _bucket_names(value: Any) -> tuple[str, ...]:
 
 
 def _name(value: str) -> str:
-    _expect(is_name(value), NAME_RULE)
+    _expect(is_name(value), Message("declared.name"))
     return value
 
 
 def _new_policy(value: str) -> str:
     if value in ACTIONS:
-        raise ValueError(f"{value} is a ready-made policy: take another name")
+        raise ValueError(Message("users.name-is-ready-made", name=value))
     return _name(value)
 
 
 def _only(value: Any) -> ReadyMade:
-    _expect(isinstance(value, str) and value in tuple(ReadyMade), f"one of {', '.join(ReadyMade)}")
+    _expect(isinstance(value, str) and value in tuple(ReadyMade), Message("declared.level", known=", ".join(ReadyMade)))
     return ReadyMade(value)
 
 

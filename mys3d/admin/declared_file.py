@@ -17,6 +17,7 @@ from mys3d.admin.declared import Document, State, read_state
 from mys3d.config import Problem
 from mys3d.config.saved_text import decode
 from mys3d.config.toml_text import place_of, problem_in, syntax_problem
+from mys3d.messages import Message
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,8 +67,8 @@ def _broken(name: str, problem: Problem) -> DeclaredFile:
 
 def _problem(name: str, lines: tuple[str, ...], fault: DeclaredFault) -> Problem:
     if not lines:
-        return Problem(f"{name}: {'.'.join(fault.path)}", fault.message)
-    return problem_in(name, lines, *place_of(lines, fault.path), fault.message)
+        return Problem(f"{name}: {'.'.join(fault.path)}", str(fault.message))
+    return problem_in(name, lines, *place_of(lines, fault.path), str(fault.message))
 
 
 def _content(path: Path) -> bytes:
@@ -93,8 +94,12 @@ def _gather(document: dict[str, Any], folder: Path, environ: Mapping[str, str]) 
             try:
                 table[name] = json.loads(decode(_content(folder / value)))
             except (OSError, ValueError) as error:
-                why = error.strerror or error if isinstance(error, OSError) else f"it is not JSON: {error}"
-                faults.append(DeclaredFault(path, f"{value} cannot be read: {why}"))
+                why = (
+                    error.strerror or str(error)
+                    if isinstance(error, OSError)
+                    else Message("declared.file-not-json", error=str(error))
+                )
+                faults.append(DeclaredFault(path, Message("declared.unreadable-file", file=value, cause=why)))
     for user in _table(document, "users").values():
         for table in (user, *_table(user, "keys").values()):
             _put_secret(table, folder, environ)

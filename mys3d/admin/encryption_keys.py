@@ -1,6 +1,6 @@
 """The keys that encrypt objects: made, given new versions, listed.        Floor: admin. Called by: services.
 
-Law: a key is made here and is never shown, to no one.
+Invariant: a key is made here and is never shown, to no one.
 """
 
 from mys3d.admin import calls
@@ -9,6 +9,7 @@ from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
 from mys3d.duties.rotation import check_software
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
 from mys3d.model.encryption import EncryptionKey
 from mys3d.ports import Ports
 from mys3d.registry import queries
@@ -29,7 +30,7 @@ async def rotate(ports: Ports, vault: Vault, request: calls.RotateEncryptionKey)
     await _check(ports)
     found = queries.newest_key(ports.registry.view(), request.name)
     if found is None:
-        raise Rejected(Reason.INVALID_COMMAND, f"there is no encryption key {request.name}")
+        raise Rejected(Reason.INVALID_COMMAND, Message("kms.unknown-key", name=request.name))
     return _shown(await data_keys.add_key(ports, vault, request.name, found.number + 1))
 
 
@@ -45,8 +46,7 @@ async def list_all(ports: Ports, request: calls.ListEncryptionKeys) -> list[call
 async def _check(ports: Ports) -> None:
     """Raises Unavailable while some node's software does not know such keys; Rejected with a key server."""
     if ports.key_server is not None:
-        how = "vault write -f transit/keys/NAME, or transit/keys/NAME/rotate"
-        raise Rejected(Reason.INVALID_COMMAND, f"keys are created and rotated in the key server: {how}")
+        raise Rejected(Reason.INVALID_COMMAND, Message("kms.keys-in-server"))
     await ports.registry.barrier()
     check_software(ports.registry.view())
 

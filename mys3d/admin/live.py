@@ -24,6 +24,8 @@ from mys3d.errors import Unavailable
 from mys3d.health.charts import chart_of, together
 from mys3d.health.space import usable_for_shards
 from mys3d.health.states import Chart
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.audit import Served
 from mys3d.model.members import Member
 from mys3d.model.names import UserId
@@ -141,7 +143,7 @@ async def own_part(ports: Ports, steps: History, recent: Recent, question: bytes
         name, fields = msgspec.json.decode(question, type=tuple[str, msgspec.Raw])
         asked = msgspec.json.decode(fields, type=calls.CALLS[name].record)
     except (msgspec.DecodeError, KeyError) as error:
-        raise Unavailable(f"this node does not know what it is asked: {error}") from error
+        raise Unavailable(Message("activity.unknown-question", error=str(error))) from error
     match asked:
         case calls.History():
             return msgspec.json.encode(await _chart(steps, asked))
@@ -149,7 +151,7 @@ async def own_part(ports: Ports, steps: History, recent: Recent, question: bytes
             return msgspec.json.encode(await _requests(ports, recent, asked))
         case calls.Forecast():
             return msgspec.json.encode(await _fullness(ports, steps))
-    raise Unavailable(f"a node does not tell its part of {name}")
+    raise Unavailable(Message("activity.not-per-node", call=name))
 
 
 async def _parts(
@@ -167,13 +169,13 @@ async def _parts(
         if member.id == ports.node:
             return await own()
         if member.level < LIVE:
-            raise Unavailable("its software does not tell this: upgrade it")
+            raise Unavailable(Message("activity.needs-upgrade"))
         return msgspec.json.decode(await ports.peers.ask(member.id, question), type=kind)
 
     parts, away = await ask_all(chosen, ask)
     if not parts:
-        reasons = "; ".join(f"{member.name}: {why}" for member, why in away.items())
-        raise Unavailable(reasons or "this node has no cluster yet")
+        reasons = tuple(Message("activity.of-node", node=each.name, cause=recognize(why)) for each, why in away.items())
+        raise Unavailable(Message("activity.all-away", reasons=reasons) if reasons else Message("activity.no-cluster"))
     return dict(sorted((member.name, part) for member, part in parts.items())), tuple(
         sorted(each.name for each in away)
     )

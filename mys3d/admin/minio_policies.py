@@ -9,7 +9,8 @@ from collections.abc import Iterable
 
 from mys3d.admin import rights
 from mys3d.admin.policy_sizes import check_understood
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, message_of
+from mys3d.messages import Message
 from mys3d.model.access import ROOTS
 from mys3d.model.names import UserId
 from mys3d.policy import minio
@@ -76,7 +77,7 @@ def _translated(text: str) -> str:
     try:
         return minio.translate_identity(text)
     except PolicyFault as fault:
-        raise Rejected(Reason.INVALID_COMMAND, str(fault)) from fault
+        raise Rejected(Reason.INVALID_COMMAND, message_of(fault)) from fault
 
 
 def _is_upgraded(reader: Reader) -> bool:
@@ -89,5 +90,4 @@ def check_unused(reader: Reader, name: str) -> None:
     for holder, held in all_rights(reader):
         if stored in (*held.policies, held.boundary) and (roots is None or holder != of_user(roots)):
             who = held.name or queries.called(reader, UserId(holder[1:]))
-            remedy = "detach it, store this policy, and attach it again; or take another name"
-            raise Rejected(Reason.NAME_TAKEN, f"{who} has the ready-made policy {name}: {remedy}")
+            raise Rejected(Reason.NAME_TAKEN, Message("users.ready-made-in-use", holder=who, name=name))

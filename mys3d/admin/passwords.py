@@ -1,12 +1,14 @@
 """Passwords of users, for the console.        Floor: admin. Called by: the table of calls, iam.
 
-Law: another password ends the sessions that the one before began, on every node once the call has returned.
+Invariant: another password ends the sessions that the one before began, on every node once the call has returned.
 """
 
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
+from mys3d.admin.rights import no_such_user
 from mys3d.auth.passwords import SALT_BYTES, digest_of
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
 from mys3d.model.names import UserId
 from mys3d.ports import ObjectPorts, Ports
 from mys3d.registry import queries
@@ -17,13 +19,13 @@ from mys3d.registry.commands import SetPassword
 async def change_password(ports: Ports, request: calls.ChangePassword) -> calls.ChangedPassword:
     """Raises Rejected (NO_SUCH_USER, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     if bool(request.secret_password) == request.remove:
-        raise Rejected(Reason.INVALID_COMMAND, "expected either a password, or that it is removed")
+        raise Rejected(Reason.INVALID_COMMAND, Message("users.password-or-remove"))
     await ports.registry.barrier()
     user = queries.find_user(ports.registry.view(), request.user)
+    if user is None and request.user == "root":
+        raise Rejected(Reason.NO_SUCH_USER, Message("users.root-has-no-password"))
     if user is None:
-        is_root = request.user == "root"
-        why = "root has no password: it signs in with its access key, or by a link" if is_root else request.user
-        raise Rejected(Reason.NO_SUCH_USER, why)
+        raise no_such_user(request.user)
     before = queries.password(ports.registry.view(), user.id)
     await put_password(ports, user.id, request.secret_password, must_change=request.must_change)
     return calls.ChangedPassword(user=user.name, had_password=before is not None, has_password=not request.remove)

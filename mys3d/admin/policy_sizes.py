@@ -13,6 +13,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import Rights, is_minio_policy
 from mys3d.model.names import UserId
 from mys3d.per_run import per_run
@@ -44,8 +45,8 @@ def check_sizes(reader: Reader, command: SetRights | PutPolicy) -> None:
         size = after.of_caller(holder)
         if size > limits.caller_policy_bytes_max and size > before.of_caller(holder):
             name = queries.called(reader, UserId(holder[1:])) if holder == of_user(UserId(holder[1:])) else holder[1:]
-            expected = f"expected at most {limits.caller_policy_bytes_max} bytes of policies for {name} with its groups"
-            raise Rejected(Reason.TOO_LARGE, f"{expected}, found {size}: detach or shorten some first")
+            expected = Message("users.policies-too-large", most=limits.caller_policy_bytes_max, name=name, size=size)
+            raise Rejected(Reason.TOO_LARGE, expected)
 
 
 def _new_texts(reader: Reader, command: SetRights | PutPolicy) -> set[str]:
@@ -60,7 +61,7 @@ def check_understood(reader: Reader, text: str) -> None:
     """Raise Unavailable while some member could not read a new policy, or would give its `jwt:` keys no value."""
     old = members.below(reader, members.MINIO_POLICIES)
     if old and (is_minio_policy(text) or _CLAIM.search(text)):
-        raise Unavailable(f"upgrade {', '.join(old)} first: the software there would give this policy another meaning")
+        raise Unavailable(Message("users.policy-needs-upgrade", nodes=", ".join(old)))
 
 
 def _with_members(reader: Reader, holders: list[str]) -> Iterator[str]:

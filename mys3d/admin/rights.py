@@ -1,6 +1,6 @@
 """What users and groups may do: their policies, groups and limits.        Floor: admin. Called by: the table of calls.
 
-Law: a policy is read before it is stored, so every stored one can be evaluated. When a call has returned, no node
+Invariant: a policy is read before it is stored, so every stored one can be evaluated. When a call has returned, no node
 decides as before: whoever is not root waits for a barrier with each request.
 """
 
@@ -12,7 +12,8 @@ from mys3d.admin import calls
 from mys3d.admin.handlers import handles
 from mys3d.admin.policy_sizes import propose_within_limit
 from mys3d.auth.identities import acting_as, identified
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, message_of
+from mys3d.messages import Message
 from mys3d.model.access import Rights, User, bare
 from mys3d.model.names import UserId, parse_bucket_name
 from mys3d.policy.facts import arn_of
@@ -21,7 +22,7 @@ from mys3d.policy.ready_made import ACTIONS, parsed, text_of
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import PutPolicy, SetRights
-from mys3d.registry.rights import NAME_RULE, READY_MADE, changed, is_name, of_group, of_user
+from mys3d.registry.rights import READY_MADE, changed, is_name, of_group, of_user
 from mys3d.registry.transaction import Reader
 
 NONE: Final = Rights(0, 0)
@@ -32,7 +33,7 @@ async def change_rights(ports: Ports, request: calls.ChangeRights) -> calls.Righ
     """Raises Rejected (NO_SUCH_USER, NO_SUCH_GROUP, NO_SUCH_POLICY, RIGHTS_CHANGED, INVALID_COMMAND), Unavailable,
     OutcomeUnknown."""
     if bool(request.user) == bool(request.group):
-        raise Rejected(Reason.INVALID_COMMAND, "expected a user or a group")
+        raise Rejected(Reason.INVALID_COMMAND, Message("users.user-or-group"))
     await ports.registry.barrier()
     view = ports.registry.view()
     holder = of_user(find_user(view, request.user).id) if request.user else of_group(request.group)
@@ -51,8 +52,8 @@ def _changed(reader: Reader, holder: str, request: calls.ChangeRights) -> SetRig
     for name in _within(request.detach, request.buckets) if request.buckets else request.detach:
         kept = [each for each in policies if each.removeprefix(READY_MADE) != name]
         if len(kept) == len(policies) and inline.pop(name, None) is None:
-            attached = ", ".join(names_of(before)) or "none"
-            raise Rejected(Reason.NO_SUCH_POLICY, f"{name} is not attached; attached: {attached}")
+            attached = tuple(names_of(before)) or Message("users.no-policies")
+            raise Rejected(Reason.NO_SUCH_POLICY, Message("users.not-attached", name=name, attached=attached))
         policies = kept
     if request.text or request.buckets:
         inline |= _own(request)
@@ -60,7 +61,7 @@ def _changed(reader: Reader, holder: str, request: calls.ChangeRights) -> SetRig
         policies += [_stored(reader, name) for name in request.attach]
     for name in request.leave:
         if name not in groups:
-            raise Rejected(Reason.NO_SUCH_GROUP, f"the user is not in {name}")
+            raise Rejected(Reason.NO_SUCH_GROUP, Message("users.not-in-group", group=name))
         groups.remove(name)
     boundary = before.boundary if request.boundary is None else _stored(reader, request.boundary)
     return changed(
@@ -82,12 +83,12 @@ def _own(request: calls.ChangeRights) -> dict[str, str]:
     """Policies that one user or group alone gets, by name. Raises Rejected INVALID_COMMAND."""
     if request.text:
         if len(request.attach) != 1 or request.buckets:
-            raise Rejected(Reason.INVALID_COMMAND, "expected one name for the policy, and no buckets")
+            raise Rejected(Reason.INVALID_COMMAND, Message("users.inline-policy-name"))
         return {request.attach[0]: checked_policy(request.text)}
     for name in request.attach:
         if name not in ACTIONS:
-            known = ", ".join(ACTIONS)
-            raise Rejected(Reason.INVALID_COMMAND, f"expected one of {known} for some buckets alone, found {name}")
+            known = tuple(map(str, ACTIONS))
+            raise Rejected(Reason.INVALID_COMMAND, Message("users.not-per-bucket", known=known, name=name))
     buckets = checked_buckets(request.buckets)
     texts = [text_of(name, [bucket]) for name in request.attach for bucket in buckets]
     return dict(zip(_within(request.attach, buckets), texts, strict=True))
@@ -138,10 +139,10 @@ async def create_group(ports: Ports, request: calls.CreateGroup) -> calls.Rights
     names = await ports.registry.scan(queries.groups)
     await ports.registry.barrier()
     if (other := queries.rights(ports.registry.view(), holder)) is not None:
-        why = "" if other.name == request.group else ", and names of groups must differ in more than case"
-        raise Rejected(Reason.NAME_TAKEN, f"there is a group {other.name} already{why}")
+        message_id = "users.group-exists" if other.name == request.group else "users.group-differs-in-case"
+        raise Rejected(Reason.NAME_TAKEN, Message(message_id, name=other.name))
     if sum("/" not in name for name in names) >= limits.policies_max:  # those of other accounts have one
-        raise Rejected(Reason.TOO_LARGE, f"there are {limits.policies_max} groups already")
+        raise Rejected(Reason.TOO_LARGE, Message("users.too-many-groups", count=limits.policies_max))
     await ports.registry.propose(SetRights(holder, 0, created_at=ports.clock.now(), name=request.group))
     return _shown(ports.registry.view(), holder)
 
@@ -167,7 +168,7 @@ async def delete_group(ports: Ports, request: calls.DeleteGroup) -> calls.Rights
 async def put_policy(ports: Ports, request: calls.PutPolicy) -> calls.PolicyInfo:
     """Raises Rejected (NAME_TAKEN, TOO_LARGE, INVALID_COMMAND), Unavailable, OutcomeUnknown."""
     if request.policy in ACTIONS and queries.policy(ports.registry.view(), request.policy) is None:
-        raise Rejected(Reason.NAME_TAKEN, f"{request.policy} is a ready-made policy: take another name")
+        raise Rejected(Reason.NAME_TAKEN, Message("users.name-is-ready-made", name=request.policy))
     await store_policy(ports, PutPolicy(request.policy, checked_policy(request.text)))
     return calls.PolicyInfo(name=request.policy, text=request.text, is_ready_made=False)
 
@@ -177,7 +178,7 @@ async def store_policy(ports: Ports, command: PutPolicy) -> None:
     _check_name(command.name)
     names = [each.name for each in await ports.registry.scan(queries.policies)]
     if sum("/" not in name for name in names) >= limits.policies_max and command.name not in names:
-        raise Rejected(Reason.TOO_LARGE, f"there are {limits.policies_max} policies already")
+        raise Rejected(Reason.TOO_LARGE, Message("users.too-many-policies", count=limits.policies_max))
     await propose_within_limit(ports, command)
 
 
@@ -204,8 +205,13 @@ def find_user(reader: Reader, words: str) -> User:
     """Raises Rejected NO_SUCH_USER."""
     found = queries.find_user(reader, words)
     if found is None:
-        raise Rejected(Reason.NO_SUCH_USER, words)
+        raise no_such_user(words)
     return found
+
+
+def no_such_user(name: str) -> Rejected:
+    """The detail is the name. Without the record, a name with a space would be taken for a sentence."""
+    return Rejected(Reason.NO_SUCH_USER, name and Message("reason.no-such-user", name=name).received_as(name))
 
 
 def checked_policy(text: str) -> str:
@@ -213,7 +219,7 @@ def checked_policy(text: str) -> str:
     try:
         parsed(text)
     except PolicyFault as fault:
-        raise Rejected(Reason.INVALID_COMMAND, str(fault)) from fault
+        raise Rejected(Reason.INVALID_COMMAND, message_of(fault)) from fault
     return text
 
 
@@ -222,9 +228,9 @@ def checked_buckets(names: Sequence[str]) -> Sequence[str]:
     try:
         return [parse_bucket_name(name) for name in names]
     except ValueError as error:
-        raise Rejected(Reason.INVALID_COMMAND, str(error)) from error
+        raise Rejected(Reason.INVALID_COMMAND, message_of(error)) from error
 
 
 def _check_name(name: str) -> None:
     if not is_name(name):
-        raise Rejected(Reason.INVALID_COMMAND, f"expected {NAME_RULE}; found {name}")
+        raise Rejected(Reason.INVALID_COMMAND, Message("users.invalid-name", name=name))

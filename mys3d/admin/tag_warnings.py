@@ -1,7 +1,7 @@
 """Policies that grant access by tags which uploaders may be able to set.        Floor: admin. Called by: damage.
 
-Law: it warns only while some policy lets uploads carry tags without s3:PutObjectTagging: a ready-made one that is in
-use, or one that release 0.2 has stored.
+Invariant: it warns only while some policy lets uploads carry tags without s3:PutObjectTagging: a ready-made one that is
+in use, or one that release 0.2 has stored.
 """
 
 from collections.abc import Iterator
@@ -10,6 +10,7 @@ from itertools import islice
 from mys3d import limits
 from mys3d.auth.decisions import policy_of
 from mys3d.auth.identities import named_policy
+from mys3d.messages import Message
 from mys3d.model.names import UserId
 from mys3d.policy.language import Policy
 from mys3d.policy.stored import stored
@@ -19,8 +20,8 @@ from mys3d.registry.rights import READY_MADE, all_rights, named_policies, of_use
 from mys3d.registry.transaction import Reader
 
 
-def tag_warnings(reader: Reader) -> list[str]:
-    """One sentence for each such policy, up to a limit. Reads all policies."""
+def tag_warnings(reader: Reader) -> list[Message]:
+    """One warning for each such policy, up to a limit. Reads all policies."""
     asking = (place for place, policy in all_policies(reader) if _asks_for_tags(policy))
     places = list(islice(asking, limits.tag_warnings_max))
     implying = (
@@ -28,24 +29,29 @@ def tag_warnings(reader: Reader) -> list[str]:
     )
     if implying is None:
         return []
-    danger = f"{implying} lets uploaders set tags with s3:PutObject alone: deny them s3:PutObjectTagging"
-    return [f"{place} grants access by the tags of objects, and {danger}" for place in places]
+    return [Message("policy_warnings.tags", policy=place, other=implying) for place in places]
 
 
-def all_policies(reader: Reader) -> Iterator[tuple[str, Policy]]:
+def all_policies(reader: Reader) -> Iterator[tuple[Message, Policy]]:
     """The policies of buckets, users, groups and roles, each with words that name it. Not trust policies."""
     for bucket in queries.buckets(reader, "", limits.buckets_max):
         if (policy := policy_of(reader, bucket)) is not None:
-            yield f"the policy of the bucket {bucket.name}", policy
+            yield Message("policy_warnings.of-bucket", bucket=bucket.name), policy
     for row in named_policies(reader):
-        yield f"the policy {row.name}", stored(row.text, is_strict=row.is_strict)
+        yield Message("policy_warnings.named", name=row.name), stored(row.text, is_strict=row.is_strict)
     for holder, rights in all_rights(reader):
         who = queries.called(reader, UserId(holder[1:])) if holder == of_user(UserId(holder[1:])) else rights.name
         for name, text in rights.inline:
-            yield f"the policy {name} of {who}", stored(text, is_strict=name in rights.strict)
+            yield (
+                Message("policy_warnings.of-holder", name=name, holder=who),
+                stored(text, is_strict=name in rights.strict),
+            )
         for name in rights.policies:
             if name.startswith(READY_MADE):
-                yield f"the policy {name.removeprefix(READY_MADE)} of {who}", named_policy(reader, name)
+                yield (
+                    Message("policy_warnings.of-holder", name=name.removeprefix(READY_MADE), holder=who),
+                    named_policy(reader, name),
+                )
 
 
 def _asks_for_tags(policy: Policy) -> bool:

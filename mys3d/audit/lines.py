@@ -76,7 +76,7 @@ def lines_of(at: Instant, event: Event, names: Mapping[str, str]) -> list[bytes]
             line.records = line.why.records()
         return _encoded(line, event.keys)
     except Exception as error:
-        log.error("an event has no full line", request=event.request, exc_info=error)
+        log.error("audit.line_incomplete", request=event.request, exc_info=error)
         return _encoded(
             replace(_with_short_texts(line), fields={}, why=None, records=(), is_shortened=True), event.keys
         )

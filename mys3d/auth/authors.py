@@ -16,6 +16,7 @@ from mys3d.auth.decisions import decide_now
 from mys3d.auth.needs import Need
 from mys3d.auth.sessions import principal_of
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.access import Credential
 from mys3d.model.authors import Author, AuthorKey
 from mys3d.model.names import AccessKey, Instant, UserId
@@ -71,21 +72,23 @@ async def check(ports: ObjectPorts, author: Author | None, needs: Iterable[Need]
         if not verdict.is_allowed:
             if event is not None:
                 event.refusal = verdict
-            raise S3Error("AccessDenied", f"{_called(ports.registry.view(), caller)} lacks the permission {need}.")
+            who = _called(ports.registry.view(), caller)
+            refusal = Message("authors.lacks-permission", who=who, action=need.action, resource=need.resource_name)
+            raise S3Error("AccessDenied", refusal)
 
 
-def _called(reader: Reader, caller: Principal) -> str:
+def _called(reader: Reader, caller: Principal) -> Message:
     """Whose permission an operator has to restore."""
     if caller.session:
-        return f"The role session {caller.actor}"
+        return Message("authors.role-session", arn=caller.actor)
     user = queries.user(reader, UserId(caller.actor))
-    return "The caller who asked for this" if user is None else f"The user {user.name}"
+    return Message("authors.unknown") if user is None else Message("authors.user", name=user.name)
 
 
 def _key_of(reader: Reader, access_key: AccessKey) -> AuthorKey:
     key = queries.credential(reader, access_key)
     if key is None:
-        raise _gone(f"access key {access_key} was deleted")
+        raise _gone(Message("authors.key-deleted", access_key=access_key))
     return AuthorKey(access_key, UserId(key.user), key.created_at, _digest(key), key.expires_at is not None)
 
 
@@ -98,9 +101,9 @@ def _principal(reader: Reader, author: Author, now: Instant) -> Principal:
     if author.session:
         role = queries.rights(reader, author.member)
         if role is None or role.created_at != author.role_created_at:
-            raise _gone(f"role {author.role} was deleted")
+            raise _gone(Message("authors.role-deleted", role=author.role))
     if author.has_password and queries.password(reader, UserId(author.member[1:] or author.user)) is None:
-        raise _gone("password was deleted")
+        raise _gone(Message("authors.password-deleted"))
     access_key = _NO_KEY if author.key is None else _working_key(reader, author.key, now)
     if author.session or author.texts or author.policies:
         return principal_of(access_key, _session(author, access_key, now))
@@ -129,12 +132,12 @@ def _working_key(reader: Reader, former: AuthorKey, now: Instant) -> AccessKey:
         key = queries.credential(reader, access_key)
         if key and key.created_at >= former.created_at and _digest(key) == former.policy_digest and _works(key, now):
             return access_key
-    raise _gone(f"access key {former.access_key} was deleted or disabled, or has expired")
+    raise _gone(Message("authors.key-unusable", access_key=former.access_key))
 
 
 def _works(key: Credential, now: Instant) -> bool:
     return not key.is_disabled and (key.expires_at is None or now < key.expires_at)
 
 
-def _gone(what: str) -> S3Error:
-    return S3Error("AccessDenied", f"The caller who asked for this no longer has access: its {what}.")
+def _gone(what: Message) -> S3Error:
+    return S3Error("AccessDenied", Message("authors.no-access", cause=what))

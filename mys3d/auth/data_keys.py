@@ -6,7 +6,6 @@ context is authenticated with it: with another one nothing opens.
 Source: NIST SP 800-38F, for the use of an authenticated mode to wrap keys; BLAKE3 paper, keyed hashing.
 """
 
-import shlex
 from collections.abc import Callable, Sequence
 from functools import cached_property
 from typing import Final, Protocol
@@ -21,6 +20,7 @@ from mys3d import limits
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.engine.get import HasRegistry
 from mys3d.errors import Damaged, Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.encryption import OWN_KEY, EncryptionKey, Method
 from mys3d.model.names import AccessKey
 from mys3d.model.objects import Checksum, Sealing
@@ -171,8 +171,7 @@ async def _newest(ports: ObjectPorts, vault: Vault, name: str) -> EncryptionKey:
         await ports.registry.barrier()
         found = queries.newest_key(ports.registry.view(), name)
     if found is None and name not in (OWN_KEY, queries.settings(ports.registry.view()).default_kms_key or OWN_KEY):
-        command = f"mys3d admin encryption-key-add --name {shlex.quote(name)}"
-        raise NoSuchKey(f"There is no encryption key {name}. To create it use: {command}")
+        raise NoSuchKey(Message("kms.create-key-first", name=name))
     return found or await add_key(ports, vault, name, 1)
 
 
@@ -181,16 +180,16 @@ async def _unwrap(ports: HasKeys, vault: Vault, sealing: Sealing) -> bytes:
     if outside is None:
         found = queries.encryption_key(ports.registry.view(), name, _number(sealing))
         if found is None:
-            raise Unavailable(f"version {_number(sealing)} of the encryption key {name} is not in the ring")
+            raise Unavailable(Message("kms.version-missing", number=_number(sealing), name=name))
         by, wrapped = secret_of(vault, found), sealing.data_key[_NUMBER_BYTES:]
     elif ports.key_server is None:
-        raise Unavailable(f"the encryption key {outside.name} is in a key server, but this node has no kms.url")
+        raise Unavailable(Message("kms.no-server", name=outside.name))
     else:
         by, wrapped = (await ports.key_server.unwrap(outside.name, outside.wrapping_key)).secret, outside.data_key
     try:
         return _unwrapped(by, wrapped, sealing.context)
     except InvalidTag as error:
-        raise Unavailable(f"a data key does not open under the encryption key {name}") from error
+        raise Unavailable(Message("kms.wrong-key", name=name)) from error
 
 
 def _number(sealing: Sealing) -> int:
@@ -218,7 +217,7 @@ async def add_key(ports: ObjectPorts, vault: Vault, name: str, number: int) -> E
         found = queries.encryption_key(ports.registry.view(), name, number)
         if found is not None:
             return found
-    raise Unavailable("the cluster's own keys are being rotated: try again")
+    raise Unavailable(Message("kms.cluster-keys-rotating"))
 
 
 def secret_of(vault: Vault, key: EncryptionKey) -> bytes:
@@ -226,11 +225,7 @@ def secret_of(vault: Vault, key: EncryptionKey) -> bytes:
     try:
         return bytes.fromhex(vault.open(sealed_as(key.name, key.number), key.sealed))
     except Unavailable as error:
-        raise Unavailable(
-            f"version {key.number} of the encryption key {key.name} does not open under this cluster's key. "
-            "After a restore with --new-secrets, new objects need: "
-            f"mys3d admin encryption-key-rotate --name {shlex.quote(key.name)}"
-        ) from error
+        raise Unavailable(Message("kms.rotate-after-restore", number=key.number, name=key.name)) from error
 
 
 def taken_over(vault: Vault, openers: Sequence[bytes], entropy: Entropy) -> Callable[[EncryptionKey], bytes]:

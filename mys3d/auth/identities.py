@@ -1,7 +1,7 @@
 """What is attached to a caller: its policies, those of its groups, and its limits.        Floor: auth.
 
 Called by: decisions, every API.
-Law: it is looked up for each decision, so a right that was taken back no longer counts once that is applied. What
+Invariant: it is looked up for each decision, so a right that was taken back no longer counts once that is applied. What
 cannot be found allows nothing. A lookup parses no policy, and gives what the rows said at one moment.
 """
 
@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.auth.sessions import end_of
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import Credential, Rights, bare
 from mys3d.model.names import AccessKey, UserId
 from mys3d.policy.facts import Identity, Principal
@@ -133,7 +134,7 @@ def identifying(view: Callable[[], Reader], principal: Principal) -> Steps[Princ
     lookup = _Lookup(view(), -1, before)
     caller = _identified(lookup, principal, queries.rights(view(), holder))
     if not lookup.is_whole or before != (yield from _reading(view, noting.names)):
-        raise Unavailable("the policies of the caller changed while they were read")
+        raise Unavailable(Message("keys.policies-changed"))
     return caller
 
 
@@ -151,15 +152,15 @@ def check_credential(reader: Reader, principal: Principal) -> None:
     """Raise Unavailable when a caller was verified against rows that have changed since, as on a node that lagged."""
     session = principal.via
     if principal.key_generation is not None and principal.key_generation < queries.key_generation(reader):
-        raise Unavailable("the cluster key that sealed the session token was rotated meanwhile")
+        raise Unavailable(Message("keys.session-key-rotated"))
     name = principal.access_key if session is None else session.key
     credential = queries.credential(reader, name) if principal.sealed else None
     if credential is None:
         return
     if credential.sealed_secret != principal.sealed:
-        raise Unavailable(f"the secret of access key {name} was replaced or sealed again meanwhile")
+        raise Unavailable(Message("keys.secret-replaced", access_key=name))
     if credential.expires_at is not None and credential.expires_at <= principal.verified_at:
-        raise Unavailable(f"access key {name} had expired, which this node did not know yet")
+        raise Unavailable(Message("keys.expired-meanwhile", access_key=name))
 
 
 def _identified(lookup: _Lookup, principal: Principal, rights: Rights | None) -> Principal:

@@ -20,6 +20,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.ports import Clock
 
 # Signatures by public keys. With HS256 the public key would be the secret.
@@ -27,7 +28,7 @@ _ALGORITHMS: Final = (
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA",
 )  # fmt: skip
 _DESCRIPTION: Final = "/.well-known/openid-configuration"
-_NOT_SIGNED: Final = "no key of its provider has signed it"
+_NOT_SIGNED: Final = Message("openid.not-signed")
 
 log = structlog.get_logger("mys3d.issuers")
 
@@ -114,7 +115,7 @@ class Issuers:
         """The claims of a JWT that `issuer` has signed, none of which is checked. Raises S3Error as `claims` does."""
         header = _read(_part_of(token, 0), _Header)
         if header.alg not in _ALGORITHMS:
-            raise invalid(f"expected a signature of the kind {', '.join(_ALGORITHMS)}, found {header.alg}")
+            raise invalid(Message("openid.wrong-algorithm", known=", ".join(_ALGORITHMS), found=header.alg))
         known = self._entry(issuer)
         key = await self._key(issuer, known, header.kid)
         payload = _payload(token, header, key)
@@ -185,8 +186,9 @@ class Issuers:
             known.absent += (kid,)
         if kid in known.absent:
             raise invalid(_NOT_SIGNED)
-        again = f"try again in {limits.issuer_retry_seconds:g} seconds"
-        raise S3Error("IDPCommunicationError", f"{issuer}: the key of this token is not known here yet: {again}.")
+        raise S3Error(
+            "IDPCommunicationError", Message("openid.unknown-key", issuer=issuer, seconds=limits.issuer_retry_seconds)
+        )
 
     async def _keep_fresh(self, issuer: str, known: _Issuer) -> bool:
         """Refresh keys that have expired. While a provider fails, callers do not queue for a refresh."""
@@ -214,11 +216,11 @@ class Issuers:
         fetch = self._special.get(issuer, self._fetch)
         try:
             if "?" in issuer or "#" in issuer:  # release 0.2 registered such URLs, which reach any path of a server
-                raise Unavailable("expected a URL without a query or a fragment")
+                raise Unavailable(Message("openid.url-has-query"))
             described = await fetch(issuer.removesuffix("/") + _DESCRIPTION)
             description = msgspec.json.decode(described.body, type=Description)
             if description.issuer != issuer:
-                raise Unavailable(f"{issuer} calls itself {description.issuer}: register it by that name")
+                raise Unavailable(Message("openid.other-name", issuer=issuer, name=description.issuer))
             for url in (description.jwks_uri, description.authorization_endpoint, description.token_endpoint):
                 check_scheme(issuer, url)
             page = await fetch(description.jwks_uri)
@@ -240,26 +242,26 @@ class Issuers:
 def check_scheme(issuer: str, url: str) -> None:
     """Raise Unavailable when a provider that is registered with https names an address without it."""
     if issuer.startswith("https:") and url and not url.startswith("https:"):
-        raise Unavailable(f"{issuer} names the address {url}: expected https")
+        raise Unavailable(Message("openid.not-https", issuer=issuer, url=url))
 
 
 def issuer_of(token: str) -> str:
     """Which provider a token claims to be from: nothing of it was verified. Raises S3Error InvalidIdentityToken."""
     if len(token) > limits.identity_token_chars_max:
-        raise invalid(f"expected at most {limits.identity_token_chars_max} characters")
+        raise invalid(Message("openid.token-too-long", most=limits.identity_token_chars_max))
     issuer = _read(_part_of(token, 1), dict[str, object]).get("iss")
     if not isinstance(issuer, str):
-        raise invalid("expected the claim iss")
+        raise invalid(Message("openid.no-issuer"))
     return issuer
 
 
-def invalid(why: str) -> S3Error:
+def invalid(why: str | Message) -> S3Error:
     """The refusal of a token."""
-    return S3Error("InvalidIdentityToken", f"The web identity token cannot be used: {why}")
+    return S3Error("InvalidIdentityToken", Message("openid.invalid-token", cause=why))
 
 
 def _unreadable(issuer: str) -> S3Error:
-    return S3Error("IDPCommunicationError", f"{issuer}: its keys cannot be read. The log of the node says why.")
+    return S3Error("IDPCommunicationError", Message("openid.keys-unreadable", issuer=issuer))
 
 
 def _payload(token: str, header: _Header, key: dict[str, object]) -> bytes | None:
@@ -290,18 +292,18 @@ def _named(keys: list[dict[str, object]]) -> dict[str | None, dict[str, object]]
 def _check(claims: Claims, issuer: str, now: float) -> None:
     """Raises S3Error unless the token is from `issuer` and valid now."""
     if claims.get("iss") != issuer:
-        raise invalid(f"expected the issuer {issuer}, found {claims.get('iss')}")
+        raise invalid(Message("openid.wrong-issuer", issuer=issuer, found=str(claims.get("iss"))))
     if _seconds(claims, "exp") <= now:
-        raise S3Error("ExpiredTokenException", "The web identity token has expired.")
+        raise S3Error("ExpiredTokenException", Message("openid.token-expired"))
     for name in ("nbf", "iat"):
         if name in claims and _seconds(claims, name) > now + limits.identity_skew_seconds:
-            raise invalid(f"its {name} is in the future: is a clock wrong?")
+            raise invalid(Message("openid.future-claim", claim=name))
 
 
 def _seconds(claims: Claims, name: str) -> float:
     found = claims.get(name)
     if isinstance(found, bool) or not isinstance(found, int | float):
-        raise invalid(f"expected the claim {name} in seconds")
+        raise invalid(Message("openid.claim-not-seconds", claim=name))
     return found
 
 
@@ -313,7 +315,7 @@ def _part_of(token: str, index: int) -> bytes:
             raise ValueError
         return urlsafe_b64decode(parts[index] + "=" * (-len(parts[index]) % 4))
     except ValueError as error:
-        raise invalid("expected a JSON Web Token in three parts") from error
+        raise invalid(Message("openid.not-jwt")) from error
 
 
 def _read(text: bytes, kind: type[T]) -> T:

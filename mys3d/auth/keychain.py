@@ -12,6 +12,7 @@ from mys3d.auth import cluster_keys
 from mys3d.auth.cluster_keys import WrongKey
 from mys3d.auth.vault import Vault, opener_of
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import Authority, Keyring
 from mys3d.model.names import NodeId
 
@@ -44,7 +45,7 @@ class Keychain:
             authority_key = cluster_keys.unseal(cluster_key, AUTHORITY, keyring.authority_key)
             former = cluster_keys.unseal(cluster_key, FORMER, keyring.former) if keyring.former else None
         except WrongKey as error:
-            log.debug("a cluster key that is not for this node", generation=keyring.generation, why=str(error))
+            log.debug("cluster_key.not_for_this_node", generation=keyring.generation, why=str(error))
             had_authority = bool(self.authority.key)
             self.authority = Authority(self.authority.certificate, b"")  # who joined through it would lack the key
             return had_authority
@@ -60,7 +61,7 @@ class Keychain:
     def check(self, keyring: Keyring | None) -> None:
         """Raises Unavailable when this node does not have the cluster key of the row."""
         if keyring is not None and not self._has_key_of(keyring):
-            raise Unavailable("this node does not have the current key of the cluster: send this to another node")
+            raise Unavailable(Message("kms.no-cluster-key"))
 
     def _has_key_of(self, keyring: Keyring) -> bool:
         return cluster_keys.fingerprint(self.cluster_key) == keyring.fingerprint
@@ -83,6 +84,6 @@ def openers_of(keyring: Keyring | None, cluster_key: bytes) -> list[bytes]:
     if keyring is None:
         return [opener_of(cluster_key)]
     if cluster_keys.fingerprint(cluster_key) != keyring.fingerprint:
-        raise Unavailable("this is not the current key of the cluster: if it was rotated a moment ago, run it again")
+        raise Unavailable(Message("kms.old-cluster-key"))
     former = [cluster_keys.unseal(cluster_key, FORMER, keyring.former)] if keyring.former else []
     return [opener_of(key) for key in (cluster_key, *former)]

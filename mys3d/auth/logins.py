@@ -20,7 +20,9 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.auth.vault import Vault
 from mys3d.config.record import Kms
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, message_of
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.access import ROOT_ACCOUNT
 from mys3d.model.names import UserId
 from mys3d.ports import Ports
@@ -83,13 +85,13 @@ class History(msgspec.Struct, frozen=True, array_like=True):
         own = next((each for each in refused if each.secret == wanted.secret), None)
         if own is not None:
             is_due = failures <= 1 and _age_seconds(own.at, wanted.at) >= limits.first_login_retry_seconds
-            return None if is_due else LoginRefused(f"{own.refusal}; logins are paused so that the role is not locked")
+            return None if is_due else LoginRefused(Message("kms.logins-paused", refusal=recognize(own.refusal)))
         # The last attempt before the lock is kept for those that are likely to succeed, which resets the count.
         is_corrected = any(each.node == wanted.node for each in refused)
         if failures < limits.refused_logins_max or wanted.secret == self.accepted or is_corrected:
             return None
-        nodes = ", ".join(sorted({each.node for each in refused[-failures:]})) or "nodes that stopped meanwhile"
-        return LoginPostponed(f"the last {failures} logins, by {nodes}, have failed, and one more would lock the role")
+        nodes = ", ".join(sorted({each.node for each in refused[-failures:]})) or Message("kms.stopped-nodes")
+        return LoginPostponed(Message("kms.login-postponed", count=failures, nodes=nodes))
 
     def after_success(self, attempt: Attempt) -> "History":
         return History(None, attempt.secret, tuple(each for each in self.refused if each.secret != attempt.secret))
@@ -124,7 +126,7 @@ class Logins:
 
     def _check_pause(self) -> None:
         if trio.current_time() < self._paused_until:
-            raise type(self._failure)(str(self._failure))
+            raise type(self._failure)(message_of(self._failure))
 
     async def _send(self, login: Login, pauses: dict[type[Unavailable], float]) -> None:
         """`pauses`: in seconds, by the kind of failure."""
@@ -134,7 +136,7 @@ class Logins:
         except Unavailable as error:
             is_uncounted = isinstance(error, RoleLocked | AddressRefused)
             seconds = limits.uncounted_login_pause_seconds if is_uncounted else pauses.get(type(error), 0.0)
-            self._failure, self._paused_until = type(error)(str(error)), trio.current_time() + seconds
+            self._failure, self._paused_until = type(error)(message_of(error)), trio.current_time() + seconds
             raise
 
 
@@ -157,13 +159,14 @@ class SharedLogins(Logins):
         try:
             await self._ports.registry.barrier()
         except Unavailable as error:
-            raise NoMajority(str(error)) from error
+            raise NoMajority(message_of(error)) from error
         with trio.move_on_after(limits.key_server_seconds):
             while True:
                 if (other := self._running()) is None and await self._take_turn(login):
                     return
                 await trio.sleep(limits.login_poll_seconds)
-        raise Unavailable(f"the login of {other.node if other else 'another node'} to the key server has not ended")
+        node = other.node if other else Message("kms.another-node")
+        raise Unavailable(Message("kms.login-running", node=node))
 
     async def _take_turn(self, login: Login) -> bool:
         """Record an attempt, make it, and record its result. False: another node was faster."""
@@ -173,7 +176,7 @@ class SharedLogins(Logins):
         if (obstacle := history.obstacle(attempt)) is not None:
             raise obstacle
         if queries.root_credential(self._ports.registry.view()) is None:
-            raise NoMajority("the cluster has not finished its first start")
+            raise NoMajority(Message("kms.first-start"))
         with trio.CancelScope(shield=True):
             try:
                 await self._store(replace(history, running=attempt))
@@ -182,7 +185,7 @@ class SharedLogins(Logins):
                     return False
                 if not self._is_store_failing:  # probably an election, which all nodes run into at once
                     self._is_store_failing = True
-                    raise NoMajority(f"the login to the key server cannot be recorded: {error}") from error
+                    raise NoMajority(Message("kms.login-not-recorded", error=str(error))) from error
                 # A cluster that cannot write still has to read its encrypted objects.
                 log.warning("key_server.login_not_recorded", why=str(error))
                 await self._run(login, attempt, limits.wrong_login_pause_seconds)

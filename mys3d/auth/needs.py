@@ -35,9 +35,13 @@ class Need(msgspec.Struct, frozen=True):
     implied_by: str = ""  # as in `Context`
 
     def __str__(self) -> str:
+        return f"{self.action} for {self.resource_name}"
+
+    @property
+    def resource_name(self) -> str:
         bucket, key = self.resource.bucket, self.resource.key or self.query.get("prefix", "")
         name = (self.resource.name or self.resource.arn) if bucket is None else bucket.name
-        return f"{self.action} for {name}/{key}" if key else f"{self.action} for {name}"
+        return f"{name}/{key}" if key else name
 
     def within(self, context: Context) -> Context:
         query = {name: text for name, text in context.query.items() if name != "versionId"}  # the action says that

@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
 from mys3d.threads import in_turn
 
 SALT_BYTES: Final = 16
@@ -29,7 +30,7 @@ def check_password(password: str) -> None:
     """Raise Rejected INVALID_COMMAND when nobody may choose this password."""
     least, most = limits.password_chars_min, limits.password_chars_max
     if not least <= len(password) <= most or not password.isprintable():
-        raise Rejected(Reason.INVALID_COMMAND, f"expected a password of {least} to {most} printable characters")
+        raise Rejected(Reason.INVALID_COMMAND, Message("users.invalid-password", least=least, most=most))
 
 
 async def digest_of(password: str, salt: bytes) -> str:

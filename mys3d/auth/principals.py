@@ -12,6 +12,7 @@ from typing import Final
 from urllib.parse import unquote
 
 from mys3d.auth.identities import acting_as, without_policies
+from mys3d.messages import Message
 from mys3d.model.access import ROOT_ACCOUNT, account_number, bare
 from mys3d.model.names import UserId
 from mys3d.policy.delivery import Service
@@ -23,7 +24,7 @@ from mys3d.registry.owners import owner_element
 from mys3d.registry.rights import of_role
 from mys3d.registry.transaction import Reader
 
-EXPECTED: Final = "expected the ARN of an existing user, role or account, as `mys3d user show` prints it"
+EXPECTED: Final = Message("policy.existing-principal")
 _ACCOUNT: Final = re.compile(r"([0-9]{12})|arn:aws:iam::([0-9]{12}):root")
 _USER: Final = re.compile(r"arn:aws:iam::([0-9]{12}|):user/(?:.*/)?([^/]+)")
 _ROLE: Final = re.compile(r"arn:aws:iam::([0-9]{12}):role(/(?:.*/)?)([^/]+)")

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import AccessKey
 from mys3d.model.schedules import Schedule
 from mys3d.ports import Entropy
@@ -28,7 +29,7 @@ def secret_of(vault: Vault, schedule: Schedule) -> str:
     try:
         return vault.open(sealed_as(schedule.name), schedule.sealed_secret) if schedule.sealed_secret else ""
     except Unavailable as error:
-        raise Unavailable("the secret key of the destination cannot be opened: set the schedule again") from error
+        raise Unavailable(Message("kms.schedule-secret")) from error
 
 
 def take_over(vault: Vault, openers: Sequence[bytes], entropy: Entropy, schedule: Schedule) -> Schedule:

@@ -18,6 +18,7 @@ from cryptography.exceptions import InvalidTag
 from mys3d import limits
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.access import DISABLED
 from mys3d.model.names import AccessKey, Instant, UserId
 from mys3d.model.sessions import Session
@@ -48,7 +49,10 @@ def seal(vault: Vault, access_key: AccessKey, session: Session, nonce: bytes) ->
     packed = zlib.compress(msgspec.msgpack.encode(session))
     text = urlsafe_b64encode(head + nonce + vault.sessions.encrypt(nonce, packed, head + access_key.encode()))
     if len(text) > limits.session_token_chars_max:
-        raise S3Error("PackedPolicyTooLarge", f"{len(text)} of {limits.session_token_chars_max} characters")
+        raise S3Error(
+            "PackedPolicyTooLarge",
+            Message("keys.session-too-long", length=len(text), most=limits.session_token_chars_max),
+        )
     return text.decode().rstrip("=")
 
 

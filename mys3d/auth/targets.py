@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import AccessKey
 from mys3d.model.targets import Target
 from mys3d.ports import Entropy
@@ -26,8 +27,7 @@ def secret_of(vault: Vault, target: Target) -> str:
     try:
         return vault.open(sealed_as(target.name), target.sealed_secret) if target.sealed_secret else ""
     except Unavailable as error:
-        remedy = "give it again with `mys3d target add --replace`"
-        raise Unavailable(f"the secret of target {target.name} cannot be opened: {remedy}") from error
+        raise Unavailable(Message("kms.target-secret", name=target.name)) from error
 
 
 def take_over(vault: Vault, openers: Sequence[bytes], entropy: Entropy, target: Target) -> bytes:

@@ -20,7 +20,8 @@ from mys3d import limits
 from mys3d.auth.data_keys import KEY_BYTES, KeyRefused, NoSuchKey
 from mys3d.auth.logins import AddressRefused, LoginRefused, Logins, RoleLocked
 from mys3d.config.record import Kms
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.meters import Counter
 from mys3d.model.encryption import OWN_KEY, USUAL_KEY
 from mys3d.ports import Http, HttpAnswer, HttpRequest, WrappingKey
@@ -83,7 +84,7 @@ class Transit:
         if (found := self._recall(name, wrapped)) is not None:
             return found
         if not _NAME.fullmatch(name):
-            raise NoSuchKey(f"Names of keys in the key server consist of letters, digits and _ . -, found {name}")
+            raise NoSuchKey(Message("kms.invalid-name", name=name))
         with trio.move_on_after(2 * limits.key_server_seconds):
             async with self._places:
                 found = self._recall(name, wrapped)  # another request may have fetched it meanwhile
@@ -92,7 +93,7 @@ class Transit:
                     self._keep(wrapped, found)
                     self._keep(found.wrapped, found)
                 return found
-        raise Unavailable("the key server is too slow for the requests that wait for it")
+        raise Unavailable(Message("kms.too-slow"))
 
     def _recall(self, name: str, wrapped: str) -> WrappingKey | None:
         until, key = self._kept.get((name, wrapped), (-math.inf, None))
@@ -108,7 +109,7 @@ class Transit:
         """Not by `encrypt`, which creates a key for a mistyped name if the token allows that."""
         answer = await self._call(f"datakey/plaintext/{name}", {"bits": 8 * KEY_BYTES})
         if answer.status == HTTPStatus.BAD_REQUEST:
-            raise NoSuchKey(f"The key server has no usable key {name}: {_reason(answer)}")
+            raise NoSuchKey(Message("kms.unusable-key", name=name, reason=_reason(answer)))
         found = _result(name, answer, _Data[_Generated]).data
         return WrappingKey(name, found.ciphertext, found.plaintext)
 
@@ -142,12 +143,13 @@ class Transit:
         """Raises LoginRefused, RoleLocked, AddressRefused, Unavailable."""
         fields = {"role_id": self._settings.role_id, "secret_id": self._settings.secret_id}
         answer = await self._post("auth/approle/login", fields, "")
+        what = Message("kms.the-login")
         if _is_refusal(answer):
-            why = f"the key server answered the login with kms.role_id with: {_reason(answer)}"
+            why = Message("kms.error-response", request=what, reason=_reason(answer))
             if answer.status == HTTPStatus.FORBIDDEN:
                 raise RoleLocked(why)
-            raise AddressRefused(why) if _WRONG_NETWORK in why else LoginRefused(why)
-        self._token = _parsed("the login with kms.role_id", answer, _Login).auth.client_token
+            raise AddressRefused(why) if _WRONG_NETWORK in _reason(answer) else LoginRefused(why)
+        self._token = _parsed(what, answer, _Login).auth.client_token
         self._logged_in_at = trio.current_time()
 
     async def _post(self, path: str, fields: Mapping[str, object], token: str) -> HttpAnswer:
@@ -168,7 +170,7 @@ class Transit:
         except Unavailable as error:
             self._is_unreachable = True
             REQUESTS.add(1, "failed")
-            raise Unavailable(f"the key server cannot be reached: {error}") from error
+            raise Unavailable(Message("kms.unreachable", cause=message_of(error))) from error
         self._is_unreachable = False
         REQUESTS.add(1, "ok" if answer.status == HTTPStatus.OK else "refused" if _is_refusal(answer) else "failed")
         return answer
@@ -181,18 +183,18 @@ def _is_refusal(answer: HttpAnswer) -> bool:
 def _result(name: str, answer: HttpAnswer, kind: type[T]) -> T:
     """Raises KeyRefused, Unavailable."""
     if _is_refusal(answer):
-        raise KeyRefused(f"The key server refuses the use of key {name}: {_reason(answer)}")
-    return _parsed(f"a request for key {name}", answer, kind)
+        raise KeyRefused(Message("kms.key-refused", name=name, reason=_reason(answer)))
+    return _parsed(Message("kms.a-request", name=name), answer, kind)
 
 
-def _parsed(what: str, answer: HttpAnswer, kind: type[T]) -> T:
+def _parsed(what: Message, answer: HttpAnswer, kind: type[T]) -> T:
     """Raises Unavailable, which never quotes a successful answer: it may hold a key."""
     if answer.status != HTTPStatus.OK:
-        raise Unavailable(f"the key server answered {what} with: {_reason(answer)}")
+        raise Unavailable(Message("kms.error-response", request=what, reason=_reason(answer)))
     try:
         return msgspec.json.decode(answer.body, type=kind)
     except (ValueError, RecursionError):
-        raise Unavailable(f"the key server did not answer {what} as Vault does: check kms.url") from None
+        raise Unavailable(Message("kms.not-vault", request=what)) from None
 
 
 def _reason(answer: HttpAnswer) -> str:

@@ -14,6 +14,7 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import AccessKey, Instant
 
 NONCE_BYTES: Final = 12  # NIST SP 800-38D, section 5.2.1.1: the recommended length
@@ -92,7 +93,7 @@ class Vault:
         secrets = (_open(cipher, access_key, sealed) for cipher in self._ciphers)
         secret = next((secret for secret in secrets if secret is not None), None)
         if secret is None:
-            raise Unavailable(f"the secret of access key {access_key} was not sealed under this cluster's key")
+            raise Unavailable(Message("keys.secret-unreadable", access_key=access_key))
         if len(self._opened) >= _OPENED_MAX:
             self._opened.clear()
         self._opened[name] = secret

@@ -1,7 +1,7 @@
 """`apply`: add what a file declares and the cluster lacks.        Floor: top. Called by: root.
 
-Law: nothing that exists is changed, and with a fault anywhere in the file nothing is. A new secret is shown once, or is
-in the file that was named for it before the command ends.
+Invariant: nothing that exists is changed, and with a fault anywhere in the file nothing is. A new secret is shown once,
+or is in the file that was named for it before the command ends.
 """
 
 import json

@@ -19,6 +19,7 @@ from typing import Final
 
 import msgspec
 
+from mys3d.messages import Message
 from mys3d.policy.wildcards import ARN_PARTS, Facts, Match, Pattern, in_bytes, match, match_arn, parse_pattern
 from mys3d.policy.work import Steps
 
@@ -90,7 +91,7 @@ def parsing_condition(name: str, key: str, texts: tuple[str, ...], *, has_variab
     """Read one key of an operator as the policy writes both. Raises ValueError."""
     quantifier, colon, operator_name = name.rpartition(":")
     if colon and quantifier not in ("ForAllValues", "ForAnyValue"):
-        raise ValueError(f"expected ForAllValues: or ForAnyValue: before an operator, found {quantifier}:")
+        raise ValueError(Message("policy.quantifier", found=quantifier))
     words, key = f"{name} {key} {', '.join(texts)}", key.lower()
     yield 6 + len(texts) // 4
     if operator_name == "Null":
@@ -98,11 +99,9 @@ def parsing_condition(name: str, key: str, texts: tuple[str, ...], *, has_variab
     plain = operator_name.removesuffix("IfExists")
     operator = OPERATORS.get(plain)
     if operator is None:
-        raise ValueError(f"expected a condition operator such as StringEquals, found {name}")
+        raise ValueError(Message("policy.operator", found=name))
     if not quantifier and key in _SEVERAL:
-        raise ValueError(
-            f"expected ForAllValues:{name} or ForAnyValue:{name}, as a request may have several, found {name}"
-        )
+        raise ValueError(Message("policy.needs-quantifier", name=name))
     values: list[Value] = []
     is_narrow = names_account = not (operator.is_negated or plain != operator_name or quantifier == "ForAllValues")
     for text in texts:
@@ -136,27 +135,27 @@ def _wild(text: str, has_variables: bool) -> Pattern:
 
 def _arn(text: str, has_variables: bool) -> Pattern:
     if text != "*" and text.count(":") < ARN_PARTS - 1:
-        raise ValueError(f"expected an ARN of six parts, found {text}")
+        raise ValueError(Message("policy.arn", found=text))
     return _wild(text, has_variables)
 
 
 def _number(text: str, _: bool) -> float:
     found = _numeric(text)
     if found is None:
-        raise ValueError(f"expected a number, found {text}")
+        raise ValueError(Message("policy.number", found=text))
     return found
 
 
 def _moment(text: str, _: bool) -> float:
     found = _instant(text)
     if found is None:
-        raise ValueError(f"expected a date such as 2026-01-31T00:00:00Z, or seconds since 1970, found {text}")
+        raise ValueError(Message("policy.date", found=text))
     return found
 
 
 def _truth(text: str, _: bool) -> bool:
     if text.lower() not in ("true", "false"):
-        raise ValueError(f"expected true or false, found {text}")
+        raise ValueError(Message("policy.boolean", found=text))
     return text.lower() == "true"
 
 
@@ -164,14 +163,14 @@ def _binary(text: str, _: bool) -> bytes:
     try:
         return b64decode(text, validate=True)
     except (binascii.Error, ValueError) as error:
-        raise ValueError(f"expected Base64, found {text}") from error
+        raise ValueError(Message("policy.base64", found=text)) from error
 
 
 def _network(text: str, _: bool) -> IPv4Network | IPv6Network:
     try:
         return ip_network(text, strict=False)
     except ValueError as error:
-        raise ValueError(f"expected an address or a range such as 192.0.2.0/24, found {text}") from error
+        raise ValueError(Message("policy.network", found=text)) from error
 
 
 def _numeric(text: str) -> float | None:

@@ -13,6 +13,8 @@ from dataclasses import dataclass, replace
 from typing import Final, NamedTuple, TypeGuard, TypeVar
 
 from mys3d import limits
+from mys3d.errors import message_of
+from mys3d.messages import Message
 from mys3d.model.access import is_minio_policy
 from mys3d.policy import claims
 from mys3d.policy.audience import KEY_ENDINGS, with_mapped_audience
@@ -266,27 +268,27 @@ def parsing(text: str, *, has_principals: bool, has_resources: bool = True) -> S
     """
     size = len(text.encode())
     _check_size(size, limits.policy_text_bytes_max if has_principals else limits.policy_bytes_max)
-    document = fields_of(json_of(text), "the policy", ("Version", "Id", "Statement"))
+    document = fields_of(json_of(text), Message("policy.document"), ("Version", "Id", "Statement"))
     yield 10 + size // 32
     if size > limits.policy_bytes_max:
         _check_size(size - _spaces_count(text), limits.policy_bytes_max)
         yield size // 16
     version = document.get("Version", VERSIONS[1])
     if version not in VERSIONS:
-        raise PolicyFault(f"Version: expected {VERSIONS[0]}, found {shown(version)}")
+        raise PolicyFault(Message("policy.version", version=VERSIONS[0], found=shown(version)))
     if "Statement" not in document:
-        raise PolicyFault("expected a Statement, found none")
+        raise PolicyFault(Message("policy.no-statement"))
     found = document["Statement"]
     statements = found if isinstance(found, list) else [found]
     if not statements:
-        raise PolicyFault("Statement: expected at least one, found an empty list")
+        raise PolicyFault(Message("policy.empty-statements"))
     reader = _Reader(has_principals, has_resources, has_variables=version == VERSIONS[0])
     read: list[Statement] = []
     for index, each in enumerate(statements):
         read.append((yield from reader.statement(each, f"Statement[{index}]")))
     twice = frozenset(name for name, count in Counter(each.name for each in read).items() if count > 1)
     if twice and not has_principals:  # S3 takes these in policies of buckets, and IAM does not in those of users
-        raise PolicyFault(f"Sid: expected a name of its own for each statement, found {min(twice)} twice")
+        raise PolicyFault(Message("policy.repeated-sid", sid=min(twice)))
     return Policy(
         tuple(
             replace(each, name=f"{each.name} (Statement[{index}])") if each.name in twice else each
@@ -298,7 +300,7 @@ def parsing(text: str, *, has_principals: bool, has_resources: bool = True) -> S
 
 def _check_size(size: int, bytes_max: int) -> None:
     if size > bytes_max:
-        raise PolicyFault(f"expected at most {bytes_max} bytes, found {size}")
+        raise PolicyFault(Message("policy.too-large", most=bytes_max, size=size))
 
 
 def _spaces_count(text: str) -> int:
@@ -317,7 +319,7 @@ class _Reader:
         fields = fields_of(found, place, OF_STATEMENTS)
         effect = fields.get("Effect")
         if effect not in ("Allow", "Deny"):
-            raise PolicyFault(f"{place}.Effect: expected Allow or Deny, found {shown(effect)}")
+            raise PolicyFault(Message("policy.effect", place=place, found=shown(effect)))
         principals, is_not_principals = self._principals(fields, place)
         action, actions = _either(fields, "Action", place)
         if "NotResource" not in fields and _is_of_minio(actions):
@@ -345,14 +347,14 @@ class _Reader:
     def _principals(self, fields: dict[str, object], place: str) -> tuple[frozenset[str] | None, bool]:
         if not self._has_principals:
             if "Principal" in fields or "NotPrincipal" in fields:
-                raise PolicyFault(f"{place}: expected no Principal: this policy speaks of those that it is attached to")
+                raise PolicyFault(Message("policy.has-principal", place=place))
             return None, False
         name, found = _either(fields, "Principal", place)
         place = f"{place}.{name}"
         if found == EVERYONE:
             return frozenset((EVERYONE,)), name == "NotPrincipal"
         if not isinstance(found, dict):
-            raise PolicyFault(f'{place}: expected "*" or an object such as {{"AWS": "*"}}, found {shown(found)}')
+            raise PolicyFault(Message("policy.principal", place=place, found=shown(found)))
         kinds = fields_of(found, place, _PRINCIPALS)
         named = [
             _named(each, kind, where) for kind in kinds for each, where in texts_of(kinds[kind], f"{place}.{kind}")
@@ -363,7 +365,7 @@ class _Reader:
         if self._has_resources:
             return _either(fields, "Resource", place)
         if "Resource" in fields or "NotResource" in fields:
-            raise PolicyFault(f"{place}: expected no Resource: a trust policy speaks of the role that has it")
+            raise PolicyFault(Message("policy.has-resource", place=place))
         return "Resource", "*"
 
     def _resource(self, text: str, place: str) -> Pattern:
@@ -373,7 +375,7 @@ class _Reader:
         first = found.pieces[0]  # up to a variable: only the last part of an ARN may have some
         is_arn = isinstance(first, str) and first.startswith("arn:") and first.count(":") >= ARN_PARTS - 1
         if text != "*" and not is_arn:
-            raise PolicyFault(f"{place}: expected an ARN such as arn:aws:s3:::bucket/*, found {text}")
+            raise PolicyFault(Message("policy.resource", place=place, found=text))
         return found
 
     def _conditions(self, found: object, place: str) -> Steps[tuple[Condition, ...]]:
@@ -385,7 +387,7 @@ class _Reader:
                 try:
                     read.append((yield from parsing_condition(operator, key, texts, has_variables=self._has_variables)))
                 except ValueError as error:
-                    raise PolicyFault(f"{where}: {error}") from error
+                    raise PolicyFault(Message("policy.at", place=where, fault=message_of(error))) from error
         return tuple(read)
 
 
@@ -417,7 +419,7 @@ def _at(place: str, read: Callable[[], T]) -> T:
     try:
         return read()
     except ValueError as error:
-        raise PolicyFault(f"{place}: {error}") from error
+        raise PolicyFault(Message("policy.at", place=place, fault=message_of(error))) from error
 
 
 def json_of(text: str) -> object:
@@ -425,27 +427,27 @@ def json_of(text: str) -> object:
         found: dict[str, object] = {}
         for key, value in pairs:
             if key in found:
-                raise PolicyFault(f"expected each name once in an object, found {key} twice")
+                raise PolicyFault(Message("policy.repeated-name", name=key))
             found[key] = value
         return found
 
     try:
         return json.loads(text.removeprefix("\ufeff"), object_pairs_hook=unique)
     except json.JSONDecodeError as error:
-        raise PolicyFault(f"line {error.lineno}, column {error.colno}: not valid JSON: {error.msg}") from error
+        raise PolicyFault(Message("policy.not-json", line=error.lineno, column=error.colno, error=error.msg)) from error
     except RecursionError as error:
-        raise PolicyFault("expected a policy, found lists within lists") from error
+        raise PolicyFault(Message("policy.too-deep")) from error
     except ValueError as error:  # Python reads no longer ones
-        raise PolicyFault("expected a policy, found a number of thousands of digits") from error
+        raise PolicyFault(Message("policy.long-number")) from error
 
 
-def fields_of(found: object, place: str, known: Sequence[str] | None) -> dict[str, object]:
+def fields_of(found: object, place: str | Message, known: Sequence[str] | None) -> dict[str, object]:
     """The fields of an object, all of them known; None: any name will do."""
     if not isinstance(found, dict):
-        raise PolicyFault(f"{place}: expected an object, found {shown(found)}")
+        raise PolicyFault(Message("policy.not-object", place=place, found=shown(found)))
     unknown = next((key for key in found if known is not None and key not in known), None)
     if unknown is not None:
-        raise PolicyFault(f"{place}: expected {', '.join(known or ())}, found {unknown}")
+        raise PolicyFault(Message("policy.unknown-field", place=place, known=", ".join(known or ()), found=unknown))
     return found
 
 
@@ -453,7 +455,7 @@ def _either(fields: dict[str, object], name: str, place: str) -> tuple[str, obje
     """The one of two fields that is there: `name`, or its opposite."""
     found = [each for each in (name, f"Not{name}") if each in fields]
     if len(found) != 1:
-        raise PolicyFault(f"{place}: expected {name} or Not{name}, found {'both' if found else 'neither'}")
+        raise PolicyFault(Message("policy.both" if found else "policy.neither", place=place, name=name))
     return found[0], fields[found[0]]
 
 
@@ -461,13 +463,13 @@ def texts_of(found: object, place: str, *, is_condition: bool = False) -> Iterat
     """A text, or a list of at least one, each with its place. Conditions take numbers and truths as well."""
     values = found if isinstance(found, list) else [found]
     if not values:
-        raise PolicyFault(f"{place}: expected at least one value, found an empty list")
+        raise PolicyFault(Message("policy.empty-list", place=place))
     for index, value in enumerate(values):
         where = f"{place}[{index}]" if isinstance(found, list) else place
         if is_condition and isinstance(value, bool | int | float):
             value = json.dumps(value)
         if not _is_text(value):
-            raise PolicyFault(f"{where}: expected a text, found {shown(value)}")
+            raise PolicyFault(Message("policy.not-text", place=where, found=shown(value)))
         yield value, where
 
 
@@ -479,13 +481,13 @@ def _is_text(value: object) -> TypeGuard[str]:
 def _named(text: str, kind: str, place: str) -> str:
     """A principal. Source: IAM User Guide, "AWS JSON policy elements: Principal": a wildcard stands for everyone."""
     if "*" in text and (kind, text) != ("AWS", EVERYONE):
-        raise PolicyFault(f'{place}: expected a whole name, or {{"AWS": "*"}} for everyone, found {text}')
+        raise PolicyFault(Message("policy.wildcard-principal", place=place, found=text))
     return text
 
 
 def _action(text: str, place: str) -> str:
     if text != "*" and ":" not in text:
-        raise PolicyFault(f"{place}: expected an action such as s3:GetObject, found {text}")
+        raise PolicyFault(Message("policy.action", place=place, found=text))
     first = parse_pattern(text.lower(), has_wildcards=True, has_variables=False).pieces[0]
     assert isinstance(first, str), "without variables a pattern is one text"
     return first
@@ -501,7 +503,7 @@ def name_of(found: object, place: str) -> str:
     if found is None or found == "":
         return place
     if not _is_text(found):
-        raise PolicyFault(f"{place}.Sid: expected a text, found {shown(found)}")
+        raise PolicyFault(Message("policy.not-text", place=f"{place}.Sid", found=shown(found)))
     return found
 
 

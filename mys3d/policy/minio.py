@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from mys3d import limits
+from mys3d.messages import Message
 from mys3d.model.access import is_minio_policy
 from mys3d.policy import language
 from mys3d.policy.language import EVERYONE, VERSIONS, Policy, PolicyFault, Request, Statement, json_of
@@ -69,13 +70,15 @@ def check_for_bucket(policy: Policy, bucket: str) -> None:
             fixed = resource.widest.partition(MANY)[0].partition(ONE)[0]
             is_inside = fixed.startswith(arn) or fixed == arn[:-1] or (not resource.is_fixed and arn.startswith(fixed))
             if not is_inside:
-                raise PolicyFault(f"{statement.name}: expected a resource in the bucket {bucket}, found {resource}")
+                raise PolicyFault(
+                    Message("policy.other-bucket", place=statement.name, bucket=bucket, found=str(resource))
+                )
 
 
 def wrap(text: str, bytes_max: int = limits.policy_bytes_max) -> str:
     """Mark a text as MinIO's. One that would be too long then loses its spaces. Raises PolicyFault: it is not JSON."""
     if len(text.encode()) > limits.policy_text_bytes_max:
-        raise PolicyFault(f"expected at most {bytes_max} bytes, found {len(text.encode())}")
+        raise PolicyFault(Message("policy.too-large", most=bytes_max, size=len(text.encode())))
     text = original_of(text.removeprefix("\ufeff"))
     document = json_of(text)
     if len(text.encode()) + len(_START) + 1 > bytes_max:
@@ -137,7 +140,7 @@ def _essence(value: object, name: str = "") -> object:
 
 
 def _unwrapped(text: str) -> object:
-    return language.fields_of(json_of(text), "the policy", (_FIELD,))[_FIELD]
+    return language.fields_of(json_of(text), Message("policy.document"), (_FIELD,))[_FIELD]
 
 
 def parse_policy(text: str, *, has_principals: bool) -> Policy:
@@ -158,7 +161,7 @@ def parsing_new(text: str, *, has_principals: bool) -> Steps[Policy]:
             return policy
         spent += work
         yield work
-    raise PolicyFault("expected fewer statements or actions with wildcards: split the policy")
+    raise PolicyFault(Message("policy.too-complex"))
 
 
 def parsing(text: str, *, has_principals: bool) -> Steps[Policy]:
@@ -167,7 +170,7 @@ def parsing(text: str, *, has_principals: bool) -> Steps[Policy]:
         return (yield from language.parsing(text, has_principals=has_principals))
     size, bytes_max = len(text.encode()), limits.policy_text_bytes_max if has_principals else limits.policy_bytes_max
     if size > bytes_max:
-        raise PolicyFault(f"expected at most {bytes_max} bytes, found {size}")
+        raise PolicyFault(Message("policy.too-large", most=bytes_max, size=size))
     document = _unwrapped(text)
     yield 10 + size // 32
     return Policy((yield from translating(document, is_of_bucket=has_principals)), text)

@@ -14,6 +14,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from mys3d.messages import Message
 from mys3d.policy import claims, of_buckets
 from mys3d.policy.conditions import OPERATORS, Condition, Operator, Value, parsing_condition
 from mys3d.policy.minio_facts import FIRST, PREFIX
@@ -105,7 +106,7 @@ def translating_condition(name: str, key: str, texts: tuple[str, ...]) -> Steps[
         name, texts = plain, tuple(text if "/" in text else f"{text}/32" for text in texts)
     condition = yield from parsing_condition(name, key, texts, has_variables=True)
     if not (is_known or _is_amazons(key)):
-        raise ValueError(f"expected a condition key such as aws:SourceIp, found {key}")
+        raise ValueError(Message("policy.minio-key", found=key))
     return replace(condition, key=ours or condition.key)
 
 
@@ -126,12 +127,12 @@ def _decoded(text: str, _: bool) -> Pattern:
     try:
         return _literal(b64decode(text, validate=True).decode(), True)
     except (binascii.Error, ValueError) as error:
-        raise ValueError(f"expected a text in Base64, found {text}") from error
+        raise ValueError(Message("policy.base64-text", found=text)) from error
 
 
 def _truth(text: str) -> bool:
     if text.lower() not in _TRUTHS:
-        raise ValueError(f"expected true or false, found {text}")
+        raise ValueError(Message("policy.boolean", found=text))
     return _TRUTHS[text.lower()]
 
 

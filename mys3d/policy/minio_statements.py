@@ -13,6 +13,8 @@ from difflib import get_close_matches
 from itertools import chain
 from typing import Any, Final
 
+from mys3d.errors import message_of
+from mys3d.messages import Message
 from mys3d.policy import claims, minio_actions
 from mys3d.policy.conditions import Condition, parsing_condition
 from mys3d.policy.language import (
@@ -52,9 +54,9 @@ _ACTION_WORK: Final = 150  # of comparing one pattern with all actions; ten time
 
 def translating(document: object, *, is_of_bucket: bool) -> Steps[tuple[Statement, ...]]:
     """Our statements for a policy of MinIO. Raises PolicyFault."""
-    fields = yield from _known_fields(document, "the policy", _OF_POLICIES)
+    fields = yield from _known_fields(document, Message("policy.document"), _OF_POLICIES)
     if fields.get("Version", VERSIONS[0]) not in VERSIONS:
-        raise PolicyFault(f"Version: expected {VERSIONS[0]}, found {shown(fields['Version'])}")
+        raise PolicyFault(Message("policy.version", version=VERSIONS[0], found=shown(fields["Version"])))
     listed = fields.get("Statement", [])
     statements: list[Statement] = []
     for index, each in enumerate(listed if isinstance(listed, list) else [listed]):
@@ -65,12 +67,12 @@ def translating(document: object, *, is_of_bucket: bool) -> Steps[tuple[Statemen
 
 def written_in(document: object) -> list[dict[str, Any]]:
     """The statements of a policy for MinIO, with the usual names of their fields. Raises PolicyFault."""
-    listed = finish(_known_fields(document, "the policy", _OF_POLICIES)).get("Statement", [])
+    listed = finish(_known_fields(document, Message("policy.document"), _OF_POLICIES)).get("Statement", [])
     statements = listed if isinstance(listed, list) else [listed]
     return [finish(_known_fields(each, "Statement", OF_STATEMENTS)) for each in statements]
 
 
-def _known_fields(value: object, place: str, known: Sequence[str]) -> Steps[dict[str, object]]:
+def _known_fields(value: object, place: str | Message, known: Sequence[str]) -> Steps[dict[str, object]]:
     """MinIO ignores the letter case of fields, empty fields and unknown ones. A misspelled one is refused here."""
     spelled = {name.lower(): name for name in known}
     fields: dict[str, object] = {}
@@ -78,9 +80,9 @@ def _known_fields(value: object, place: str, known: Sequence[str]) -> Steps[dict
         name = spelled.get(written.lower())
         yield 1 if name else 200
         if name in fields:
-            raise PolicyFault(f"{place}: expected {name} once, found it twice")
+            raise PolicyFault(Message("policy.repeated-field", place=place, name=name))
         if name is None and (near := get_close_matches(written.lower()[:_NAME_CHARS_MAX], spelled, 1, 0.8)):
-            raise PolicyFault(f"{place}: expected {spelled[near[0]]}, found {written}")
+            raise PolicyFault(Message("policy.unknown-field", place=place, known=spelled[near[0]], found=written))
         if name is not None and content not in (None, "", []):
             fields[name] = content
     return fields
@@ -90,10 +92,10 @@ def _translating(value: object, place: str, *, is_of_bucket: bool) -> Steps[list
     fields = yield from _known_fields(value, place, OF_STATEMENTS)
     effect = fields.get("Effect")
     if effect not in ("Allow", "Deny"):
-        raise PolicyFault(f"{place}.Effect: expected Allow or Deny, found {shown(effect)}")
+        raise PolicyFault(Message("policy.effect", place=place, found=shown(effect)))
     actions, is_not_actions = _either(fields, "Action", place)
     if not actions:
-        raise PolicyFault(f"{place}: expected Action or NotAction, found neither")
+        raise PolicyFault(Message("policy.neither", place=place, name="Action"))
     resources, is_not_resources = _either(fields, "Resource", place)
     _check_resources(resources, () if is_not_actions else actions, place)
     named = yield from _naming(actions, place, is_not=is_not_actions, is_deny=effect == "Deny")
@@ -122,20 +124,20 @@ def _either(fields: dict[str, object], name: str, place: str) -> tuple[list[str]
     """The texts of a field or of its opposite, and True for the opposite."""
     present = [each for each in (name, f"Not{name}") if each in fields]
     if len(present) > 1:
-        raise PolicyFault(f"{place}: expected {name} or Not{name}, found both")
+        raise PolicyFault(Message("policy.both", place=place, name=name))
     texts = [text for each in present for text, _ in texts_of(fields[each], f"{place}.{each}")]
     return texts, present == [f"Not{name}"]
 
 
 def _check_resources(resources: Sequence[str], actions: Sequence[str], place: str) -> None:
     if not resources and not (actions and all(_ignores_resources(each) for each in actions)):
-        raise PolicyFault(f"{place}: expected Resource or NotResource, found neither")
+        raise PolicyFault(Message("policy.neither", place=place, name="Resource"))
     is_for_others = any(each.lower().startswith((*_OF_ADMINISTRATION, *_OF_OUR_SERVICES, "*")) for each in actions)
     for each in resources:
         is_of_s3 = each.startswith(_S3) and each[len(_S3) :][:1] not in ("", "/")
         is_other = is_for_others and each.startswith("arn:") and not each.startswith(_S3)
         if not (each == "*" or is_of_s3 or is_other):
-            raise PolicyFault(f"{place}.Resource: expected an ARN such as arn:aws:s3:::bucket/*, found {each}")
+            raise PolicyFault(Message("policy.resource", place=f"{place}.Resource", found=each))
 
 
 def _ignores_resources(action: str) -> bool:
@@ -147,16 +149,16 @@ def _naming(actions: Sequence[str], place: str, *, is_not: bool, is_deny: bool) 
     named: frozenset[str] = frozenset()
     for each in actions:
         if len(each) > _NAME_CHARS_MAX:
-            raise PolicyFault(f"{place}: expected an action of at most {_NAME_CHARS_MAX} characters, found {len(each)}")
+            raise PolicyFault(Message("policy.long-action", place=place, most=_NAME_CHARS_MAX, length=len(each)))
         if each == "sts:AssumeRoleWithWebIdentity" and is_deny and not is_not:
-            raise PolicyFault(f"{place}.Action: a Deny of {each} belongs into the trust policy of the role")
+            raise PolicyFault(Message("policy.deny-of-trust", place=f"{place}.Action", action=each))
         if each.lower().startswith((*_OF_ADMINISTRATION, *_OF_OUR_SERVICES)):
             continue
         names = minio_actions.named_by(each) if is_not else minio_actions.named_in_any_case(each)
         is_exact = not _has_wildcards(each) and minio_actions.named_by(each)
         yield 3 if is_exact else _ACTION_WORK * (10 if "?" in each else 1)
         if not names and not is_not:
-            raise PolicyFault(f"{place}.Action: expected an action such as s3:GetObject, found {each}")
+            raise PolicyFault(Message("policy.action", place=f"{place}.Action", found=each))
         named |= names
     return named
 
@@ -170,7 +172,7 @@ def _conditions(value: object, place: str) -> Steps[tuple[Condition, ...]]:
             try:
                 conditions.append((yield from translating_condition(operator, key, texts)))
             except ValueError as error:
-                raise PolicyFault(f"{where}: {error}") from error
+                raise PolicyFault(Message("policy.at", place=where, fault=message_of(error))) from error
     return tuple(conditions)
 
 
@@ -181,7 +183,7 @@ def concerns_unsigned(fields: dict[str, object], place: str) -> bool:
         return True
     kinds = {kind.lower(): names for kind, names in principal.items()} if isinstance(principal, dict) else {}
     if "aws" not in kinds:
-        raise PolicyFault(f'{place}.Principal: expected "*" or {{"AWS": ["*"]}}, found {shown(principal)}')
+        raise PolicyFault(Message("policy.minio-principal", place=place, found=shown(principal)))
     return any(name.lstrip("*")[:1] in ("", "?") for name, _ in texts_of(kinds["aws"], f"{place}.Principal.AWS"))
 
 

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from difflib import get_close_matches
 from typing import Final
 
+from mys3d.messages import Message
 from mys3d.policy.claims import void_key_in
 from mys3d.policy.language import Policy, PolicyFault, Statement
 from mys3d.policy.wildcards import ARN_PARTS, MANY, ONE, Pattern, matches_arn
@@ -97,40 +98,39 @@ def check_of_bucket(policy: Policy, name: str) -> None:
     for statement in policy.statements:
         fault = _fault(statement, name)
         if fault is not None:
-            raise PolicyFault(f"{statement.name}{fault}")
+            raise PolicyFault(fault)
 
 
-def _fault(statement: Statement, name: str) -> str | None:
+def _fault(statement: Statement, name: str) -> Message | None:
     """Where in the statement, and what."""
     if statement.is_not_principals and not statement.is_deny:
-        return ": expected Principal, found NotPrincipal, which only Deny may have"
+        return Message("policy.not-principal", place=statement.name)
     for condition in statement.conditions:
         key, slash, _ = condition.key.partition("/")
         if key + slash not in KEYS:
             known = _closest(condition.key, _SPELLED_KEYS, "aws:SourceIp")
-            return f".Condition: expected a condition key such as {known}, found {condition.key}"
+            return Message("policy.condition-key", place=statement.name, known=known, found=condition.key)
     if void := void_key_in(statement.keys, allows_claims=False):  # any account could issue a token that claims it
-        return f": expected a variable such as ${{aws:username}}, found ${{{void}}}"
+        return Message("policy.variable", place=statement.name, found=void)
     concerned: frozenset[str] = frozenset()
-    place = ".NotResource" if statement.is_not_resources else ".Resource"
+    place = statement.name + (".NotResource" if statement.is_not_resources else ".Resource")
     for resource in statement.resources:
         found = _actions_on(resource, name)
         if not found:
-            return f"{place}: expected a resource in {name}, found {resource}"
+            return Message("policy.outside-bucket", place=place, arn=name, found=str(resource))
         concerned |= found
     if statement.is_not_resources:
         concerned = ACTIONS
-    place = ".NotAction" if statement.is_not_actions else ".Action"
+    place = statement.name + (".NotAction" if statement.is_not_actions else ".Action")
     for action in statement.actions:
         if MANY in action or ONE in action:
             continue  # to look for a name that it describes would take long, and few mistype these
         if action not in ACTIONS:
             known = _closest(action, SPELLED, "s3:GetObject")
-            return f"{place}: expected an action on buckets or objects such as {known}, found {action}"
+            return Message("policy.bucket-action", place=place, known=known, found=action)
         # S3 refuses an Allow of this kind too. That one does no harm, and other stores take it.
         if statement.is_deny and not statement.is_not_actions and action not in concerned:
-            both = f"{name} is the bucket, {name}/* are its objects"
-            return f".Resource: expected a resource that {SPELLED[action]} applies to: {both}"
+            return Message("policy.resource-of-action", place=statement.name, action=SPELLED[action], arn=name)
     return None
 
 

@@ -8,6 +8,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from mys3d.messages import Message
 from mys3d.model.access import ReadyMade
 from mys3d.policy.claims import void_key_in
 from mys3d.policy.language import VERSIONS, Policy, PolicyFault
@@ -83,6 +84,5 @@ def parsed(text: str) -> Policy:
     policy = parse_policy(text, has_principals=False)
     for statement in policy.statements:
         if not statement.is_minio and (void := void_key_in(statement.keys, allows_claims=True)):
-            remedy = "it has a value only in a policy with MinIO's meaning (docs/access/minio-policies.md)"
-            raise PolicyFault(f"{statement.name}: expected another key than {void}: {remedy}")
+            raise PolicyFault(Message("policy.key-only-at-minio", place=statement.name, key=void))
     return policy

@@ -4,6 +4,7 @@ Law: a trust policy is read before it is stored, and speaks of the role that has
 Source: IAM User Guide, "Update a role trust policy", "Grammar of the IAM JSON policy language".
 """
 
+from mys3d.messages import Message
 from mys3d.policy.language import Policy, PolicyFault, parse_policy
 
 
@@ -12,8 +13,8 @@ def parsed_trust(text: str) -> Policy:
     policy = parse_policy(text, has_principals=True, has_resources=False)
     for statement in policy.statements:
         if statement.is_not_principals and not statement.is_deny:
-            raise PolicyFault(f"{statement.name}: expected Principal, found NotPrincipal, which only Deny may have")
+            raise PolicyFault(Message("policy.not-principal", place=statement.name))
         other = next((action for action in statement.actions if not action.startswith("sts:")), None)
         if other is not None:
-            raise PolicyFault(f"{statement.name}: expected an action such as sts:AssumeRole, found another service's")
+            raise PolicyFault(Message("policy.trust-action", place=statement.name))
     return policy

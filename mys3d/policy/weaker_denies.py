@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from mys3d import limits
+from mys3d.messages import Message
 from mys3d.policy import minio
 from mys3d.policy.claims import void_key_in
 from mys3d.policy.language import Policy, PolicyFault, Request, Statement
@@ -16,25 +17,29 @@ from mys3d.policy.of_buckets import SPELLED
 from mys3d.policy.wildcards import MANY, ONE
 
 
-def weaker_deny(policy: Policy, *, is_of_bucket: bool) -> str:
-    """What a policy with Amazon's meaning does not deny, although MinIO would. Empty: nothing was found."""
+def weaker_deny(policy: Policy, *, is_of_bucket: bool) -> Message | None:
+    """What a policy with Amazon's meaning does not deny, although MinIO would. None: nothing was found."""
     denies = [each for each in policy.statements if each.is_deny]
     if not denies:
-        return ""
+        return None
     try:
         translated = minio.parse_policy(minio.marked_as_minios(policy.text), has_principals=is_of_bucket)
     except PolicyFault:  # MinIO does not accept it either
-        return ""
+        return None
     for each in denies:
         if void := void_key_in(each.keys, allows_claims=False):
-            return f"what {each.name} denies by {void}, a key without a value"
+            return Message("policy_warnings.void-key", statement=each.name, key=void)
     here = Policy(tuple(map(_unconditional, denies)))
     for statement in (_unconditional(each) for each in translated.statements if each.is_deny):
         there = Policy((statement,))
         for request in _requests(statement):
             if here.effect(request) is None and there.effect(request) is not None:
-                return f"{SPELLED.get(request.action, request.action)} on {request.resource}"
-    return ""
+                return Message(
+                    "policy_warnings.action-on",
+                    action=SPELLED.get(request.action, request.action),
+                    resource=request.resource,
+                )
+    return None
 
 
 def _unconditional(statement: Statement) -> Statement:

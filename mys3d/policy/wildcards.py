@@ -10,6 +10,7 @@ from typing import Final
 
 import msgspec
 
+from mys3d.messages import Message
 from mys3d.policy.work import Steps, finish
 
 # Half a surrogate pair is in no text that was UTF-8, so neither is in a request or a document.
@@ -86,7 +87,7 @@ def parse_pattern(text: str, *, has_wildcards: bool, has_variables: bool) -> Pat
         before, _, rest = rest.partition("${")
         name, end, rest = rest.partition("}")
         if not end:
-            raise ValueError(f"expected }} after ${{{name}")
+            raise ValueError(Message("policy.open-variable", name=name))
         pieces += [marked(before) if has_wildcards else before, _variable(name)]
     pieces.append(marked(rest) if has_wildcards else rest)
     return pattern_of(pieces)
@@ -130,9 +131,9 @@ def _variable(name: str) -> str | Variable:
     key, comma, default = name.partition(",")
     default = default.strip()
     if comma and not (len(default) >= 2 and default[0] == default[-1] == "'"):
-        raise ValueError(f"expected a default in single quotes, as in ${{{key.strip()}, 'none'}}, found {default}")
+        raise ValueError(Message("policy.variable-default", key=key.strip(), found=default))
     if ":" not in key:
-        raise ValueError(f"expected a condition key such as ${{aws:username}}, found ${{{name}}}")
+        raise ValueError(Message("policy.variable-key", found=name))
     return Variable(key.strip().lower(), default[1:-1] if comma else None)
 
 

@@ -14,6 +14,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 
 T = TypeVar("T")
 Steps = Generator[int, None, T]
@@ -25,8 +26,7 @@ class Exhausted(S3Error):
     def __init__(self) -> None:
         super().__init__(
             "AccessDenied",
-            "The policies that apply to this request are too expensive to evaluate, so it is refused. Send fewer keys "
-            "or shorter headers, or simplify the policies.",
+            Message("policy.too-expensive"),
         )
 
 

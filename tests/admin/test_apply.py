@@ -216,7 +216,7 @@ async def test_with_a_fault_anywhere_nothing_is_added(node: Node) -> None:
         "users": {"ann": {"groups": ["team", "none"], "policies": ["read-only@A"], "secret_env": "X"}},
     }
     done = await apply(node, document)
-    assert [(each.path, each.message) for each in done.faults] == [
+    assert [(each.path, str(each.message)) for each in done.faults] == [
         (("groups", "team", "policies"), 'there is no policy read-onyl - did you mean "read-only"?'),
         (("users", "ann", "policies"), 'there is no policy read-only@A - did you mean "read-only"?'),
         (("users", "ann", "groups"), "there is no group none"),
@@ -232,7 +232,7 @@ async def test_an_address_belongs_to_one_user(node: Node) -> None:
     document = {"users": {name: {"email": email} for name, email in addresses.items()}}
     done = await start(node, document)
     assert [each.path[1] for each in done.faults] == ["ann", "bob", "carl"]
-    assert done.faults[0].message == "another user has the address new@example.org"
+    assert str(done.faults[0].message) == "another user has the address new@example.org"
 
 
 async def test_a_secret_is_not_needed_once_its_key_exists(node: Node) -> None:
@@ -273,7 +273,7 @@ def shared_with(name: str) -> dict[str, Any]:
 async def test_a_bucket_policy_that_names_no_one_is_refused_and_nothing_is_added(node: Node, dry_run: bool) -> None:
     (fault,) = (await apply(node, shared_with("anne") | {"users": {"ann": {}}}, dry_run=dry_run)).faults
     assert fault.path == ("buckets", "shared", "policy")
-    assert fault.message.endswith("found 'arn:aws:iam:::user/anne'")
+    assert str(fault.message).endswith("found 'arn:aws:iam:::user/anne'")
     view = node[0].registry.view()
     assert (queries.bucket(view, BucketName("shared")), queries.user_named(view, "ann")) == (None, None)
 

@@ -6,6 +6,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin.audience_warnings import audience_warnings
+from mys3d.messages.wire import to_plain
 from mys3d.model.access import NamedPolicy, Rights
 from mys3d.registry import keys
 from mys3d.registry.codec import FORMAT, encode
@@ -28,9 +29,9 @@ def rows_with(*, is_new: bool) -> MemoryRows:
 
 def test_old_policies_are_named_if_a_change_would_give_them_another_meaning(monkeypatch: pytest.MonkeyPatch):
     assert audience_warnings(rows_with(is_new=True)) == []
-    assert [each.partition(" treats")[0] for each in audience_warnings(rows_with(is_new=False))] == [
+    assert [each.partition(" treats")[0] for each in to_plain(audience_warnings(rows_with(is_new=False)))] == [
         "the trust policy of the role ci in the account 123456789012",
         "the policy aud",
     ]
     monkeypatch.setattr(limits, "audience_warnings_max", 1)
-    assert audience_warnings(rows_with(is_new=False))[-1].startswith("more policies")
+    assert to_plain(audience_warnings(rows_with(is_new=False)))[-1].startswith("more policies")

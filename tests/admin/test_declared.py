@@ -100,7 +100,7 @@ def test_a_whole_document_is_read_in_the_order_in_which_it_is_added() -> None:
 def test_a_fault_has_its_place_and_what_was_expected(document: Any, path: str, message: str) -> None:
     (fault,) = read_state(document).faults
     assert ".".join(fault.path) == path
-    assert fault.message.startswith(message)
+    assert str(fault.message).startswith(message)
 
 
 def test_all_faults_are_found_at_once() -> None:

@@ -80,7 +80,7 @@ def test_policies_and_secrets_come_from_where_the_file_says(tmp_path: Path) -> N
     found = read_declared(written(tmp_path, text), {"A": "a-secret"})
     assert found.problems == ()
     keys = [each for each in found.state.things if isinstance(each, Key)]
-    assert [(each.secret, each.lack) for each in keys] == [
+    assert [(each.secret, str(each.lack or "")) for each in keys] == [
         ("a-secret", ""),
         ("", "B is not set"),
         ("", "c cannot be read"),

@@ -4,6 +4,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin.deny_warnings import deny_warnings
+from mys3d.messages.wire import to_plain
 from mys3d.model.access import Credential, NamedPolicy, Rights
 from mys3d.policy import minio
 from mys3d.registry import keys
@@ -29,13 +30,13 @@ def rows_with(text: str, *, is_strict: bool) -> MemoryRows:
 
 
 def test_each_weaker_policy_is_named_with_its_remedy(monkeypatch: pytest.MonkeyPatch) -> None:
-    named, inline, key = deny_warnings(rows_with(WEAK, is_strict=False))
+    named, inline, key = to_plain(deny_warnings(rows_with(WEAK, is_strict=False)))
     assert named.startswith("the policy keep denies less than the same text at MinIO: not s3:DeleteObjectVersion on")
     assert named.endswith("mys3d policy show -- keep | mys3d policy create --minio -- keep -")
     assert (inline.startswith("the policy own of team"), "extend its Deny" in inline) == (True, True)
     assert key.endswith("mc admin accesskey edit ALIAS KEY --policy FILE")
     monkeypatch.setattr(limits, "weak_denies_max", 1)
-    assert deny_warnings(rows_with(WEAK, is_strict=False))[-1].startswith("more policies")
+    assert to_plain(deny_warnings(rows_with(WEAK, is_strict=False)))[-1].startswith("more policies")
 
 
 def test_nothing_is_named_after_the_remedies() -> None:

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from mys3d.admin.tag_warnings import tag_warnings
+from mys3d.messages.wire import to_plain
 from mys3d.model.access import NamedPolicy
 from mys3d.registry import keys
 from mys3d.registry.codec import FORMAT, encode
@@ -19,4 +20,4 @@ def test_access_by_tags_is_warned_of_while_uploaders_may_set_tags(is_strict):
         text = json.dumps({"Statement": {"Effect": "Allow", "Resource": "*", **fields}})
         rows.commit([(keys.policy(name), encode(NamedPolicy(FORMAT, name, text, 0, is_strict=is_strict)))])
     expected = "the policy read grants access by the tags of objects, and the policy upload lets uploaders set tags"
-    assert [each[: len(expected)] for each in tag_warnings(rows)] == ([] if is_strict else [expected])
+    assert [each[: len(expected)] for each in to_plain(tag_warnings(rows))] == ([] if is_strict else [expected])

@@ -27,4 +27,5 @@ NO_GUESTS = {"StringEquals": {"jwt:groups": "guests"}}
     ],
 )
 def test_an_example_shows_the_difference(denies: list[dict[str, Any]], gap: str) -> None:
-    assert weaker_deny(parse_policy(text_with(EVERYTHING, *denies), has_principals=False), is_of_bucket=False) == gap
+    found = weaker_deny(parse_policy(text_with(EVERYTHING, *denies), has_principals=False), is_of_bucket=False)
+    assert str(found or "") == gap

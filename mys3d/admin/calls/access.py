@@ -325,7 +325,7 @@ class DeclaredFault(Struct, frozen=True):
     """Where in a document something is wrong, from the outermost table on, and what was expected."""
 
     path: tuple[str, ...]
-    message: str
+    message: Message
 
 
 class DeclaredDifference(Struct, frozen=True):

@@ -28,7 +28,8 @@ from mys3d.admin.calls import (
     UserInfo,
     UserUsage,
 )
-from mys3d.errors import Rejected, S3Error, Unavailable
+from mys3d.errors import Rejected, S3Error, Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.minio.account import DENIAL
 from mys3d.model.access import DISABLED, ROOTS, is_scoped
 from mys3d.registry import queries
@@ -134,7 +135,7 @@ async def new_user(visit: Visit, wanted: CreateUser, field: str) -> AsyncIterato
     try:
         await visit.visitor.ask(wanted)
     except Rejected as error:
-        if wanted.email and error.detail == wanted.email != wanted.name:
+        if wanted.email != wanted.name and message_of(error) == Message("reason.user-exists", name=wanted.email):
             raise FieldError("email", visit.t("Another user has this e-mail address."), status=409) from error
         with visit.field(field):
             raise

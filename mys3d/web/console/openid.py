@@ -24,10 +24,11 @@ from mys3d import limits
 from mys3d.auth.issuers import Claims, Description, invalid
 from mys3d.auth.vault import NONCE_BYTES
 from mys3d.config import OpenId
-from mys3d.errors import S3Error, Unavailable
+from mys3d.errors import S3Error, Unavailable, message_of
 from mys3d.iam.actions import STS
 from mys3d.iam.front import serve_sign_in
 from mys3d.iam.sts_trust import find_role
+from mys3d.messages import Message
 from mys3d.model.names import Instant
 from mys3d.s3.message import Request
 from mys3d.web.console import entry
@@ -68,7 +69,7 @@ async def begin(parts: Parts, provider: OpenId, back: str, to: str = "") -> tupl
     """Where the browser goes, and what it keeps until it comes `back`. Raises S3Error IDPCommunicationError."""
     found = await parts.services.issuers.description(provider.issuer)
     if not found.authorization_endpoint or not found.token_endpoint:
-        raise S3Error("IDPCommunicationError", f"{provider.issuer} signs nobody in: it has no authorization endpoint")
+        raise S3Error("IDPCommunicationError", Message("openid.no-endpoint", issuer=provider.issuer))
     ports = parts.services.ports
     state, nonce, verifier = (_text(ports.entropy.token(_SECRET_BYTES)) for _ in range(3))
     ends_at = Instant(ports.clock.now() + limits.openid_seconds * 1000)
@@ -96,20 +97,21 @@ async def finish(
     """
     errand = _open(parts, kept)
     if not hmac.compare_digest(errand.state.encode(), given.get("state", "").encode()):
-        raise S3Error("AccessDenied", "The provider answers another sign-in: try again.")
+        raise S3Error("AccessDenied", Message("openid.other-state"))
     if given.get("iss", provider.issuer) != provider.issuer:
-        raise S3Error("AccessDenied", f"The answer is from {given['iss']}, and {provider.issuer} was asked.")
+        raise S3Error("AccessDenied", Message("openid.other-issuer", found=given["iss"], issuer=provider.issuer))
     if "code" not in given:
-        why = given.get("error_description") or given.get("error") or "it sent no code"
-        raise S3Error("AccessDenied", f"{provider.label} refused: {why[: limits.audit_text_chars_max]}")
+        why = (given.get("error_description") or given.get("error", ""))[: limits.audit_text_chars_max]
+        cause = why or Message("openid.no-code")
+        raise S3Error("AccessDenied", Message("openid.refused", provider=provider.label, cause=cause))
     issuers = parts.services.issuers
     description = await issuers.description(provider.issuer)
     tokens = await _tokens_for(description, provider, errand, given["code"])
     claims = await issuers.claims(provider.issuer, tokens.id_token)
     if claims.get("nonce") != errand.nonce:
-        raise S3Error("InvalidIdentityToken", "The token was made for another sign-in: try again.")
+        raise S3Error("InvalidIdentityToken", Message("openid.other-nonce"))
     if not is_for_client(claims, provider.client) or (claims.get("azp") or provider.client) != provider.client:
-        raise invalid(f"expected the audience {provider.client}, which openid.client names, in aud and in any azp")
+        raise invalid(Message("openid.wrong-audience", client=provider.client))
     more: Claims = {}
     if provider.userinfo:
         more = await additional_claims(issuers, description, provider.client, tokens.access_token or "", claims)
@@ -137,7 +139,7 @@ async def _tokens_for(found: Description, provider: OpenId, errand: Errand, code
         return msgspec.json.decode(answer.body, type=_Tokens)
     except (Unavailable, msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         log.warning("openid.no_token", issuer=provider.issuer, why=str(error)[: limits.issuer_trouble_chars_max])
-        raise Unavailable("It sent no id token. The log of the node says why.") from error  # the visitor is a stranger
+        raise Unavailable(Message("openid.no-token")) from error  # the visitor is a stranger
 
 
 async def _assume(
@@ -146,7 +148,7 @@ async def _assume(
     """The ticket of a session of the provider's role. It is requested as by any client, so the audit log has it."""
     role = await parts.services.ports.registry.scan(lambda reader: find_role(reader, provider.role))
     if role is None:
-        raise S3Error("AccessDenied", f"There is no role {provider.role}, which openid.role names.")
+        raise S3Error("AccessDenied", Message("openid.no-role", role=provider.role))
     form = {
         "Action": "AssumeRoleWithWebIdentity",
         "Version": STS.version,
@@ -175,8 +177,8 @@ async def _assume(
     found = reply.tree["AssumeRoleWithWebIdentityResult"]["Credentials"]
     ticket = entry.ticket_for(parts, found["AccessKeyId"], found["SessionToken"])
     if len(ticket) > limits.cookie_chars_max:  # a browser would drop it without a word
-        why = f"{len(ticket)} characters, and a cookie has {limits.cookie_chars_max}. Policies can ask for fewer"
-        raise S3Error("PackedPolicyTooLarge", f"The claims of this account make a session of {why}.")
+        why = Message("openid.session-too-long", length=len(ticket), most=limits.cookie_chars_max)
+        raise S3Error("PackedPolicyTooLarge", why)
     return ticket
 
 
@@ -204,7 +206,7 @@ def _open(parts: Parts, kept: str) -> Errand:
     return errand
 
 
-_TOO_LATE: Final = "This sign-in took too long, or began in another browser: try again."
+_TOO_LATE: Final = Message("openid.too-late")
 
 
 def _text(data: bytes) -> str:
@@ -221,7 +223,7 @@ async def leave_for_provider(visit: Visit) -> Response:
     try:
         address, kept = await begin(visit.parts, provider, back, inner(visit.given.get("to", "")))
     except S3Error as error:
-        return _refused(visit, provider, error.message)
+        return _refused(visit, provider, message_of(error))
     response = Response(b"", 303, {"location": address})
     # A Strict one would not come along from the pages of the provider.
     visit.keep(response, _COOKIE, kept, limits.openid_seconds, same_site="Lax")
@@ -239,8 +241,8 @@ async def come_back(visit: Visit) -> Response:
             visit.parts, provider, request.cookies.get(_COOKIE, ""), visit.given, visit.remote, visit.scheme
         )
     except (S3Error, Unavailable) as error:
-        why = error.message if isinstance(error, S3Error) else str(error)
-        note_refusal(visit, why[: limits.audit_text_chars_max])
+        why = message_of(error)
+        note_refusal(visit, str(why)[: limits.audit_text_chars_max])
         return _refused(visit, provider, why)
     response = visit.show("welcome.html", to=to)
     response.delete_cookie(_COOKIE)
@@ -257,6 +259,6 @@ def _way_back(visit: Visit, referer: str) -> str:
     return f"{page_before.scheme}://{page_before.netloc}{page_before.path.rpartition('/')[0]}/{BACK}"
 
 
-def _refused(visit: Visit, provider: OpenId, why: str) -> Response:
-    message = visit.t("Signing in with {provider} did not work. {why}", provider=provider.label, why=why)
+def _refused(visit: Visit, provider: OpenId, why: Message) -> Response:
+    message = visit.t("Signing in with {provider} did not work. {why}", provider=provider.label, why=visit.say(why))
     return visit.show("sign_in.html", 403, to="", message=message)

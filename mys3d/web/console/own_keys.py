@@ -18,6 +18,7 @@ from mys3d.api.restrictions import Granted, ToIdentity
 from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import without_policies
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
 from mys3d.minio.calls import PLACE
 from mys3d.model.access import ROOT_ACCOUNT, ROOTS, User, bare
 from mys3d.model.names import AccessKey, UserId
@@ -64,8 +65,8 @@ class OwnKeyExchange(AdminExchange[Answer]):
         owner = self._owner()
         if (verdict := await self._denial(owner)) is not None:
             self.event.refusal = verdict
-            said = "A policy denies you the permission" if verdict.is_denied else "You need the permission"
-            raise self._refusal(f"{said} {verdict.action}.")
+            message_id = "keys.permission-denied" if verdict.is_denied else "pages.permission-needed"
+            raise self._refusal(Message(message_id, name=verdict.action))
         self._check_is_own(owner)
         return await super().run()
 
@@ -77,10 +78,10 @@ class OwnKeyExchange(AdminExchange[Answer]):
         """Raises Refusal."""
         owner = owner_of(self._view(), self.event.caller)
         if owner is None:
-            raise self._refusal("Only users have access keys of their own.")
+            raise self._refusal(Message("keys.only-users"))
         return owner
 
-    def _refusal(self, why: str) -> Refusal:
+    def _refusal(self, why: Message) -> Refusal:
         return Refusal(HTTPStatus.FORBIDDEN, "AccessDenied", why, self.event.request)
 
     async def _denial(self, owner: User) -> Verdict | None:
@@ -118,4 +119,4 @@ class OwnKeyExchange(AdminExchange[Answer]):
         if not has_access_key(self._view(), owner.id, AccessKey(request.access_key)):
             raise Rejected(Reason.NO_SUCH_ACCESS_KEY, request.access_key)
         if request.access_key == owner.name:  # `mc admin user add` made it: without it the user could not sign in
-            raise self._refusal("This key is your sign-in. Only an administrator can disable or delete it.")
+            raise self._refusal(Message("keys.is-sign-in"))

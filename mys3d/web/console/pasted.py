@@ -15,7 +15,7 @@ from typing import Any, Final
 from xml.parsers.expat import ExpatError
 
 from mys3d import limits
-from mys3d.errors import S3Error
+from mys3d.errors import S3Error, message_of
 from mys3d.s3 import schema, xml
 from mys3d.web.console.documents import Document, Tree
 from mys3d.web.console.forms import FieldError
@@ -105,8 +105,10 @@ def record_of_xml(visit: Visit, document: Document, text: str) -> Any:
         if isinstance(error.__cause__, ExpatError):
             line = error.__cause__.lineno + text.count("\n", 0, start)
             why = visit.t("A tag is incomplete or not closed near line {line}.", line=line)
+        elif error.message:
+            why = visit.say(message_of(error))
         else:
-            why = error.message or visit.t("A required field is missing, or a field is repeated or has a wrong value.")
+            why = visit.t("A required field is missing, or a field is repeated or has a wrong value.")
         raise FieldError(FIELD, why) from error
 
 

@@ -12,7 +12,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import ChangeRights, DeletePolicy, ListGroups, ListPolicies, ListUsers, PutPolicy
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, message_of
 from mys3d.model.access import Rights
 from mys3d.model.names import UserId
 from mys3d.policy.language import Policy, PolicyFault
@@ -129,7 +129,9 @@ def _parsed(visit: Visit, text: str) -> Policy:
             raise FieldError("text", said) from error
         except RecursionError as error:
             raise FieldError("text", visit.t("This policy is not valid JSON.")) from error
-        raise FieldError("text", visit.t("This is not a valid policy: {why}", why=str(fault))) from fault
+        raise FieldError(
+            "text", visit.t("This is not a valid policy: {why}", why=visit.say(message_of(fault)))
+        ) from fault
 
 
 def _rows_of(text: str) -> list[Clicks] | None:

@@ -107,7 +107,7 @@ async def leave(visit: Visit) -> Response:
         await ports.registry.propose(sign_out(visit.visitor.session, ports.clock.now()))
     except (Rejected, Unavailable, OutcomeUnknown) as error:
         text = "This browser is signed out, but a copy of its cookie may work until the session expires: {why}"
-        said, status = visit.t(text, why=str(error)), 503
+        said, status = visit.t(text, why=visit.explain(error)[1]), 503
     _note(visit, status, who=visit.visitor, operation="ConsoleLogout")
     response = visit.go("sign-in", said)
     response.delete_cookie(visit.cookie)

@@ -13,6 +13,7 @@ import structlog
 from mys3d import limits
 from mys3d.auth.issuers import Claims, Description, Issuers, check_scheme
 from mys3d.errors import S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.web.fetching import fetch_user_info
 
 _OF_TOKENS_ONLY: Final = frozenset(
@@ -43,7 +44,7 @@ async def additional_claims(
     except (Unavailable, S3Error, ValueError, RecursionError) as error:
         why = error.message if isinstance(error, S3Error) else str(error)
         log.warning("openid.no_user_info", issuer=provider.issuer, why=why[: limits.issuer_trouble_chars_max])
-        raise Unavailable("Its UserInfo endpoint gave no usable answer. The log of the node says why.") from error
+        raise Unavailable(Message("openid.no-user-info")) from error
     return without_conflicts(claims, id_claims)
 
 
