@@ -7,7 +7,9 @@ LIMIT: a value that contains the words which follow it in the sentence is cut at
 
 import re
 import shlex
+from collections.abc import Iterator
 from functools import cache, lru_cache
+from itertools import islice
 from string import Formatter
 from typing import Final, NamedTuple
 
@@ -16,8 +18,9 @@ from mys3d.messages.records import Message, Value, verbatim
 
 _LENGTH_MAX: Final = 8192  # characters; longer texts are not ours
 _DEPTH_MAX: Final = 4  # messages inside messages
-_LETTERS_MIN: Final = 4  # a wording with fewer letters of its own would match the sentences of others
 _DIGITS_MAX: Final = 19  # more do not fit into the 64 bits of msgpack
+_LETTERS_MIN: Final = 4  # a wording with fewer would match other sentences, unless it begins with a capitalised word
+_READINGS_MAX: Final = 3  # of one text
 _CACHED_MAX: Final = 256
 _WHOLE_NUMBERS: Final = ("count", "d")
 # Without these, a short wording such as "node {id:hex}: {cause}" would match sentences that only begin like it.
@@ -43,6 +46,11 @@ class _Pattern(NamedTuple):
     literals: tuple[str, ...]
     slots: tuple[tuple[str, str], ...]
     longest: str  # of the literals; looking for it first rules out most wordings cheaply
+
+
+class _Reading(NamedTuple):
+    message: Message
+    matched_count: int  # characters of the text that are literals of its wording, or of those inside it
 
 
 def recognize(text: str, subjects: tuple[str, ...] = ()) -> Message:
@@ -99,17 +107,37 @@ def has_wording(text: str, message_id: str) -> bool:
     return any(_split(text, each.literals) is not None for each in patterns)
 
 
-@lru_cache(_CACHED_MAX)
 def _recognize(text: str, depth: int, subjects: tuple[str, ...]) -> Message:
-    for pattern in _patterns(subjects) if depth else ():
-        if pattern.longest in text and (pieces := _split(text, pattern.literals)) is not None:
+    return _best_reading(text, depth, subjects).message
+
+
+@lru_cache(_CACHED_MAX)
+def _best_reading(text: str, depth: int, subjects: tuple[str, ...]) -> _Reading:
+    """An inner wording that begins with a value also fits the sentence around it, so a few readings are compared."""
+    readings = islice(_readings(text, depth, subjects), _READINGS_MAX if depth else 0)
+    return max(readings, key=lambda reading: reading.matched_count, default=_Reading(verbatim(text), 0))
+
+
+def _readings(text: str, depth: int, subjects: tuple[str, ...]) -> Iterator[_Reading]:
+    """The most specific wording that fits, and after it those that contain other messages."""
+    is_first = True
+    for pattern in (each for each in _patterns(subjects) if each.longest in text):
+        is_candidate = is_first or any(spec.startswith("message") for _, spec in pattern.slots)
+        if is_candidate and (pieces := _split(text, pattern.literals)) is not None:
             slots = list(zip(pattern.slots, pieces, strict=True))
             if any(spec in _SHAPES and not _SHAPES[spec].fullmatch(piece) for (_, spec), piece in slots):
                 continue
             values = {name: _value(piece, spec, depth - 1, subjects) for (name, spec), piece in slots}
             if all(isinstance(values[name], int) for name, spec in pattern.slots if spec in _WHOLE_NUMBERS):
-                return Message(pattern.message_id, **values).received_as(text)
-    return verbatim(text)
+                is_first = False
+                count = sum(map(len, pattern.literals)) + _matched_count(tuple(values.values()), depth - 1, subjects)
+                yield _Reading(Message(pattern.message_id, **values).received_as(text), count)
+
+
+def _matched_count(value: Value, depth: int, subjects: tuple[str, ...]) -> int:
+    if isinstance(value, Message):
+        return _best_reading(str(value), depth, subjects).matched_count
+    return sum(_matched_count(item, depth, subjects) for item in value) if isinstance(value, tuple) else 0
 
 
 @cache
@@ -121,7 +149,7 @@ def _patterns(subjects: tuple[str, ...]) -> list[_Pattern]:
         for message_id, entry in entries.items()
         for wording in (*entry.legacy, entry.line)
         for pattern in _patterns_of(message_id, wording)
-        if sum(map(str.isalpha, "".join(pattern.literals))) >= _LETTERS_MIN
+        if sum(map(str.isalpha, "".join(pattern.literals))) >= _LETTERS_MIN or pattern.literals[0].istitle()
     ]
     return sorted(patterns, key=lambda pattern: -sum(map(len, pattern.literals)))
 

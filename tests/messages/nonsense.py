@@ -45,4 +45,4 @@ def nonsense() -> Iterator[None]:
 
 def _forget_patterns() -> None:
     adapter._patterns.cache_clear()
-    adapter._recognize.cache_clear()
+    adapter._best_reading.cache_clear()

@@ -20,6 +20,12 @@ def test_inner_messages_are_recognized(examples: None) -> None:
     assert message.values["causes"] == (Message("general.crates", count=3, size="1 B", path="/a"), verbatim("fog"))
 
 
+def test_an_inner_sentence_does_not_swallow_the_beginning_of_the_outer_one(examples: None) -> None:
+    crates = Message("general.crates", path="/a", count=2, size="1 B")
+    ship = Message("general.ship", name="Ada", causes=(crates,))
+    assert recognize(str(ship)) == ship
+
+
 def test_a_stored_wording_outlives_a_rewording(examples: None) -> None:
     with nonsense():
         assert recognize("3 boxes of 1 B lie in /a").id == "general.crates"
