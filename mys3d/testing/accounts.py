@@ -8,9 +8,10 @@ import logging
 import secrets
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, Final
+from typing import Final
 
-from mys3d.cli import admin_client
+from mys3d.admin import calls
+from mys3d.cli.client import call_at
 from mys3d.cli.failure import Failure
 from mys3d.cli.nodes import RunningNode, read_node
 from mys3d.testing.server import Server
@@ -29,11 +30,11 @@ def new_account(server: Server, endpoint: str, repair: Callable[[], None] = lamb
     name = f"test-{secrets.token_hex(6)}"  # of the user and of the bucket
     try:
         node, *others = _running_nodes(server)
-        _call(node, "user-create", name=name)
-        _call(node, "key-create", user=name, access_key=_ACCESS_KEY, secret_key=_SECRET_KEY)
-        _call(node, "bucket-create", bucket=name, owner=name)
+        call_at(node, calls.CreateUser(name=name))
+        call_at(node, calls.CreateKey(user=name, access_key=_ACCESS_KEY, secret_key=_SECRET_KEY))
+        call_at(node, calls.CreateBucket(bucket=name, owner=name))
         for other in others:  # the call catches up first; a node that lags would take the key for the last test's
-            _call(other, "bucket-list")
+            call_at(other, calls.ListBuckets())
     except BaseException:
         server.stop()  # the key may belong to a user that no test has
         raise
@@ -53,25 +54,22 @@ def _running_nodes(server: Server) -> list[RunningNode]:
     return nodes
 
 
-def _call(node: RunningNode, call: str, /, **fields: object) -> Any:
-    return admin_client.ask(node, "POST", f"/{call}", fields)
-
-
 def _delete_account(node: RunningNode, user: str) -> None:
     after = ""
-    while buckets := _call(node, "bucket-list", after=after):
+    while buckets := call_at(node, calls.ListBuckets(after=after)):
         for bucket in buckets:
-            if bucket["owner"] == user:
-                _delete_bucket(node, bucket["name"])
-        after = buckets[-1]["name"]
-    _call(node, "user-delete", user=user)
+            if bucket.owner == user:
+                _delete_bucket(node, bucket.name)
+        after = buckets[-1].name
+    call_at(node, calls.DeleteUser(user=user))
 
 
 def _delete_bucket(node: RunningNode, bucket: str) -> None:
-    step = _call(node, "bucket-count", bucket=bucket)
-    while step["after"]:
-        step = _call(node, "bucket-count", bucket=bucket, after=step["after"])
-    while step["confirm"]:
-        step = _call(node, "bucket-empty", bucket=bucket, confirm=step["confirm"], with_bucket=True)
-    if not step["is_bucket_deleted"]:
-        raise RuntimeError(f"the bucket {bucket} stays: {step['kept_because']}")
+    contents = call_at(node, calls.CountContents(bucket))
+    while contents.after:
+        contents = call_at(node, calls.CountContents(bucket, after=contents.after))
+    emptied = call_at(node, calls.EmptyBucket(bucket, contents.confirm, with_bucket=True))
+    while emptied.confirm:
+        emptied = call_at(node, calls.EmptyBucket(bucket, emptied.confirm, with_bucket=True))
+    if not emptied.is_bucket_deleted:
+        raise RuntimeError(f"the bucket {bucket} stays: {emptied.kept_because}")
