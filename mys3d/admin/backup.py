@@ -11,6 +11,7 @@ from mys3d.admin import calls
 from mys3d.admin.handlers import handles
 from mys3d.engine.get import read_blob
 from mys3d.errors import Reason, Rejected
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch, Instant
@@ -50,9 +51,9 @@ def _parsed(named: Sequence[tuple[str, int]]) -> list[BlobRef]:
     try:
         blobs = [BlobRef(Digest(bytes.fromhex(digest)), length) for digest, length in named]
     except ValueError as error:
-        raise Rejected(Reason.INVALID_COMMAND, f"a digest is 64 hex digits: {error}") from error
+        raise Rejected(Reason.INVALID_COMMAND, Message("backups.invalid-digest", why=str(error))) from error
     if any(len(blob.digest) != 32 or blob.length < 1 for blob in blobs):
-        raise Rejected(Reason.INVALID_COMMAND, "a blob is a digest of 64 hex digits and a length above 0")
+        raise Rejected(Reason.INVALID_COMMAND, Message("backups.invalid-blob"))
     if sum(blob.length for blob in blobs) > limits.backup_read_bytes_max:
-        raise Rejected(Reason.TOO_LARGE, f"at most {limits.backup_read_bytes_max} bytes at a time")
+        raise Rejected(Reason.TOO_LARGE, Message("backups.read-too-large", most=limits.backup_read_bytes_max))
     return blobs

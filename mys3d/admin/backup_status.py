@@ -11,6 +11,7 @@ from typing import Final
 from mys3d.admin.calls import ActiveRun, BackupState, EndedRun, ScheduleCondition
 from mys3d.duties.warnings import time_of
 from mys3d.messages import Remedy
+from mys3d.messages.adapter import recognize
 from mys3d.meters import Gauge
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
@@ -148,7 +149,7 @@ def _ended(attempt: Attempt | None) -> EndedRun | None:
         return None
     report, when = attempt.report, (attempt.started_at, attempt.ended_at)
     sizes = report.objects_count, report.bytes_count, report.copied_bytes
-    return EndedRun(report.result, report.detail, attempt.node_name, *when, report.backup, *sizes)
+    return EndedRun(report.result, recognize(report.detail), attempt.node_name, *when, report.backup, *sizes)
 
 
 def backup_warnings(reader: Reader, now: int) -> Iterator[Problem]:

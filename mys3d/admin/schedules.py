@@ -15,6 +15,8 @@ from mys3d.auth.schedules import seal
 from mys3d.auth.vault import Vault
 from mys3d.duties.duty import own_name
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.alerts import plain
 from mys3d.model.schedules import Attempt, Report, Result, Schedule, Task, first_time, is_bucket, is_url, mistake
 from mys3d.ports import Ports
@@ -31,7 +33,7 @@ async def set_schedule(ports: Ports, vault: Vault, request: calls.SetBackupSched
         raise Rejected(Reason.INVALID_COMMAND, wrong)
     await ports.registry.barrier()
     if old := members.below(ports.registry.view(), members.SCHEDULES):
-        raise Unavailable(f"upgrade {', '.join(old)} first: the software there knows no backup schedules")
+        raise Unavailable(Message("backups.needs-upgrade", nodes=tuple(old)))
     schedule = Schedule(
         FORMAT,
         request.name,
@@ -50,21 +52,21 @@ async def set_schedule(ports: Ports, vault: Vault, request: calls.SetBackupSched
     return await _test_and_put(ports, vault, schedule, request.secret_key, request.allow_root_disk)
 
 
-def _mistake(request: calls.SetBackupSchedule) -> str:
+def _mistake(request: calls.SetBackupSchedule) -> Message | None:
     if wrong := mistake(request.name, request.destination, request.every_seconds, request.at):
         return wrong
     words = request.bucket_url + request.region + request.access_key + request.secret_key
     if not is_bucket(request.destination):
-        return "a directory needs no keys, region or certificates" if words or request.authority else ""
+        return Message("backups.directory-with-keys") if words or request.authority else None
     if not (request.access_key and request.secret_key):
-        return "a bucket needs an access key and its secret key"
+        return Message("backups.bucket-without-keys")
     if not (words.isascii() and words.isprintable()):
-        return "keys and region are single lines of ASCII characters"
+        return Message("backups.keys-not-ascii")
     if not (
         is_url(request.bucket_url, "http", "https") if request.destination.startswith("s3:") else not request.bucket_url
     ):
-        return "an s3:// destination, and no other, needs the http[s]:// URL of its bucket"
-    return str(mistake_in_authority(request.authority) or "")
+        return Message("backups.bucket-url")
+    return mistake_in_authority(request.authority)
 
 
 async def _test_and_put(
@@ -73,13 +75,16 @@ async def _test_and_put(
     if wrong := PutSchedule(schedule, vault.generation).fault():
         raise Rejected(Reason.INVALID_COMMAND, wrong)
     report = await ports.backups.test(schedule, secret, allows_root_disk=allows_root_disk)
+    detail = recognize(report.detail)
     if report.result is not Result.SUCCEEDED:
-        raise Rejected(Reason.DESTINATION_UNFIT, f"{own_name(ports)} cannot back up there: {report.detail}")
+        raise Rejected(
+            Reason.DESTINATION_UNFIT, Message("backups.destination-unfit", node=own_name(ports), cause=detail)
+        )
     node = "" if is_bucket(schedule.destination) else ports.node
     sealed = seal(vault, ports.entropy, schedule.name, secret)
     tested = replace(schedule, node=node, mount=report.mount, sealed_secret=sealed)
     await ports.registry.propose(PutSchedule(tested, vault.generation))
-    return _changed(ports, schedule.name, report.detail)
+    return replace(_changed(ports, schedule.name), note=detail)
 
 
 @handles(calls.ListBackupSchedules)
@@ -95,8 +100,10 @@ async def run_now(ports: Ports, request: calls.RunBackupSchedule) -> ScheduleCha
     await ports.registry.barrier()
     schedule = _required(ports, request.name)
     if schedule.is_restored or _has_lost_node(ports, schedule):
-        why = "was restored from another cluster" if schedule.is_restored else "has lost the node of its directory"
-        raise Rejected(Reason.DESTINATION_UNFIT, f"the schedule {schedule.name} {why}: resume it first")
+        raise Rejected(
+            Reason.DESTINATION_UNFIT,
+            Message("backups.resume-restored" if schedule.is_restored else "backups.resume-moved", name=schedule.name),
+        )
     await ports.registry.propose(RequestRun(request.name, Task.VERIFY if request.verify else Task.BACKUP))
     return _changed(ports, request.name)
 
@@ -134,7 +141,7 @@ async def record(ports: Ports, request: calls.RecordManualBackup) -> BackupRecor
     if members.below(ports.registry.view(), members.SCHEDULES):
         return BackupRecorded(is_recorded=False)
     result, now = Result.INCOMPLETE if request.is_incomplete else Result.SUCCEEDED, ports.clock.now()
-    detail = "some objects cannot be restored from it" if request.is_incomplete else ""
+    detail = str(Message("backups.incomplete")) if request.is_incomplete else ""
     report = Report(result, detail, request.backup, request.objects_count, request.blobs_bytes, request.new_bytes)
     attempt = Attempt(own_name(ports), max(0, now - 1000 * request.seconds), now, report)
     destination = plain(request.destination, limits.schedule_text_bytes_max)
@@ -153,5 +160,5 @@ def _has_lost_node(ports: Ports, schedule: Schedule) -> bool:
     return bool(schedule.node) and all(each.id != schedule.node for each in queries.members(ports.registry.view()))
 
 
-def _changed(ports: Ports, name: str, note: str = "") -> ScheduleChanged:
-    return ScheduleChanged(state_of(ports.registry.view(), _required(ports, name), ports.clock.now()), note)
+def _changed(ports: Ports, name: str) -> ScheduleChanged:
+    return ScheduleChanged(state_of(ports.registry.view(), _required(ports, name), ports.clock.now()))

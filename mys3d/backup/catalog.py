@@ -18,6 +18,7 @@ from mys3d.backup.files import Problem, Renew
 from mys3d.backup.format import Pack
 from mys3d.backup.places import Place
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
 
@@ -58,7 +59,7 @@ class Catalog:
                 elif file in files.names_of_pairs(self._place, form.INDEX):
                     self.lost_indexes.append(file)
                 else:
-                    raise Unavailable(f"{file} has just been removed: old backups are being removed there, try again")
+                    raise Unavailable(Message("backups.just-removed", file=file))
             spool.flush()
             return mmap(spool.fileno(), 0) if spool.tell() else b""
 

@@ -10,11 +10,12 @@ from pathlib import Path
 from mys3d import devices
 from mys3d.backup.format import BACKUPS, HEAD
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 
 
 def accept(
     directory: Path, own: Iterable[Path], given_up: Iterable[Path] = (), *, allows_root_disk: bool
-) -> tuple[Path, str]:
+) -> tuple[Path, Message | None]:
     """Check a new destination, and create it. Return its mount point, and a note for the operator or nothing.
 
     `own`: the directories of the node. `given_up`: those out of service, whose disks may fail or hang.
@@ -23,18 +24,16 @@ def accept(
     real, own = directory.resolve(), [each.resolve() for each in own]
     _refuse_own(real, [*own, *given_up])
     if point := devices.missing_mount(real):
-        raise Unavailable(f"nothing is mounted at {point}, although fstab lists it")
+        raise Unavailable(Message("backups.not-mounted", point=point))
     mount = devices.mount_of(real)
     if devices.is_private_tmp(mount):
-        raise Unavailable(f"systemd gives the node a private {mount}, and deletes it when the node stops")
+        raise Unavailable(Message("backups.private-tmp", mount=mount))
     if mount == Path("/") and not allows_root_disk:
-        raise Unavailable(
-            f"{directory} is on the root file system. Mount its disk, or accept this with --allow-root-disk"
-        )
+        raise Unavailable(Message("backups.root-disk", path=directory))
     real.mkdir(mode=0o700, parents=True, exist_ok=True)
     drives = devices.drives_in(devices.disk_of(real))
     is_shared = any(drives & devices.drives_in(devices.disk_of(each)) for each in own)
-    return mount, f"{directory} is on a disk that the node uses: it fails together with that" if is_shared else ""
+    return mount, Message("backups.shared-disk", path=directory) if is_shared else None
 
 
 def check(directory: Path, mount: Path, own: Iterable[Path], given_up: Iterable[Path] = ()) -> None:
@@ -44,12 +43,13 @@ def check(directory: Path, mount: Path, own: Iterable[Path], given_up: Iterable[
     is_marked = (real / HEAD).exists() or (real / BACKUPS).is_dir()  # this also triggers an automatic mount
     present = devices.mount_of(real)
     if present != mount:
-        raise Unavailable(f"{directory} was on the file system at {mount}, and is now on {present}: is it mounted?")
+        raise Unavailable(Message("backups.other-mount", path=directory, mount=mount, present=present))
     if not is_marked:
-        what = "holds no backups any more" if real.exists() else "is gone"
-        raise Unavailable(f"{directory} {what}. Bring it back, or set the schedule again to begin anew there")
+        raise Unavailable(
+            Message("backups.directory-emptied" if real.exists() else "backups.directory-gone", path=directory)
+        )
 
 
 def _refuse_own(real: Path, own: list[Path]) -> None:
     if inside := next((each for each in own if real.is_relative_to(each)), None):
-        raise Unavailable(f"{real} is inside {inside}, a directory of the node. Choose one on another disk")
+        raise Unavailable(Message("backups.inside-node", path=real, own=inside))

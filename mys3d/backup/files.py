@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from mys3d.backup import format as form
 from mys3d.backup.format import BackupDamaged
 from mys3d.backup.places import Place
+from mys3d.messages import Message
 
 _READS_MAX: Final = 2
 _MARK: Final = b"The file of this name has a wrong checksum. The next backup replaces it.\n"
@@ -65,8 +66,8 @@ def read_either(place: Place, file: str) -> bytes:
     first = read(place, file)
     result = first if first.is_usable else read(place, form.COPIES + file)
     if not result.is_usable:
-        what = "is missing" if first.problem is Problem.MISSING else "has a wrong checksum"
-        raise BackupDamaged(f"{file} {what}, and there is no intact copy of it")
+        what = "backups.file-lost" if first.problem is Problem.MISSING else "backups.file-ruined"
+        raise BackupDamaged(Message(what, file=file))
     return result.data
 
 

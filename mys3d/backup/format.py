@@ -13,6 +13,7 @@ import msgspec
 from blake3 import blake3
 
 from mys3d import limits
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 
@@ -160,15 +161,15 @@ def write_manifest(manifest: Manifest) -> bytes:
 def read_manifest(file: str, data: bytes) -> Manifest:
     """Raises BackupDamaged, NewerBackup."""
     if verified(file, data) is None:
-        raise BackupDamaged(f"{file} has a wrong checksum")
+        raise BackupDamaged(Message("backups.manifest-checksum", file=file))
     text = data.partition(b"\n")[0]
     try:
         number = msgspec.json.decode(text, type=dict[str, object]).get("format")
         if number != FORMAT:
-            raise NewerBackup(f"{file} has format {number}, this version of mys3d reads format {FORMAT}")
+            raise NewerBackup(Message("backups.newer-format", file=file, found=str(number), own=FORMAT))
         return msgspec.json.decode(text, type=Manifest)
     except msgspec.DecodeError as error:
-        raise BackupDamaged(f"{file} is not a manifest: {error}") from error
+        raise BackupDamaged(Message("backups.not-a-manifest", file=file, why=str(error))) from error
 
 
 def blobs_in(pack: Pack, data: bytes) -> Iterator[tuple[BlobRef, bytes]]:
@@ -178,7 +179,7 @@ def blobs_in(pack: Pack, data: bytes) -> Iterator[tuple[BlobRef, bytes]]:
     for digest, length in pack.blobs:
         body = data[offset : offset + length]
         if blake3(body).digest() != digest:
-            raise BackupDamaged(f"{place(PACKS, pack.name)} holds other blobs than its index says")
+            raise BackupDamaged(Message("backups.pack-differs", file=place(PACKS, pack.name)))
         offset += length
         yield BlobRef(Digest(digest), length), body
 
@@ -195,11 +196,11 @@ def intact_blobs(pack: Pack, data: bytes) -> Iterator[tuple[BlobRef, bytes]]:
 
 def check(name: str, data: bytes) -> None:
     if named(data) != name:
-        raise BackupDamaged(f"the file {name} has a wrong checksum")
+        raise BackupDamaged(Message("backups.file-checksum", name=name))
 
 
 def _decoded(name: str, data: bytes, kind: type[T]) -> T:
     try:
         return msgspec.msgpack.decode(data, type=kind)
     except msgspec.DecodeError as error:
-        raise BackupDamaged(f"{name} is of another format: {error}") from error
+        raise BackupDamaged(Message("backups.other-format", name=name, why=str(error))) from error

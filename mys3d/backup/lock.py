@@ -17,6 +17,7 @@ from mys3d import limits
 from mys3d.backup.format import LOCKS
 from mys3d.backup.places import FileInfo, Place
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 
 _PAUSE_SECONDS: Final = 2.0
 
@@ -44,7 +45,7 @@ class Lock:
         now = time.time()
         silent = now - self._said_at if self._said_at is not None else 0.0
         if silent > limits.backup_lock_seconds / 2:
-            raise Unavailable(f"this run was held up for {silent / 60:.0f} minutes, others count it as dead: try again")
+            raise Unavailable(Message("backups.lock-expired", minutes=silent / 60))
         if self._said_at is None or silent > limits.backup_lock_renewal_seconds:
             self._place.put(self.name, msgspec.json.encode(_Sign(now, socket.gethostname())))
             self._said_at = now
@@ -80,7 +81,12 @@ def _read(file: str, data: bytes, info: FileInfo) -> LockFile:
         sign = msgspec.json.decode(data, type=_Sign)
         if sign.at < now + limits.backup_lock_seconds:
             return LockFile(file, sign.host, now - sign.at < limits.backup_lock_seconds, is_damaged=False)
-    return LockFile(file, "an unknown run", abs(now - info.modified_at) < limits.backup_lock_seconds, is_damaged=True)
+    return LockFile(
+        file,
+        str(Message("backups.unknown-run")),
+        abs(now - info.modified_at) < limits.backup_lock_seconds,
+        is_damaged=True,
+    )
 
 
 def remove_dead_locks(place: Place) -> None:

@@ -17,6 +17,7 @@ from mys3d.backup import format as form
 from mys3d.backup.files import Renew
 from mys3d.backup.format import BackupDamaged, Manifest, NewerBackup, Row
 from mys3d.backup.places import Place
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.registry import keys, references
 from mys3d.registry.levels import LEVEL
@@ -43,7 +44,7 @@ def manifest_of(place: Place, name: str) -> Manifest:
     file = form.manifest_file(name)
     manifest = form.read_manifest(file, files.read_either(place, file))
     if manifest.level > LEVEL:
-        raise NewerBackup(f"{file} was written by newer software (level {manifest.level}, here {LEVEL}): install that")
+        raise NewerBackup(Message("backups.newer-level", file=file, level=manifest.level, own=LEVEL))
     return manifest
 
 
@@ -73,10 +74,10 @@ def has_intact_marker(place: Place) -> bool:
     if head is not None and _ANY_HEAD.fullmatch(head):  # one flipped bit gives another number too
         backups = backups_in(place)
         if backups.newer or not backups.readable:
-            raise NewerBackup(f"{form.HEAD} says {head[:40]!r}: another release of mys3d wrote it")
+            raise NewerBackup(Message("backups.other-release", file=form.HEAD, head=repr(head[:40])))
     others = [name for name in place.names("") if name != form.HEAD and not name.startswith(form.LOCKS)]
     if others and not any(map(form.is_backup_file, others)):
-        raise BackupDamaged("this destination holds other files: name an empty one, or one that holds backups")
+        raise BackupDamaged(Message("backups.other-files"))
     return False
 
 

@@ -12,6 +12,7 @@ from mys3d.backup import files
 from mys3d.backup import format as form
 from mys3d.backup.format import BackupDamaged, Pack
 from mys3d.backup.places import Place
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 
 _INDEX_SECONDS: Final = 60.0  # of copying are lost at most when a run is killed
@@ -27,7 +28,7 @@ def read_pack(place: Place, pack: Pack) -> Iterator[tuple[BlobRef, bytes]]:
     """Its blobs, each verified by its digest. Raises Unavailable, BackupDamaged."""
     data = place.get(pack.file)
     if data is None:
-        raise BackupDamaged(f"{pack.file} is missing")
+        raise BackupDamaged(Message("backups.pack-missing", file=pack.file))
     return form.blobs_in(pack, data)
 
 

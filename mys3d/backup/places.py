@@ -19,7 +19,8 @@ from mys3d.backup.format import HEAD, LOCKS
 from mys3d.backup.loop_thread import LoopThread
 from mys3d.durable import sync_folder, write_aside
 from mys3d.engine.hashing import off_loop
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.remote.client import S3Client, etag_of
 from mys3d.remote.environment import Location
@@ -111,7 +112,7 @@ class Folder:
                 sync_folder(path.parent)
             return
         self.remove(written)
-        raise Unavailable(f"{path} reads back differently from what was written: check that disk and its connection")
+        raise Unavailable(Message("backups.reads-back-differently", path=path))
 
     def names(self, prefix: str) -> list[str]:
         return list(self.files(prefix))
@@ -196,34 +197,36 @@ class Bucket:
 
     def get(self, name: str) -> bytes | None:
         """A file that the store cannot deliver while it delivers others is returned empty, so it counts as damaged."""
-        return self._run("read", name, self._download_or_give_up)
+        return self._run("backups.read-failed", name, self._download_or_give_up)
 
     def get_range(self, name: str, start: int, stop: int) -> bytes | None:
-        return self._run("read", name, partial(self._download_range, start, stop))
+        return self._run("backups.read-failed", name, partial(self._download_range, start, stop))
 
     def put(self, name: str, data: bytes) -> None:
-        self._run("write", name, partial(self._upload, data))
+        self._run("backups.write-failed", name, partial(self._upload, data))
 
     def names(self, prefix: str) -> list[str]:
         return list(self.files(prefix))
 
     def files(self, prefix: str) -> dict[str, FileInfo]:
-        return self._run("list", prefix, self._list)
+        return self._run("backups.list-failed", prefix, self._list)
 
     def remove(self, name: str) -> None:
-        self._run("delete", name, self._delete)
+        self._run("backups.delete-failed", name, self._delete)
 
     def keeps_versions(self) -> bool:
-        return self._run("ask for the versioning of", "", self._is_versioned)
+        return self._run("backups.versioning-failed", "", self._is_versioned)
 
-    def _run(self, verb: str, name: str, work: Callable[[str], Awaitable[T]]) -> T:
+    def _run(self, failure_id: str, name: str, work: Callable[[str], Awaitable[T]]) -> T:
         key = self._prefix + name
         try:
             return self._loop.run(partial(work, key))
         except Unavailable as error:
             region = error.region if isinstance(error, Refused) else ""
-            advice = f"; its region is {region}" if region not in ("", self._client.region) else ""
-            raise Unavailable(f"could not {verb} {self._client.address.url}/{key}: {error}{advice}") from error
+            cause = message_of(error)
+            if region not in ("", self._client.region):
+                cause = Message("backups.other-region", cause=cause, region=region)
+            raise Unavailable(Message(failure_id, url=f"{self._client.address.url}/{key}", cause=cause)) from error
 
     def _query(self, key: str) -> dict[str, str]:
         """That of a download."""
@@ -273,7 +276,7 @@ class Bucket:
                     return
             if await self._download(key) == data:
                 return
-        raise Unavailable("the store accepted the file several times, and each time returned other bytes")
+        raise Unavailable(Message("backups.returns-other-bytes"))
 
     async def _list(self, prefix: str) -> dict[str, FileInfo]:
         async with aclosing(self._client.pages("ListObjectsV2", Prefix=prefix)) as pages:
@@ -281,7 +284,7 @@ class Bucket:
 
     def _file_of(self, entry: dict[str, Any]) -> tuple[str, FileInfo]:
         if any(entry.get(field) is None for field in ("Key", "Size", "LastModified")):
-            raise Unavailable("expected a key, a size and a date in each entry of the listing")
+            raise Unavailable(Message("backups.invalid-listing"))
         return entry["Key"].removeprefix(self._prefix), FileInfo(entry["Size"], entry["LastModified"].timestamp())
 
     async def _is_versioned(self, _: str) -> bool:
@@ -308,7 +311,7 @@ class BucketAt(Bucket):
         """`moment`: seconds since 1970, by the clock of the store. Raises Unavailable."""
         super().__init__(location)
         self._versions: Final[dict[str, tuple[FileInfo, str]]] = {}  # by name, with the version id
-        self._run("list the versions in", "", partial(self._choose_versions, moment))
+        self._run("backups.versions-failed", "", partial(self._choose_versions, moment))
 
     def get(self, name: str) -> bytes | None:
         return super().get(name) if name in self._versions else None

@@ -25,6 +25,7 @@ from mys3d.backup.packs import Packing
 from mys3d.backup.places import Place
 from mys3d.backup.repairing import Repair
 from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef, batches
 from mys3d.registry import carried, keys, members, queries
 from mys3d.registry.levels import LEVEL
@@ -84,7 +85,7 @@ class Going:
         now = time.time()
         silent = now - self._said_at
         if silent > limits.gc_hold_ms_max / 1000:
-            raise Unavailable(f"the backup was held up for {silent / 60:.0f} minutes: run it again to continue")
+            raise Unavailable(Message("backups.held-up", minutes=silent / 60))
         if silent > _HOLD_SECONDS:
             self._source.hold(freezes=False)
             if self._lock is not None:
@@ -104,7 +105,9 @@ def fetch_rows(source: Source, folder: Path, going: Going) -> None:
                 stop = min(start + limits.snapshot_piece_bytes, length)
                 data = source.piece(offer.snapshot, number, start, stop)
                 if len(data) != stop - start:
-                    raise Unavailable(f"{name}: expected {stop - start} bytes of the registry, received {len(data)}")
+                    raise Unavailable(
+                        Message("backups.short-rows", file=name, expected=stop - start, received=len(data))
+                    )
                 file.write(data)
 
 
@@ -205,7 +208,7 @@ class Backup:
             return
         wanted, offset = sum(blob.length for blob in blobs), 0
         if len(data) != wanted:
-            raise Unavailable(f"expected {wanted} bytes of {len(blobs)} blobs, received {len(data)}")
+            raise Unavailable(Message("backups.short-blobs", expected=wanted, count=len(blobs), received=len(data)))
         for blob in blobs:
             yield blob.digest, data[offset : offset + blob.length]
             offset += blob.length

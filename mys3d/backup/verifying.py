@@ -21,6 +21,7 @@ from mys3d.backup.lock import Lock, locked, locks_in, wait_for_removal
 from mys3d.backup.manifests import Backups, has_intact_marker, manifests_in, needed_blobs
 from mys3d.backup.places import Place
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 
 
 class State(enum.StrEnum):
@@ -166,7 +167,7 @@ class Verification:
         """Files that another run has removed meanwhile look like damage."""
         indexes = set(files.names_of_pairs(self._place, form.INDEX))
         if not set(names) <= set(manifests_in(self._place)) or not self._catalog.index_files() <= indexes:
-            raise Unavailable("old backups were removed there during the check: try again")
+            raise Unavailable(Message("backups.pruned-meanwhile"))
 
     def record_damage(self) -> bool:
         """Mark damaged row files and packs for the next backup. It reads all other metadata anyway.

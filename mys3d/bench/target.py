@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from mys3d.bench.sign import Keys
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 
 _PROBE_SECONDS: Final = 5.0
 
@@ -88,7 +89,7 @@ def read_ready_file(name: str, path: Path, bucket: str, trust: Trust = SYSTEM) -
         endpoints, tls = places_of([str(node["s3"]) for node in found["nodes"]], trust)
         pids = {str(node["name"]): int(node["pid"]) for node in found["nodes"]}
     except (ValueError, KeyError, TypeError) as error:
-        raise ValueError(f"{path} is not what `mys3d dev --ready-file FILE` writes: {error}") from error
+        raise ValueError(Message("bench.not-a-ready-file", path=path, why=str(error))) from error
     return Target(name, endpoints, keys, bucket, pids, tls)
 
 
@@ -107,7 +108,8 @@ def unanswered(target: Target, endpoint: str, error: OSError) -> Unavailable:
     where = target.url_of(endpoint)
     if isinstance(error, ssl.SSLCertVerificationError):
         return Unavailable(
-            f"target {target.name} shows a certificate at {where} that does not verify: "
-            f"{error.verify_message.rstrip('.')}; --ca FILE names an authority to trust, --insecure trusts anybody"
+            Message(
+                "bench.untrusted-certificate", target=target.name, address=where, why=error.verify_message.rstrip(".")
+            )
         )
     return Unavailable(f"target {target.name} does not answer at {where}: {error}")

@@ -177,7 +177,7 @@ class Source:
             return call_at(self.node, request, _READ_SECONDS)
         except Failure as failure:
             if failure.code in (Exit.UNREACHABLE, Exit.TIMEOUT):
-                raise Unavailable(failure.message) from failure
+                raise Unavailable(failure.record) from failure
             raise
 
 

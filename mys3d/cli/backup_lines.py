@@ -39,7 +39,7 @@ def detail_lines(backup: BackupState, now: float) -> Iterator[str]:
         contents = f"{counted(success.objects_count, 'object')}, {size(success.bytes_count)}"
         work = f"{success.node} copied {size(success.copied_bytes)} in {span(seconds)}"
         yield f"  last complete backup: {success.backup}, {contents}; {work}"
-    if (last := backup.last) is not None and last.detail:
+    if (last := backup.last) is not None and not last.detail.is_empty:
         yield f"  last attempt: {_outcome(last)}"
     if backup.verification is not None:
         yield f"  last verification: {_outcome(backup.verification)}"
@@ -64,7 +64,7 @@ def _interval(seconds: int) -> str:
 
 def _outcome(ended: EndedRun) -> str:
     when = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(ended.ended_at / 1000))
-    return f"{ended.result} on {ended.node} at {when}" + (f": {ended.detail}" if ended.detail else "")
+    return f"{ended.result} on {ended.node} at {when}" + ("" if ended.detail.is_empty else f": {ended.detail}")
 
 
 def _ago(instant: int, now: float) -> str:

@@ -167,7 +167,7 @@ def _follow(directory: Path, requested: BackupState, task: Task) -> tuple[Backup
             return None
         earlier = _last_run(backup, task)  # another run may have ended meanwhile
         if backup.running is not None:
-            return Running(str(backup.running.progress))
+            return Running(backup.running.progress)
         # A node makes one run at a time, so that of another schedule is a good reason to wait.
         return Running("waiting for the run to begin", is_blocked=all(each.running is None for each in backups))
 
@@ -179,7 +179,8 @@ def _follow(directory: Path, requested: BackupState, task: Task) -> tuple[Backup
         silence_seconds=limits.schedule_silence_seconds,
         blocked_seconds=limits.schedule_blocked_seconds,
     )
-    backups, is_blocked = follow(job, partial(call, directory, calls.ListBackupSchedules()), progress_of, (requested,))
+    first: tuple[BackupState, ...] = (requested,)
+    backups, is_blocked = follow(job, partial(call, directory, calls.ListBackupSchedules()), progress_of, first)
     backup = _named(backups, requested.name)
     if is_blocked:
         runner = f"{backup.node}, which has the directory, has not" if backup.node else "no node has"
@@ -266,5 +267,5 @@ def _named(backups: tuple[BackupState, ...], name: str) -> BackupState:
 
 def _show(changed: ScheduleChanged, as_json: bool) -> None:
     echo_result(changed.schedule, as_json, *detail_lines(changed.schedule, time.time()))
-    if changed.note:
+    if not changed.note.is_empty:
         echo(f"note: {changed.note}", err=True)

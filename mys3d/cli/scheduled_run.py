@@ -19,7 +19,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
 from pathlib import Path
-from typing import Any, Final, NoReturn
+from typing import Final, NoReturn, TypeVar
 
 import click
 import msgspec
@@ -27,22 +27,66 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.backup import directories, taking
+from mys3d.backup.files import Problem
 from mys3d.backup.places import Bucket, Folder, Place
+from mys3d.backup.verifying import State
 from mys3d.cli.backup import backup
 from mys3d.cli.destinations import Scheduled, failing_plainly
 from mys3d.cli.failure import Exit
 from mys3d.config.sources import IDENTITY_NAME
 from mys3d.durable import require_mounted
 from mys3d.errors import Unavailable
-from mys3d.messages.units import size
+from mys3d.messages import Message, verbatim
 from mys3d.model.alerts import plain
 from mys3d.model.schedules import Report, Result, Task, is_bucket
-from mys3d.node.backup_processes import Job, Message, empty
+from mys3d.node.backup_processes import Job, Update, empty
 from mys3d.remote.address import Address, Credentials
 from mys3d.remote.environment import Location, resolve
 
 _NICENESS: Final = 10  # Linux derives the I/O priority from it. With 19, a busy machine would starve the backup
 _WORK_SECONDS: Final = 0.05  # of CPU time count as work; a process that hangs in a system call uses none
+_STATES: Final = {
+    State.COMPLETE: "backups.verified-complete",
+    State.INCOMPLETE: "backups.verified-incomplete",
+    State.UNRESTORABLE: "backups.verified-unrestorable",
+    State.UNCHECKED: "backups.verified-unchecked",
+}
+_PROBLEMS: Final = {
+    Problem.MISSING: Message("backups.problem-missing"),
+    Problem.SIZE: Message("backups.problem-size"),
+    Problem.CHECKSUM: Message("backups.problem-checksum"),
+}
+_Output = TypeVar("_Output")
+
+
+class _Written(msgspec.Struct, frozen=True):
+    """A part of what `mys3d backup --json` prints."""
+
+    name: str
+    objects_count: int
+    blobs_bytes: int
+    new_bytes: int
+    lost_blobs: int
+    damaged_files: int
+
+
+class _VerifiedBackup(msgspec.Struct, frozen=True):
+    name: str
+    state: State
+
+
+class _DamagedFile(msgspec.Struct, frozen=True):
+    file: str
+    problem: Problem
+
+
+class _Verified(msgspec.Struct, frozen=True):
+    """A part of what `mys3d backup verify --json` prints."""
+
+    backups: list[_VerifiedBackup]
+    damaged_files: list[_DamagedFile]
+    damaged_count: int
+    read_bytes: int
 
 
 class _LastLine(io.StringIO):
@@ -70,17 +114,17 @@ def main() -> None:
         os.nice(_NICENESS)  # on Linux only this thread, and those that it starts
     report = perform(job, progress)
     signal.signal(signal.SIGUSR1, signal.SIG_IGN)
-    _tell(Message(report=replace(report, detail=plain(report.detail, limits.schedule_text_bytes_max))))
+    _tell(Update(report=replace(report, detail=plain(report.detail, limits.schedule_text_bytes_max))))
 
 
 def _unwind(number: int, _: object) -> NoReturn:
     sys.exit(128 + number)
 
 
-def _tell(message: Message) -> None:
-    """A message is shorter than PIPE_BUF, so those of two threads do not mix."""
+def _tell(update: Update) -> None:
+    """An update is shorter than PIPE_BUF, so those of two threads do not mix."""
     with suppress(BrokenPipeError):  # the node has gone, and `_watch` ends this process
-        os.write(1, msgspec.json.encode(message) + b"\n")
+        os.write(1, msgspec.json.encode(update) + b"\n")
 
 
 def _watch(progress: _LastLine) -> None:
@@ -93,7 +137,7 @@ def _watch(progress: _LastLine) -> None:
             heard_at = time.monotonic()
         if (total := time.process_time() - time.thread_time()) - worked >= _WORK_SECONDS:
             worked = total
-            _tell(Message(plain(progress.line, limits.schedule_text_bytes_max)))
+            _tell(Update(plain(progress.line, limits.schedule_text_bytes_max)))
     signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGUSR1)
     time.sleep(limits.schedule_exit_seconds)
     os._exit(Exit.TIMEOUT)
@@ -120,7 +164,7 @@ def _scratch(job: Job) -> Iterator[None]:
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError as error:
-            raise Unavailable("an earlier backup process of this node has not ended: does a mount hang?") from error
+            raise Unavailable(Message("backups.earlier-process")) from error
         empty(folder)
         tempfile.tempdir = os.environ["TMPDIR"] = str(folder)
         yield
@@ -130,7 +174,7 @@ def _scratch(job: Job) -> Iterator[None]:
 
 def _test(job: Job) -> Report:
     """Read, list, write and delete, as a backup does with its lock."""
-    mount, note = "", ""
+    mount, note = "", None
     if not is_bucket(job.schedule.destination):
         directory, own = Path(job.schedule.destination), map(Path, job.own)
         point, note = directories.accept(directory, own, map(Path, job.given_up), allows_root_disk=job.allows_root_disk)
@@ -139,12 +183,12 @@ def _test(job: Job) -> Report:
     with taking.working_in(place, _refuse_to_wait) as lock:
         name = lock.name
     if place.get(name) is not None:
-        note = "files cannot be deleted there, so --keep cannot remove old backups"
-    return Report(Result.SUCCEEDED, note, mount=mount)
+        note = Message("backups.cannot-delete")
+    return Report(Result.SUCCEEDED, str(note or ""), mount=mount)
 
 
 def _refuse_to_wait(other: str) -> NoReturn:
-    raise Unavailable(f"{other} is removing old backups there: try again later")
+    raise Unavailable(Message("backups.being-pruned", other=other))
 
 
 def _place(job: Job) -> Place:
@@ -173,28 +217,34 @@ def _run(job: Job) -> Report:
 
 def _back_up(job: Job) -> Report:
     keep = ["--keep", str(job.schedule.keep)] if job.schedule.keep else []
-    code, facts = _command(job, "--data", job.data, *keep, *(["--metadata"] if job.schedule.is_metadata else []))
-    result, detail = Result.SUCCEEDED, ""
-    if facts["lost_blobs"]:
-        result, detail = Result.INCOMPLETE, f"{facts['lost_blobs']} blobs have no good copy"
+    code, facts = _command(
+        job, _Written, "--data", job.data, *keep, *(["--metadata"] if job.schedule.is_metadata else [])
+    )
+    result, detail = Result.SUCCEEDED, verbatim("")
+    if facts.lost_blobs:
+        result, detail = Result.INCOMPLETE, Message("backups.lost-blobs", count=facts.lost_blobs)
     elif code:
-        result, detail = Result.FAILED, "it needs files that turned out to be damaged; the next backup replaces them"
-    elif facts["damaged_files"]:
-        detail = f"damaged files remain at the destination, which it does not need: {facts['damaged_files']}"
-    return Report(result, detail, facts["name"], facts["objects_count"], facts["blobs_bytes"], facts["new_bytes"])
+        result, detail = Result.FAILED, Message("backups.needs-damaged-files")
+    elif facts.damaged_files:
+        detail = Message("backups.damaged-files-remain", count=facts.damaged_files)
+    return Report(result, str(detail), facts.name, facts.objects_count, facts.blobs_bytes, facts.new_bytes)
 
 
 def _verify(job: Job) -> Report:
-    code, facts = _command(job, "verify", "--read-data", *(["--backup", job.backup] if job.backup else []))
+    code, facts = _command(job, _Verified, "verify", "--read-data", *(["--backup", job.backup] if job.backup else []))
     if not code:
-        return Report(Result.SUCCEEDED, backup=job.backup, bytes_count=facts["read_bytes"])
-    findings = [f"{each['name']} is {each['state']}" for each in facts["backups"]]
-    findings += [f"damaged: {each['file']} ({each['problem']})" for each in facts["damaged_files"][:1]]
-    findings += [f"{facts['damaged_count']} files are damaged in all"] if facts["damaged_count"] > 1 else []
-    return Report(Result.FAILED, "; ".join(findings), job.backup)
+        return Report(Result.SUCCEEDED, backup=job.backup, bytes_count=facts.read_bytes)
+    states = tuple(Message(_STATES[each.state], name=each.name) for each in facts.backups)
+    if not facts.damaged_files:
+        return Report(Result.FAILED, "; ".join(map(str, states)), job.backup)
+    first = facts.damaged_files[0]
+    detail = Message("backups.one-damaged", backups=states, file=first.file, problem=_PROBLEMS[first.problem])
+    if facts.damaged_count > 1:
+        detail = Message("backups.many-damaged", first=detail, count=facts.damaged_count)
+    return Report(Result.FAILED, str(detail), job.backup)
 
 
-def _command(job: Job, *words: str) -> tuple[int, Any]:
+def _command(job: Job, output: type[_Output], *words: str) -> tuple[int, _Output]:
     """Run `mys3d backup`, and return its exit code and its JSON. Raises what it raises."""
     answer, code = _LastLine(), 0
     arguments = [*words, "--json", job.schedule.destination]
@@ -203,7 +253,7 @@ def _command(job: Job, *words: str) -> tuple[int, Any]:
             context.command.invoke(context)
         except click.exceptions.Exit as ended:
             code = ended.exit_code
-    return code, json.loads(answer.line)
+    return code, msgspec.convert(json.loads(answer.line), output)
 
 
 def _check_room(job: Job) -> None:
@@ -215,7 +265,7 @@ def _check_room(job: Job) -> None:
             sizes[facts.st_ino] = facts.st_size
     needed, free = sum(sizes.values()) + limits.schedule_spare_bytes, shutil.disk_usage(job.scratch).free
     if free < needed:
-        raise Unavailable(f"temporary files need {size(needed)} in {job.scratch}, and only {size(free)} are free")
+        raise Unavailable(Message("backups.no-scratch-space", needed=needed, path=job.scratch, free=free))
 
 
 if __name__ == "__main__":

@@ -17,6 +17,7 @@ from mys3d.auth.schedules import secret_of
 from mys3d.auth.vault import Vault
 from mys3d.duties.duty import NEVER, Duty, own_name
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.alerts import plain
 from mys3d.model.members import Intent, Member
 from mys3d.model.schedules import Attempt, Report, Result, Run, Runs, Schedule, Task, due_task
@@ -91,7 +92,7 @@ class ScheduledBackups:
         """A run of this node is dead at once: no step is taken while one is in progress."""
         waited = self._unchanged_seconds(name, (run_id, run.renewed_at))
         if run.node == self._ports.node or waited >= limits.schedule_lease_seconds:
-            report = Report(Result.INTERRUPTED, f"{run.node_name} stopped, or was cut off, before the run had ended")
+            report = Report(Result.INTERRUPTED, str(Message("backups.runner-gone", node=run.node_name)))
             attempt = Attempt(run.node_name, run.started_at, self._ports.clock.now(), report)
             await self._propose(FinishRun(name, run_id, attempt, run.renewed_at))
 
@@ -131,11 +132,11 @@ class ScheduledBackups:
         async with trio.open_nursery() as nursery:  # an error in here would be wrapped in a group, and end the node
             nursery.start_soon(work)
             why = await self._keep_lease(schedule, run_id, lease, name)
-            reports.append(Report(Result.INTERRUPTED, why))
+            reports.append(Report(Result.INTERRUPTED, str(why)))
             nursery.cancel_scope.cancel()
         return reports[0]
 
-    async def _keep_lease(self, schedule: Schedule, run_id: int, lease: Lease, node_name: str) -> str:
+    async def _keep_lease(self, schedule: Schedule, run_id: int, lease: Lease, node_name: str) -> Message:
         """Renew the lease until the run has to end, and return why it has to."""
         ports, renewed = self._ports, trio.current_time()
         with trio.move_on_at(lease.valid_until) as scope:
@@ -144,7 +145,7 @@ class ScheduledBackups:
                 try:
                     present, now = schedules.schedule(ports.registry.view(), schedule.name), trio.current_time()
                     if present is None or present.revision != schedule.revision:
-                        return "the schedule was changed"
+                        return Message("backups.schedule-changed")
                     if now - renewed < limits.schedule_renewal_seconds:
                         continue
                     progress = plain(lease.progress, limits.schedule_text_bytes_max)
@@ -155,7 +156,7 @@ class ScheduledBackups:
                     continue
                 renewed = now
                 scope.deadline = lease.valid_until = now + limits.schedule_unrenewed_seconds
-        return f"{node_name} could not reach a majority of the nodes, or read its registry, during the run"
+        return Message("backups.lease-lost", node=node_name)
 
     async def _record(self) -> None:
         if self._unrecorded is not None:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.backoff import backoff_delay
+from mys3d.messages import Message
 
 DEFAULT: Final = "default"  # the name of a schedule that was given none
 MANUAL: Final = "(manual)"  # stands for the backups that were made by hand; it is not a valid name
@@ -116,24 +117,22 @@ def is_bucket(destination: str) -> bool:
     return "://" in destination
 
 
-def mistake(name: str, destination: str, every_seconds: int, at: str) -> str:
-    """What is wrong with the settings of a schedule. Empty: nothing. It never quotes a URL, which may hold a secret."""
+def mistake(name: str, destination: str, every_seconds: int, at: str) -> Message | None:
+    """What is wrong with the settings of a schedule. None: nothing. It never quotes a URL, which may hold a secret."""
     if not _NAME.fullmatch(name):
-        return "the name of a schedule has up to 40 letters, digits, dots, hyphens and underscores"
+        return Message("backups.invalid-name")
     if not limits.schedule_every_seconds_min <= every_seconds <= limits.schedule_every_seconds_max:
-        return "the interval of a schedule is at least one minute, and at most 366 days"
+        return Message("backups.invalid-interval")
     if at and not _TIME_OF_DAY.fullmatch(at):
-        return "expected a time of day in UTC, such as 02:30"
+        return Message("backups.invalid-time")
     if at and every_seconds % _DAY_SECONDS and _DAY_SECONDS % every_seconds:
-        return "with a time of day, the interval has to be a number of days, or to divide a day"
+        return Message("backups.interval-and-time")
     if not destination.isprintable():
-        return "the destination contains control characters"
+        return Message("backups.control-characters")
     if is_bucket(destination):
         is_valid = is_url(destination, "s3") or (is_url(destination, "http", "https") and _has_path(destination))
-        return (
-            "" if is_valid else "expected http[s]://HOST[:PORT]/BUCKET[/PREFIX] or s3://BUCKET[/PREFIX], without keys"
-        )
-    return "" if destination.startswith("/") else "expected the absolute path of a directory"
+        return None if is_valid else Message("backups.invalid-url")
+    return None if destination.startswith("/") else Message("backups.relative-path")
 
 
 def is_url(text: str, *schemes: str) -> bool:

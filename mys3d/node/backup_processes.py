@@ -1,7 +1,7 @@
 """Runs each scheduled backup in a child process.        Floor: composition root. Called by: life, cli/scheduled_run.
 
-The child reads a `Job` from standard input, and after it an empty line whenever the lease was renewed. It writes a
-`Message` whenever it has done some work, and one with its report at the end.
+The child reads a `Job` from standard input, and after it an empty line whenever the lease was renewed. It writes an
+`Update` whenever it has done some work, and one with its report at the end.
 Law: the child ends when its standard input closes, so it never outlives the node. Secrets reach it only through that
 pipe. A child that does no work is ended. The temporary copy of the registry lies in a current mirror of the
 metadata, and a run whose mirror is given up starts again in another one.
@@ -23,7 +23,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.consensus.mirrors import Place
-from mys3d.messages.units import span
+from mys3d.messages import Message
 from mys3d.model.schedules import Report, Result, Schedule, Task
 from mys3d.ports.backups import Lease
 
@@ -48,7 +48,7 @@ class Job(msgspec.Struct, frozen=True):
     given_up: tuple[str, ...] = ()  # directories of the node that are out of service, and must not be touched
 
 
-class Message(msgspec.Struct, frozen=True):
+class Update(msgspec.Struct, frozen=True):
     progress: str = ""
     report: Report | None = None
 
@@ -78,16 +78,16 @@ class BackupProcesses:
                     lambda: replace(self._job(None, schedule, secret), allows_root_disk=allows_root_disk),
                     Lease(trio.current_time() + seconds),
                 )
-        return Report(Result.FAILED, f"the destination did not answer within {span(seconds)}")
+        return Report(Result.FAILED, str(Message("backups.test-timeout", seconds=seconds)))
 
     async def run(self, task: Task, schedule: Schedule, secret: str, lease: Lease, backup: str = "") -> Report:
-        report = Report(Result.FAILED, f"the run was ended after {span(limits.schedule_run_seconds_max)}")
+        report = Report(Result.FAILED, str(Message("backups.run-timeout", seconds=limits.schedule_run_seconds_max)))
         with trio.move_on_after(limits.schedule_run_seconds_max):
             report = await self._run_on_a_mirror(
                 lambda: replace(self._job(task, schedule, secret), backup=backup), lease
             )
         if report.result is Result.FAILED and not self.is_ready():
-            return Report(Result.INTERRUPTED, "the node was stopped during the run")
+            return Report(Result.INTERRUPTED, str(Message("backups.node-stopped")))
         return report
 
     async def clean_up(self) -> None:
@@ -129,8 +129,8 @@ class BackupProcesses:
                 env=os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)},
             )
         except OSError as error:
-            return Report(Result.FAILED, f"no process could be started: {error}")
-        report = Report(Result.FAILED, f"{job.data} went out of service during the run")
+            return Report(Result.FAILED, str(Message("backups.no-process", why=str(error))))
+        report = Report(Result.FAILED, str(Message("backups.mirror-gone", path=job.data)))
         try:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self._cancel_without_mirror, job, nursery.cancel_scope)
@@ -179,17 +179,19 @@ async def _listen(process: trio.Process, lease: Lease) -> Report:
             *lines, rest = (rest + data).split(b"\n")
             for line in lines:
                 try:
-                    message = msgspec.json.decode(line, type=Message)
+                    update = msgspec.json.decode(line, type=Update)
                 except msgspec.DecodeError as error:  # the software was replaced while this node ran
-                    return Report(Result.FAILED, f"the backup process was not understood ({error}): restart the node")
-                if message.report is not None:
-                    return message.report
-                lease.progress = message.progress
+                    return Report(Result.FAILED, str(Message("backups.process-misunderstood", why=str(error))))
+                if update.report is not None:
+                    return update.report
+                lease.progress = update.progress
             stall.deadline = trio.current_time() + limits.schedule_stall_seconds
         code = await process.wait()
-        how = f"was killed by signal {-code}" if code < 0 else f"ended with exit code {code}"
-        return Report(Result.FAILED, f"the backup process {how}; the log of the node may say why")
-    return Report(Result.FAILED, f"the run hung for {span(limits.schedule_stall_seconds)}, and was ended")
+        return Report(
+            Result.FAILED,
+            str(Message("backups.process-killed" if code < 0 else "backups.process-failed", code=abs(code))),
+        )
+    return Report(Result.FAILED, str(Message("backups.run-hung", seconds=limits.schedule_stall_seconds)))
 
 
 async def _end(process: trio.Process) -> None:

@@ -56,6 +56,13 @@ def is_like_web_server(status: int) -> bool:
     return 300 <= status < 400 or status in (404, 405)
 
 
+def foreign_cause(failure: Message) -> str:
+    """What the operating system, OpenSSL or a client library has reported. Empty: the cause is a message of ours."""
+    while isinstance(cause := failure.values.get("cause"), Message):
+        failure = cause
+    return str(failure) if failure.is_a("general.verbatim") else ""
+
+
 def printable(text: str) -> str:
     """Shorten text from another store, so that it can be stored and shown on a terminal."""
     short = text.encode(errors="replace")[: limits.replication_reason_bytes_max].decode(errors="ignore")

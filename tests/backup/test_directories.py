@@ -26,7 +26,7 @@ def test_the_root_file_system_has_to_be_allowed() -> None:
 def test_a_disk_that_the_node_uses_is_accepted_with_a_note(tmp_path: Path) -> None:
     mount, note = accept(tmp_path / "a" / "backup", [tmp_path / "data"], allows_root_disk=True)
     assert (mount, (tmp_path / "a" / "backup").is_dir()) == (devices.mount_of(tmp_path.resolve()), True)
-    assert "a disk that the node uses" in note
+    assert "a disk that the node uses" in str(note)
 
 
 def test_a_run_fails_when_the_directory_is_gone_empty_or_on_another_file_system(tmp_path: Path) -> None:

@@ -2,10 +2,11 @@
 
 from mys3d.admin.calls import ActiveRun, BackupState, EndedRun
 from mys3d.cli.backup_lines import detail_lines, summary_line
+from mys3d.messages import verbatim
 from mys3d.model.schedules import Result, Task
 
-GOOD = EndedRun(Result.SUCCEEDED, "", "n1", 0, 60_000, "19700101T000100Z", 2, 5000, 1000)
-BAD = EndedRun(Result.FAILED, "no route", "n2", 7_000_000, 7_080_000, "", 0, 0, 0)
+GOOD = EndedRun(Result.SUCCEEDED, verbatim(""), "n1", 0, 60_000, "19700101T000100Z", 2, 5000, 1000)
+BAD = EndedRun(Result.FAILED, verbatim("no route"), "n2", 7_000_000, 7_080_000, "", 0, 0, 0)
 
 
 def test_a_failure_is_shown_beside_the_age_of_the_last_complete_backup() -> None:

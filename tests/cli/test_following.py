@@ -16,7 +16,7 @@ from mys3d.admin.survive import plan_survive, protection_of
 from mys3d.cli import admin_client, following
 from mys3d.cli.failure import Exit, Failure
 from mys3d.duties.restores import BUCKET_QUOTA
-from mys3d.messages import Message
+from mys3d.messages import Message, verbatim
 from mys3d.messages.wire import to_plain
 from mys3d.model import restores, schedules
 from mys3d.model.imports import Phase
@@ -163,7 +163,7 @@ def import_cases() -> Iterator[Case]:
 
 def backup_cases() -> Iterator[Case]:
     idle = partial(calls.BackupState, "default", "/mnt", "ok", last=None, last_success=None, age_seconds=0, node="n2")
-    ended = calls.EndedRun(schedules.Result.SUCCEEDED, "", "n2", 0, 1, "19700101T000000Z", 1, 1, 1)
+    ended = calls.EndedRun(schedules.Result.SUCCEEDED, verbatim(""), "n2", 0, 1, "19700101T000000Z", 1, 1, 1)
     for task, flag, result in (
         (schedules.Task.BACKUP, "", "last"),
         (schedules.Task.VERIFY, " --verify", "verification"),

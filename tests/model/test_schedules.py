@@ -104,5 +104,6 @@ def test_a_failed_verification_is_repeated_once_after_the_next_backup() -> None:
 )
 def test_mistakes_are_named(changed: dict[str, Any], words: str) -> None:
     given: dict[str, Any] = {"name": "a", "destination": "s3://bucket", "every_seconds": 3600, "at": ""}
-    assert schedules.mistake(**given) == ""
-    assert words in schedules.mistake(**given | changed) and "hush" not in schedules.mistake(**given | changed)
+    assert schedules.mistake(**given) is None
+    text = str(schedules.mistake(**given | changed))
+    assert words in text and "hush" not in text

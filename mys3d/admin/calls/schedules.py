@@ -6,6 +6,7 @@ import msgspec
 from msgspec import Meta
 
 from mys3d.admin.calls.table import Request, Right, call
+from mys3d.messages import Message, verbatim
 from mys3d.model.declarations import hidden
 from mys3d.model.schedules import DEFAULT
 from mys3d.model.schedules import Result as RunResult
@@ -14,6 +15,7 @@ from mys3d.model.schedules import Task as RunTask
 _Name = Annotated[str, Meta(min_length=1, max_length=40, description="The name of the schedule.")]
 _RootDisk = Annotated[bool, Meta(description="Accept a directory on the root file system.")]
 _COUNT_MAX = 2**62
+_NO_NOTE = verbatim("")
 ScheduleCondition = Literal["ok", "new", "running", "failing", "overdue", "paused"]
 
 
@@ -21,7 +23,7 @@ class EndedRun(msgspec.Struct, frozen=True):
     """A run that has ended. Times are milliseconds since 1970."""
 
     result: RunResult
-    detail: str  # why it did not succeed
+    detail: Message  # why it did not succeed, or else a note, whose text may be empty
     node: str
     started_at: int
     ended_at: int
@@ -63,7 +65,7 @@ class BackupState(msgspec.Struct, frozen=True):
 
 class ScheduleChanged(msgspec.Struct, frozen=True):
     schedule: BackupState
-    note: str = ""  # what the operator should know about the destination
+    note: Message = _NO_NOTE  # what the operator should know about the destination
 
 
 class ScheduleRemoved(msgspec.Struct, frozen=True):

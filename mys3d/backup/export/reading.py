@@ -17,6 +17,7 @@ from mys3d.backup.export.inventory import Inventory, Location
 from mys3d.backup.export.sources import ReadRange
 from mys3d.engine.get import BlobRange, cut_body
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef, Body
 from mys3d.model.digest import digest_of
 from mys3d.model.encryption import Method
@@ -31,7 +32,7 @@ from mys3d.registry.codec import RowDamaged
 from mys3d.registry.transaction import Reader
 
 READ_ERRORS: Final = (Unavailable, Damaged, RowDamaged)  # of one object; the export continues with the next
-_NEEDS_CUSTOMER_KEY: Final = "it needs the client's key (SSE-C): add --sse-c-key FILE"
+_NEEDS_CUSTOMER_KEY: Final = Message("export.needs-customer-key")
 _NO_COPY: Final = "a blob is missing from the source"
 
 
@@ -64,7 +65,7 @@ class ObjectReader:
     def missing_key(self, sealing: Sealing) -> str:
         """Why an encrypted object cannot be decrypted, as far as that is known without asking a key server."""
         if sealing.method == Method.CUSTOMER:
-            return "" if self._customer_codec(sealing) else _NEEDS_CUSTOMER_KEY
+            return "" if self._customer_codec(sealing) else str(_NEEDS_CUSTOMER_KEY)
         if data_keys.needs_key_ring(sealing):
             return "it needs root's secret key, to open the key ring" if self._keys.openers is None else ""
         return "it needs the key server: configure kms.url" if self.key_server is None else ""

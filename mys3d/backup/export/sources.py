@@ -18,6 +18,7 @@ from mys3d.backup.format import Manifest, Row
 from mys3d.backup.manifests import readable_rows
 from mys3d.backup.places import Folder, Place
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import Instant
 from mys3d.node.offline import Record, StoppedNodes
 from mys3d.registry import keys
@@ -57,7 +58,7 @@ def load_backup(inventory: Inventory, place: Place, manifest: Manifest, warn: Ca
     if catalog.unindexed:
         _search_packs(inventory, catalog, place, manifest)
     if not manifest.has_blobs:
-        warn(f"backup {manifest.name} was made with --metadata: only contents that other backups hold can be exported")
+        warn(str(Message("export.metadata-only", name=manifest.name)))
     return Source(f"backup {manifest.name}", Instant(manifest.taken_at), _Files(place).read, doubts)
 
 

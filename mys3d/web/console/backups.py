@@ -3,7 +3,6 @@
 The call that saves a schedule first writes to its destination. No page shows the keys of a destination again.
 """
 
-import re
 import shlex
 from typing import Final
 
@@ -14,18 +13,18 @@ from mys3d.admin import calls
 from mys3d.admin.calls import BackupState
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.duties.duty import own_name
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, message_of
+from mys3d.messages import Message
 from mys3d.model.schedules import DEFAULT, is_bucket, mistake
-from mys3d.remote.errors import is_like_web_server
+from mys3d.remote.errors import REFUSED, foreign_cause, is_like_web_server
 from mys3d.web.console.connections import not_s3
-from mys3d.web.console.flags import with_labels
+from mys3d.web.console.drawing import as_sentence
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 
 _DAY_SECONDS: Final = 86_400
 _INTERVALS: Final = (3600, 6 * 3600, 12 * 3600, _DAY_SECONDS, 7 * _DAY_SECONDS, 30 * _DAY_SECONDS)
 _VERIFY_INTERVALS: Final = (0, 7 * _DAY_SECONDS, 30 * _DAY_SECONDS, 90 * _DAY_SECONDS)
-_ANSWERED: Final = re.compile(r"answered (\d{3})(?: (\w+))?")  # see remote.errors.Refused
 
 
 @page("/backups")
@@ -73,10 +72,10 @@ async def save(visit: Visit) -> Response:
         except Rejected as refusal:
             if refusal.reason is not Reason.DESTINATION_UNFIT:
                 raise
-            field, sentence = _cause(visit, refusal.detail.partition(": ")[2])
+            field, sentence = _cause(visit, message_of(refusal))
             raise FieldError(field or place, sentence) from refusal
     said = visit.t("The destination works, and the schedule {name} was saved.", name=request.name)
-    return visit.go("backups", f"{said} {with_labels(visit, changed.note)}".strip())
+    return visit.go("backups", f"{said} {as_sentence(visit.say(changed.note))}".strip())
 
 
 @page("/run-backup", "POST")
@@ -98,7 +97,7 @@ async def resume(visit: Visit) -> Response:
     except Rejected as refusal:
         if refusal.reason is not Reason.DESTINATION_UNFIT:
             raise
-        sentence = _cause(visit, refusal.detail.partition(": ")[2])[1]
+        sentence = _cause(visit, message_of(refusal))[1]
         raise FieldError("", visit.t("Edit the schedule first. {reason}", reason=sentence)) from refusal
     return visit.go("backups", visit.t("The schedule {name} was resumed.", name=visit.given["name"]))
 
@@ -124,12 +123,8 @@ def _request(visit: Visit) -> calls.SetBackupSchedule:
     """Raises FieldError."""
     name, at = visit.given.get("name", "").strip(), visit.given.get("at", "").strip()
     every = visit.whole_in("every", limits.schedule_every_seconds_min, limits.schedule_every_seconds_max)
-    if mistake(name, "/", _DAY_SECONDS, ""):
-        raise FieldError("name", visit.t("Use up to 40 letters, digits, dots, hyphens and underscores."))
-    if mistake(name, "/", _DAY_SECONDS, at):
-        raise FieldError("at", visit.t("Enter a time of day such as 02:30."))
-    if mistake(name, "/", every or _DAY_SECONDS, at):
-        raise FieldError("at", visit.t("This interval does not fit a time of day. Leave the time empty."))
+    if wrong := mistake(name, "/", every or _DAY_SECONDS, at):
+        raise FieldError(wrong.field, visit.say(wrong))
     destination = _bucket(visit) if visit.given.get("kind") == "bucket" else {"destination": _directory(visit)}
     return calls.SetBackupSchedule(
         name=name,
@@ -184,13 +179,16 @@ def _confirm_retention(visit: Visit, request: calls.SetBackupSchedule, before: B
     visit.confirm(visit.t("Delete older backups automatically?"), effect, also, button=visit.t("Test and save"))
 
 
-def _cause(visit: Visit, detail: str) -> tuple[str, str]:
+def _cause(visit: Visit, detail: Message) -> tuple[str, str]:
     """The field that a failure points to, if any, and a sentence without the error code of the other store."""
-    answer = _ANSWERED.search(detail)
-    if answer is None:
-        return "authority" if "CERTIFICATE_VERIFY_FAILED" in detail else "", _without_answer(visit, detail)
-    match answer[2]:
-        case None if is_like_web_server(int(answer[1])):
+    if detail.is_a("backups.destination-unfit") and isinstance(cause := detail.values["cause"], Message):
+        detail = cause
+    response = detail.find(*REFUSED)
+    if response is None:
+        return _without_response(visit, detail)
+    status = response.values["status"]
+    match response.values.get("code", ""):
+        case "" if isinstance(status, int) and is_like_web_server(status):
             return "url", not_s3(visit)
         case "InvalidAccessKeyId":
             return "access_key", visit.t("The store does not know this access key.")
@@ -202,14 +200,16 @@ def _cause(visit: Visit, detail: str) -> tuple[str, str]:
             return "region", visit.t("The bucket is in another region. Check the region and the URL.")
         case "AccessDenied":
             return "access_key", visit.t("This key needs permission to list, read, write and delete in the bucket.")
-    said = detail[answer.end() :].strip(": ")
-    return "", visit.t("The store refused the request (HTTP {status}). {said}", status=answer[1], said=said).strip()
+    said = response.values.get("text", "")
+    return "", visit.t("The store refused the request (HTTP {status}). {said}", status=status, said=said).strip()
 
 
-def _without_answer(visit: Visit, detail: str) -> str:
-    if "CERTIFICATE_VERIFY_FAILED" in detail:
-        return visit.t("The certificate of the store is not trusted. Check the host name, or add its CA certificate.")
-    return with_labels(visit, detail)
+def _without_response(visit: Visit, detail: Message) -> tuple[str, str]:
+    if "CERTIFICATE_VERIFY_FAILED" in foreign_cause(detail):
+        return "authority", visit.t(
+            "The certificate of the store is not trusted. Check the host name, or add its CA certificate."
+        )
+    return "", as_sentence(visit.say(detail))
 
 
 def _every(visit: Visit, seconds: int) -> str:

@@ -14,7 +14,7 @@ from mys3d.admin.targets import mistake_in_authority
 from mys3d.errors import Reason, Rejected, message_of
 from mys3d.messages import Message
 from mys3d.model.targets import FORMS, NAME, Kind, Target, mistake_in_address
-from mys3d.remote.errors import REFUSED
+from mys3d.remote.errors import REFUSED, foreign_cause
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit
 
@@ -118,7 +118,7 @@ def _diagnosis(visit: Visit, trouble: Message) -> tuple[str, str]:
             return "address", _of_refusal(visit, status, str(trouble.values.get("text", "")))
     if trouble.find("connection.timeout"):
         return "address", visit.t("The server did not answer in time. Check the address and the firewall.")
-    if diagnosis := _of_network(visit, _foreign_cause(trouble)):
+    if diagnosis := _of_network(visit, foreign_cause(trouble)):
         return diagnosis
     text = visit.say(trouble)
     return _FIELDS.get(trouble.field, "address"), text if _HOST_FIRST.match(text) else text[:1].upper() + text[1:]
@@ -135,13 +135,6 @@ def _of_refusal(visit: Visit, status: int, message: str) -> str:
     if status == 403 and message.lower().rstrip(".") in ("", "access denied"):
         return visit.t("The remote store denied access. Check the permissions of the access key there.")
     return f"{visit.t('The remote store refused the request (HTTP {status}).', status=status)} {message}".strip()
-
-
-def _foreign_cause(trouble: Message) -> str:
-    """What the operating system, OpenSSL or a client library has reported. Empty: the cause is a message of ours."""
-    while isinstance(cause := trouble.values.get("cause"), Message):
-        trouble = cause
-    return str(trouble) if trouble.is_a("general.verbatim") else ""
 
 
 def _of_network(visit: Visit, foreign: str) -> tuple[str, str] | None:

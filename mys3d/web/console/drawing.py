@@ -64,6 +64,7 @@ def _templates() -> Environment:
         lstrip_blocks=True,
         auto_reload=False,
     )
+    found.filters["sentence"] = as_sentence
     found.filters["typed"] = lambda text: Markup(_TYPED.sub(r"<code>\1</code>", str(escape(text))))
     found.filters["query"] = lambda fields: urlencode({name: text for name, text in fields.items() if text})
     found.tests["of_this_machine"] = is_of_this_machine
@@ -82,6 +83,11 @@ def draw(template: str, visit: Drawn, values: Mapping[str, Any]) -> Iterator[str
 def say(language: str, message: Message) -> str:
     """The sentence of a record in the console. Commands stand in backticks."""
     return message.render(_style(language))
+
+
+def as_sentence(text: str) -> str:
+    """Give a clause a capital letter and a full stop."""
+    return text[:1].upper() + text[1:] + ("" if not text or text.endswith((".", "?")) else ".")
 
 
 @cache

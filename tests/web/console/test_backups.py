@@ -1,13 +1,19 @@
 """Backup schedules in the console."""
 
+from contextlib import nullcontext
+from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from mys3d.admin import calls
+from mys3d.errors import message_of
+from mys3d.messages import Message
 from mys3d.model.schedules import Report, Result
 from mys3d.ports.backups import NoBackups
+from mys3d.remote.errors import Refused
+from tests.messages.nonsense import nonsense
 from tests.web.console.test_trash import sign_in_with
 
 DIRECTORY = {"name": "usb", "kind": "directory", "directory": "/mnt/my usb", "every": "86400"}
@@ -70,7 +76,7 @@ async def test_mistakes_are_shown_at_their_fields_without_codes_or_flags(root: A
     for form, detail, field, words in (
         (BUCKET, "the target answered 403 SignatureDoesNotMatch: no", "secret_key", "does not accept this secret key"),
         (BUCKET, "the target answered 400 Odd: Not now", "url", "(HTTP 400). Not now"),
-        (DIRECTORY, "accept this with --allow-root-disk", "directory", "with “Allow the root file system”"),
+        (DIRECTORY, str(Message("backups.root-disk", path="/usb")), "directory", "with “Allow the root file system”"),
     ):
         destination.report = Report(Result.FAILED, detail)
         refused = await root.post("set-backup-schedule", **form)
@@ -92,3 +98,20 @@ async def test_a_web_server_is_not_taken_for_a_store(root: Any, destination: Any
     destination.report = Report(Result.FAILED, "could not list http://far/copy/: the target answered 404")
     answer = await root.post("set-backup-schedule", **BUCKET)
     assert (answer.field, "not an S3 endpoint" in answer.text) == ("url", True)
+
+
+@pytest.mark.parametrize("wording", [nullcontext, nonsense])
+async def test_fields_and_french_do_not_depend_on_the_english(root: Any, destination: Any, wording: Any) -> None:
+    await root.post("settings", language="fr", page="backups")
+    with wording():
+        denied = message_of(Refused(403, "SignatureDoesNotMatch", "no"))
+        unread = partial(Message, "backups.read-failed", url="far")
+        for form, detail, field, words in (
+            (BUCKET, unread(cause=denied), "secret_key", "clé secrète"),
+            (BUCKET, unread(cause="[SSL: CERTIFICATE_VERIFY_FAILED]"), "authority", "certificat du"),
+            (DIRECTORY, Message("backups.root-disk", path="/usb"), "directory", "/usb se trouve sur le système"),
+            (DIRECTORY | {"at": "25:00"}, "", "at", "Saisissez"),
+        ):
+            destination.report = Report(Result.FAILED, str(detail))
+            refused = await root.post("set-backup-schedule", **form)
+            assert (refused.field, words in refused.text) == (field, True), refused.text
