@@ -13,6 +13,7 @@ from mys3d import limits
 from mys3d.auth.targets import seal, secret_of
 from mys3d.auth.vault import Vault
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.imports import Import, Options
 from mys3d.model.names import BucketId
 from mys3d.model.targets import IMPORT, NO_BUCKET, Kind, Target
@@ -43,7 +44,7 @@ async def begin(
     applied = await ports.registry.propose(BeginImport(options, Target(FORMAT, IMPORT, Kind.S3, *fields), generation))
     job = imports.current(ports.registry.view())
     if job is None or job.id != applied.index:
-        raise Rejected(Reason.NO_SUCH_IMPORT, "another import was begun at the same time")
+        raise Rejected(Reason.NO_SUCH_IMPORT, Message("imports.begun-twice"))
     return job
 
 
@@ -74,6 +75,6 @@ def source_of(ports: Ports, vault: Vault) -> tuple[Address, Credentials]:
     try:
         secret = secret_of(vault, target)
     except Unavailable as error:
-        raise Unavailable("the keys of the source are sealed under a cluster key that this node lacks") from error
+        raise Unavailable(Message("imports.cluster-key-missing")) from error
     credentials = Credentials(*msgspec.json.decode(secret, type=tuple[str, str, str]))
     return Address(target.address, target.option("region"), target.authority), credentials

@@ -1,13 +1,14 @@
 """Begin, confirm, follow, cancel and finish an import.        Floor: admin. Called by: the table of calls, status.
 
 Law: each call can be repeated after a lost answer. No answer contains the keys of the source. A plan that does not fit
-is confirmed only if the caller insists. Each function raises Rejected with a sentence, Unavailable or OutcomeUnknown.
+is confirmed only if the caller insists. Each function raises Rejected with a message, Unavailable or OutcomeUnknown.
 """
 
 from pathlib import PurePosixPath
 from typing import Final
 
-from msgspec.structs import asdict, replace
+import trio
+from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import calls, import_control
@@ -26,11 +27,12 @@ from mys3d.auth import authors, needs
 from mys3d.auth.vault import Vault
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
-from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.health.import_problems import obstacle_of, paused_buckets
 from mys3d.health.reports import Reports, collect_reports
 from mys3d.health.space import needed_bytes, usable_bytes
-from mys3d.messages.units import size
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.authors import Author
 from mys3d.model.imports import Import, Options, Phase
 from mys3d.model.names import AccessKey, NodeId
@@ -40,7 +42,7 @@ from mys3d.registry import imports, members, queries
 from mys3d.registry.transaction import Reader
 from mys3d.remote.address import Credentials, split_url
 
-_EXPECTED_URL: Final = "expected http[s]://HOST[:PORT]"
+_EXPECTED_URL: Final = Message("imports.expected-url")
 _GRANTING: Final = calls.right_to(calls.ChangeRights)  # an import gives users whatever permissions the source has
 
 
@@ -55,12 +57,12 @@ async def begin_import(
 ) -> ImportStatus:
     await _check_caller(ports, caller)
     if old := members.below(ports.registry.view(), members.IMPORTS):
-        raise _refusal(f"an import needs this release on all nodes: upgrade {', '.join(old)} first")
+        raise _refusal(Message("imports.needs-upgrade", nodes=tuple(old)))
     if mistake := mistake_in_authority(request.authority):
         raise Rejected(Reason.INVALID_COMMAND, mistake)
     options, job = _options_of(request, ports.node), imports.current(ports.registry.view())
     if imports.is_forgetting(ports.registry.view()):
-        raise Unavailable("the records of the last import are still being deleted")
+        raise Unavailable(Message("imports.still-forgetting"))
     # A repeated call may reach another node.
     if job is None or not job.phase.is_running or replace(job.options, node=options.node) != options:
         keys = Credentials(request.access_key, request.secret_key, request.session_token)
@@ -82,12 +84,11 @@ async def confirm_import(
     await _check_caller(ports, caller)
     job = _job(ports.registry.view(), request.id)
     if job.phase in (Phase.PLANNING, Phase.FAILED, Phase.CANCELLED):
-        raise _refusal(f"the import has no plan to confirm: its state is {job.phase}")
+        raise _refusal(Message("imports.no-plan", phase=job.phase))
     if job.phase is Phase.PLANNED:
         fit = _fit(await collect_reports(ports, missing, scrub), job)
         if not (fit.fits or request.ignore_space):
-            needed, usable = size(fit.needed_bytes), size(fit.usable_bytes)
-            raise _refusal(f"the import needs about {needed}, and only {usable} of usable space is free")
+            raise _refusal(Message("imports.does-not-fit", needed=fit.needed_bytes, usable=fit.usable_bytes))
         await import_control.confirm(ports, job.id)
     return await show_import(ports, missing, scrub)
 
@@ -110,9 +111,11 @@ async def list_findings(ports: Ports, request: calls.ListImportFindings) -> Impo
     job = _job(view, request.id)
     page = imports.findings(view, request.after, limits.import_findings_page_max)
     end = request.after + len(page)
-    return ImportFindings(
-        [ImportFinding(**asdict(each)) for each in page], end if page and end < job.findings_count else 0
-    )
+    findings = []
+    for each in page:
+        findings.append(ImportFinding(each.verdict, each.kind, each.name, recognize(each.text), each.bucket))
+        await trio.lowlevel.checkpoint()  # recognising a whole page at once would hold up other requests
+    return ImportFindings(findings, end if page and end < job.findings_count else 0)
 
 
 @handles(calls.CancelImport)
@@ -153,7 +156,7 @@ def state_of(reader: Reader, job: Import, reports: Reports | None) -> ImportStat
         walk=ImportCounts.of(replace(job.walk, copied_bytes=job.walk.copied_bytes + job.moving_bytes)),
         copied=ImportCounts.of(job.copied),
         differences_count=job.differences_count,
-        error=job.error,
+        error=recognize(job.error),
         problem=obstacle_of(reader, job, frozenset() if reports is None else reports.down),
         space=_fit(reports, job) if reports is not None and job.phase is Phase.PLANNED else None,
     )
@@ -167,11 +170,11 @@ async def _check_caller(ports: Ports, caller: Author | None) -> None:
 
 def _options_of(request: calls.BeginImport, node: NodeId) -> Options:
     if bool(request.url) == bool(request.path):
-        raise _refusal("expected either the URL of a store or the path of a volume")
+        raise _refusal(Message("imports.url-or-path"))
     if request.path and (not request.path.startswith("/") or "\0" in request.path):
-        raise _refusal("expected an absolute path")
+        raise _refusal(Message("imports.relative-path"))
     if request.url and not (request.access_key and request.secret_key):
-        raise _refusal("expected the access key and the secret key of the source")
+        raise _refusal(Message("imports.no-keys"))
     return Options(
         str(PurePosixPath(request.path)) if request.path else _endpoint(request.url),
         node if request.path else "",
@@ -186,18 +189,18 @@ def _endpoint(url: str) -> str:
     try:
         endpoint, bucket, _ = split_url(url, _EXPECTED_URL)
     except ValueError as error:
-        raise _refusal(str(error)) from error
+        raise _refusal(message_of(error)) from error
     if bucket or not endpoint:
-        raise _refusal(f"{_EXPECTED_URL} without a bucket: name buckets in the field buckets")
+        raise _refusal(Message("imports.bucket-in-url"))
     return endpoint
 
 
 def _job(reader: Reader, job_id: int) -> Import:
     job = imports.current(reader)
     if job is None:
-        raise _refusal("no import was found")
+        raise _refusal(Message("imports.not-found"))
     if job_id not in (0, job.id):
-        raise _refusal("another import has replaced this one")
+        raise _refusal(Message("imports.replaced"))
     return job
 
 
@@ -211,5 +214,5 @@ def _fit(reports: Reports, job: Import) -> ImportFit:
     return ImportFit(needed, usable, needed <= usable)
 
 
-def _refusal(sentence: str) -> Rejected:
-    return Rejected(Reason.INVALID_COMMAND, sentence)
+def _refusal(message: Message) -> Rejected:
+    return Rejected(Reason.INVALID_COMMAND, message)

@@ -142,7 +142,7 @@ def _summarised(findings: list[ImportFinding]) -> Iterator[str]:
     """One line for all findings of a kind that have the same text. Only those about objects may be left out."""
     groups: dict[tuple[str, str], list[ImportFinding]] = defaultdict(list)
     for finding in findings:
-        groups[finding.kind, finding.text].append(finding)
+        groups[finding.kind, str(finding.text)].append(finding)
     of_objects = [group for (kind, _), group in groups.items() if kind == "object"]
     of_others = [group for (kind, _), group in groups.items() if kind != "object"]
     most = limits.import_examples_max

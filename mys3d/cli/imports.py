@@ -42,7 +42,7 @@ from mys3d.cli.subcommands import WithSubcommands, subcommand_names
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.times import local_time
 from mys3d.messages.units import counted, span
-from mys3d.model.imports import WRONG_KEY, WRONG_SECRET, Phase
+from mys3d.model.imports import Phase
 from mys3d.model.problems import Problem
 
 _COME_BACK: Final = "repeat this command, or run `mys3d import status --wait`; `mys3d import cancel` cancels the import"
@@ -282,7 +282,7 @@ def _conclude(run: Run, status: ImportStatus, hint: str = "") -> None:
     if run.as_json or job.phase != Phase.FAILED:
         _report(run, status)
     if job.phase == Phase.FAILED:
-        is_about_keys = job.error in (WRONG_KEY, WRONG_SECRET)
+        is_about_keys = job.error.field in ("access_key", "secret_key")
         raise Failure(f"the import from {job.address} failed: {job.error}", hint if is_about_keys else "")
     if job.phase == Phase.CANCELLED:
         raise Failure("the import was cancelled before it ended")

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.importer.source import Details, Unreadable
+from mys3d.messages import Message
 from mys3d.model.locks import Lock, Mode
 from mys3d.operations.storing import REDIRECT, STORAGE_CLASSES, Described, content_of
 from mys3d.s3 import dates
@@ -22,16 +23,14 @@ from mys3d.s3.tags import checked
 
 METADATA: Final = "x-amz-meta-"
 ENCRYPTION: Final = "x-amz-server-side-encryption"
-CUSTOMER_KEY: Final = (
-    "It is encrypted with a key that only its client has (SSE-C). Copy it with a client that has the key."
-)
+CUSTOMER_KEY: Final = Message("imports.customer-key")
 
 _NAME: Final = re.compile(r"[-!#-'*+.0-9^-z|~]*")  # RFC 9110, 5.6.2, in lower case
 _METHODS: Final = {"": "", "AES256": "AES256", "aws:kms": "aws:kms", "aws:kms:dsse": "aws:kms"}
 _REFUSALS: Final = {
-    "MetadataTooLarge": f"Its metadata is larger than the {limits.metadata_bytes_max} bytes that S3 allows.",
-    "InvalidRedirectLocation": "Its website redirect does not begin with /, http:// or https://.",
-    "InvalidTag": "Its tags are not valid in S3: too many, too long, or with a character that S3 does not allow.",
+    "MetadataTooLarge": Message("imports.metadata-too-large", most=limits.metadata_bytes_max),
+    "InvalidRedirectLocation": Message("imports.invalid-redirect"),
+    "InvalidTag": Message("imports.invalid-tags"),
 }
 
 
@@ -41,7 +40,7 @@ def details_of(headers: Mapping[str, str], tags: Sequence[tuple[str, str]]) -> D
         raise Unreadable(CUSTOMER_KEY)
     method = _METHODS.get(headers.get(ENCRYPTION, ""))
     if method is None:
-        raise Unreadable("It is encrypted by a method other than SSE-S3 or SSE-KMS.")
+        raise Unreadable(Message("imports.unknown-encryption"))
     try:
         content = content_of(_described(headers), guesses_type=False, is_decoded=True)
         if tags:
@@ -50,7 +49,7 @@ def details_of(headers: Mapping[str, str], tags: Sequence[tuple[str, str]]) -> D
         raise Unreadable(_REFUSALS[error.code]) from error
     values = (content.content_type, *[value for _, value in content.headers + content.metadata])
     if CONTROL.search("".join(values)) or not _NAME.fullmatch("".join([name for name, _ in content.metadata])):
-        raise Unreadable("Its metadata has a character that an HTTP header cannot hold.")
+        raise Unreadable(Message("imports.invalid-metadata"))
     key_id = headers.get(f"{ENCRYPTION}-aws-kms-key-id", "") if method == "aws:kms" else ""
     return Details(content, _lock_of(headers), method, key_id)
 
@@ -89,5 +88,5 @@ def _lock_of(headers: Mapping[str, str]) -> Lock | None:
         return Lock(is_held=is_held) if hold else None
     until = dates.parse_date(headers.get("x-amz-object-lock-retain-until-date", ""))
     if until is None or mode not in list(Mode):
-        raise Unreadable("Its retention does not have a valid mode and date.")
+        raise Unreadable(Message("imports.invalid-retention"))
     return Lock(Mode(mode), until, is_held)

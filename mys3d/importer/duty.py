@@ -27,6 +27,7 @@ from mys3d.importer.source import Source, Unusable
 from mys3d.importer.transfer import Transfers, abort_uploads
 from mys3d.importer.volume.reader import open_volume
 from mys3d.importer.walk import first_of
+from mys3d.messages import Message
 from mys3d.model.imports import Import, Options, Phase
 from mys3d.ports import Ports
 from mys3d.registry import buckets, imports
@@ -104,7 +105,7 @@ class Importing:
             why, fails = str(error), not progress.job.source or (is_first and isinstance(error, Unusable))
         except Exception as error:  # see the law above
             log.exception("import.failed")
-            why = f"an internal error, which the log of the node describes: {type(error).__name__}"
+            why = str(Message("imports.internal-error", kind=type(error).__name__))
             fails = not progress.job.source
         else:
             return ""

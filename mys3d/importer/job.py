@@ -12,12 +12,14 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import import_control
+from mys3d.errors import message_of
 from mys3d.importer.keys import Keys
 from mys3d.importer.progress import Progress
 from mys3d.importer.setup import Setup
 from mys3d.importer.source import Source, Unreadable, Unusable
 from mys3d.importer.transfer import Transfers, abort_uploads
 from mys3d.importer.walk import SourceChanged, Walk
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.imports import Finding, Import, Phase, Position, Totals, Verdict
 from mys3d.model.names import BucketName
@@ -25,11 +27,8 @@ from mys3d.ports import Ports
 from mys3d.registry import imported, imports, queries
 from mys3d.registry.imports import PAUSE, Pause
 
-_GONE: Final = "The bucket is gone at the source. An import never deletes a bucket."
-_OTHER_SOURCE: Final = (
-    "The source does not identify itself as the store that this import began with. Check what is at its address, or "
-    "mounted at its path. To import from what is there now, cancel this import and begin another."
-)
+_GONE: Final = Message("imports.bucket-gone")
+_OTHER_SOURCE: Final = Message("imports.other-source")
 
 
 class Job:
@@ -84,10 +83,13 @@ class Job:
             compared = await setup.compare_bucket(settings)
             if is_included or any(map(_is_different, compared)):
                 return compared
-            return [*compared, Finding(Verdict.DIFFERENT, "bucket", "", "Its objects are not imported.", name)]
+            return [
+                *compared,
+                Finding(Verdict.DIFFERENT, "bucket", "", str(Message("imports.objects-not-imported")), name),
+            ]
         except Unreadable as error:
             if phase is Phase.PLANNING and self._progress.job.options.buckets:  # it may be a typing mistake
-                raise Unusable(f"The bucket {name} cannot be imported. {error}") from error
+                raise Unusable(Message("imports.bucket-unreadable", bucket=name, why=message_of(error))) from error
             verdict = Verdict.DIFFERENT if phase is Phase.COMPARING else Verdict.LEFT_OUT
             return [Finding(verdict, "bucket", "", str(error), name)]
 
@@ -121,7 +123,7 @@ class Job:
         if not job.options.buckets:
             former = partial(imported.bucket_names, source=imported.digest(self._source.identity))
             gone = sorted(set(await self._ports.registry.scan(former)) - set(names))
-            findings += [Finding(Verdict.DIFFERENT, "bucket", "", _GONE, name) for name in gone]
+            findings += [Finding(Verdict.DIFFERENT, "bucket", "", str(_GONE), name) for name in gone]
         if not (job.options.only_compares or job.differences_count or any(map(_is_different, findings))):
             view = self._ports.registry.view()
             here = [queries.bucket(view, BucketName(name)) for name in names]

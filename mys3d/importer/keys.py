@@ -13,11 +13,12 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
 from mys3d.importer.matching import PLACEHOLDER, Matching, is_same, unequal_details
 from mys3d.importer.retries import with_retries
 from mys3d.importer.source import NULL, Changed, Details, History, Source, SourceVersion, Unreadable
 from mys3d.importer.transfer import Transfers
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.imports import Claim, Import, Imported, Phase, Totals
 from mys3d.model.locks import Lock
@@ -30,17 +31,17 @@ from mys3d.registry.imported import LocalKey
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import version_ids
 
-_WRITTEN_HERE: Final = "It was written or deleted in this cluster, so the import leaves it as it is."
-_ONLY_HERE: Final = "It exists only in this cluster."
-_EMPTIED: Final = "The bucket is empty at the source, so nothing that was imported is deleted."
-_NOT_SERVED: Final = "The source lists it but does not serve it. A lifecycle rule there may be about to delete it."
+_WRITTEN_HERE: Final = Message("imports.written-here")
+_ONLY_HERE: Final = Message("imports.only-here")
+_EMPTIED: Final = Message("imports.source-emptied")
+_NOT_SERVED: Final = Message("imports.not-served")
 _REFUSALS: Final = {
-    Reason.QUOTA_EXCEEDED: "It does not fit into the quota in this cluster.",
-    Reason.LOCKED: "A compliance retention in this cluster forbids the change.",
-    Reason.NOT_VERSIONED: "The bucket keeps no versions in this cluster.",
-    Reason.NOT_LOCKABLE: "It is locked, and the bucket has no object lock in this cluster.",
-    Reason.TOO_LARGE: "Its metadata or its list of parts is too large.",
-    Reason.INVALID_COMMAND: "Its key, date or metadata cannot be stored.",
+    Reason.QUOTA_EXCEEDED: Message("imports.over-quota"),
+    Reason.LOCKED: Message("imports.locked"),
+    Reason.NOT_VERSIONED: Message("imports.not-versioned"),
+    Reason.NOT_LOCKABLE: Message("imports.not-lockable"),
+    Reason.TOO_LARGE: Message("imports.row-too-large"),
+    Reason.INVALID_COMMAND: Message("imports.not-storable"),
 }
 
 
@@ -74,7 +75,7 @@ class Keys:
         """`history`, `local`: as they were listed; None: unknown. Raises Rejected, Unavailable, OutcomeUnknown."""
         done = Result()
         if not 1 <= len(key.encode()) <= limits.key_bytes_max:
-            return Result(Totals(keys=1), f"A key can have at most {limits.key_bytes_max} bytes.")
+            return Result(Totals(keys=1), str(Message("imports.key-too-long", most=limits.key_bytes_max)))
         if history is None and local is not None and not local.ledger and self.job.phase is not Phase.COMPARING:
             return done
         listed = [(history, local)]
@@ -89,7 +90,7 @@ class Keys:
                     continue
                 except Unreadable as error:
                     return Result(done.totals + Totals(keys=1), str(error))
-            return Result(done.totals + Totals(keys=1), todo="It keeps changing.")
+            return Result(done.totals + Totals(keys=1), todo=str(Message("imports.keeps-changing")))
 
         return await with_retries(attempt)
 
@@ -100,7 +101,9 @@ class Keys:
             local = await self.ports.registry.scan(partial(_local, bucket=self.bucket, key=key))
         history = history or await self.source.history(self.name, key)
         if history.obstacle or not local.is_complete:
-            raise Unreadable(history.obstacle or f"It has more than {limits.import_key_versions_max} versions.")
+            raise Unreadable(
+                history.obstacle or Message("imports.too-many-versions", most=limits.import_key_versions_max)
+            )
         matching = Matching(local, self.digest)
         stamps = matching.stamps_of(history.versions)
         if self.writes and not is_fresh and matching.is_own and matching.has_other_than(stamps):
@@ -162,9 +165,9 @@ class _Steps:
             elif self._keys.job.options.keeps_deleted and matching.is_deleted_by(version):
                 has_current = True
             elif matching.was_deleted(stamp):
-                has_current = self._leave_out(f"{_named(version)} was deleted in this cluster.")
+                has_current = self._leave_out(Message("imports.deleted-here", version=_named(version)))
             elif position < last_here and matching.is_pinned(self._ports.clock.now()):
-                has_current = self._leave_out(f"{_named(version)} cannot be put beneath newer, locked versions.")
+                has_current = self._leave_out(Message("imports.beneath-locked", version=_named(version)))
             else:
                 has_current = await self._add(version, stamp)
             has_any |= has_current
@@ -189,12 +192,13 @@ class _Steps:
         if not self.result.has_missed:
             raise Changed
 
-    def _leave_out(self, why: str) -> bool:
-        self.result.obstacle = self.result.obstacle or why
+    def _leave_out(self, why: Message | str) -> bool:
+        """`why`: text if it comes from a listing, or from the row of an earlier failure."""
+        self.result.obstacle = self.result.obstacle or str(why)
         return False
 
-    def _note(self, todo: str, **counts: int) -> None:
-        self.result.todo = self.result.todo or todo
+    def _note(self, todo: Message, **counts: int) -> None:
+        self.result.todo = self.result.todo or str(todo)
         self.result.count(**counts)
 
     async def _add(self, version: SourceVersion, stamp: bytes) -> bool:
@@ -202,7 +206,7 @@ class _Steps:
         is_null, matching = version.id == NULL, self._matching
         why = version.obstacle
         if is_null and any(each.is_null and not matching.is_untouched(each) for each in matching.local.versions):
-            why = "The version that it replaces was changed in this cluster."
+            why = str(Message("imports.replaced-changed"))
         elif not why and self._keys.job.phase is Phase.COMPARING:
             why = matching.failure_of(stamp)
         elif not why and self._keys.writes:
@@ -213,9 +217,13 @@ class _Steps:
                     NoteNotImported(self._bucket_id, self._key, self._claim, stamp, text)
                 )
         if why:
-            return self._leave_out(why if is_null else f"{_named(version)} is not imported. {why}")
+            return self._leave_out(
+                why if is_null else Message("imports.version-left-out", version=_named(version), why=why)
+            )
         matching.added(is_null=is_null)
-        self._note(f"{_named(version)} is missing in this cluster.", copied_versions=1, copied_bytes=version.size)
+        self._note(
+            Message("imports.version-missing", version=_named(version)), copied_versions=1, copied_bytes=version.size
+        )
         return True
 
     async def _attempt(self, change: Callable[[], Awaitable[object]]) -> str:
@@ -224,15 +232,15 @@ class _Steps:
             await change()
         except Changed:
             self._require_second_miss()
-            return _NOT_SERVED
+            return str(_NOT_SERVED)
         except Unreadable as error:
-            return str(error) or "It cannot be read."
+            return str(error) or str(Message("imports.unreadable"))
         except S3Error as error:
             return error.message or error.code
         except Rejected as refusal:
             if refusal.reason not in _REFUSALS:
                 raise
-            return _REFUSALS[refusal.reason]
+            return str(_REFUSALS[refusal.reason])
         return ""
 
     async def _write(self, version: SourceVersion, stamp: bytes) -> None:
@@ -255,7 +263,7 @@ class _Steps:
             marker = SourceVersion(self._key, "placeholder", unreadable.modified_at, is_marker=True)
             await self._write(marker, PLACEHOLDER)
 
-    async def _differing(self, own: Version, version: SourceVersion) -> tuple[str, Details | None]:
+    async def _differing(self, own: Version, version: SourceVersion) -> tuple[tuple[Message, ...], Details | None]:
         """A listing may lack a header, so a difference that it shows is confirmed first."""
         details = version.details
         is_doubtful = self._keys.asks_for_details if details is None else bool(unequal_details(own, details))
@@ -264,23 +272,22 @@ class _Steps:
             try:
                 details = await self._keys.source.details(self._keys.name, version)
             except Unreadable as error:
-                self._leave_out(f"{_named(version)} cannot be compared. {error}")
+                self._leave_out(Message("imports.not-comparable", version=_named(version), why=message_of(error)))
             except Changed:
                 self._require_second_miss()
-                self._leave_out(f"{_named(version)} cannot be compared. {_NOT_SERVED}")
-        return "" if details is None or own.is_marker else unequal_details(own, details), details
+                self._leave_out(Message("imports.not-comparable", version=_named(version), why=_NOT_SERVED))
+        return () if details is None or own.is_marker else unequal_details(own, details), details
 
     async def _compare_details(self, own: Version, version: SourceVersion) -> None:
         if what := (await self._differing(own, version))[0]:
-            self._leave_out(f"{_named(version)} differs in its {what}, and the import does not change it.")
+            self._leave_out(Message("imports.differs-and-stays", version=_named(version), details=what))
 
     async def _update(self, own: Version, version: SourceVersion) -> None:
         if version.obstacle and (own.length, own.etag) != (version.size, version.etag):
-            self._leave_out(f"{_named(version)} cannot be compared. {version.obstacle}")
+            self._leave_out(Message("imports.not-comparable", version=_named(version), why=version.obstacle))
             return
         if not own.is_marker and own.etag != version.etag:
-            etags = f"the ETag {own.etag} here, and {version.etag} at the source"
-            self._leave_out(f"{_named(version)} has {etags}, whose ETag or checksum does not match its bytes.")
+            self._leave_out(Message("imports.etag-differs", version=_named(version), here=own.etag, there=version.etag))
         if not self._matching.is_untouched(own):
             await self._compare_details(own, version)
             return
@@ -288,29 +295,30 @@ class _Steps:
         if not what or details is None:
             return
         if not (own.lock or Lock()).may_become(details.lock or Lock(), self._ports.clock.now(), bypasses=True):
-            self._leave_out(f"{_named(version)} differs in its {what}. {_REFUSALS[Reason.LOCKED]}")
+            self._leave_out(Message("imports.differs-and-locked", version=_named(version), details=what))
             return
         command = UpdateImported(self._bucket_id, self._key, self._claim, own.id, details.content, details.lock)
         if self._keys.writes and (why := await self._attempt(partial(self._ports.registry.propose, command))):
             self._leave_out(why)
         else:
-            self._note(f"{_named(version)} differs in its {what}.", updated_versions=1)
+            self._note(Message("imports.details-differ", version=_named(version), details=what), updated_versions=1)
 
     async def _delete(self, own: Version) -> None:
-        gone = f"The source no longer has the version {version_ids.of(own)} of this cluster."
         if self._keys.is_emptied:
             self._leave_out(_EMPTIED)
         elif not self._matching.is_untouched(own):
-            self._leave_out(f"{gone} It was changed here, so it stays.")
+            self._leave_out(Message("imports.gone-but-changed", version=version_ids.of(own)))
         elif imported.is_in_compliance(own.lock, self._ports.clock.now()):
-            self._leave_out(f"{gone} {_REFUSALS[Reason.LOCKED]}")
+            self._leave_out(
+                Message("imports.gone-but-stays", version=version_ids.of(own), why=_REFUSALS[Reason.LOCKED])
+            )
         else:
             if self._keys.writes:
                 await self._ports.registry.propose(DeleteImported(self._bucket_id, self._key, self._claim, own.id))
-            self._note(gone, deleted_versions=1)
+            self._note(Message("imports.version-gone", version=version_ids.of(own)), deleted_versions=1)
 
 
-def _named(version: SourceVersion) -> str:
+def _named(version: SourceVersion) -> Message:
     if version.is_marker:
-        return f"The delete marker {version.id}"
-    return "The object" if version.id == NULL else f"The version {version.id}"
+        return Message("imports.the-marker", id=version.id)
+    return Message("imports.the-object") if version.id == NULL else Message("imports.the-version", id=version.id)

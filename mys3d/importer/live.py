@@ -21,6 +21,7 @@ from mys3d.importer.live_requests import Maker, Requests, parse, reason
 from mys3d.importer.live_seaweed import SeaweedListing
 from mys3d.importer.live_versions import ReadAhead, VersionReader
 from mys3d.importer.source import Details, Download, History, Source, SourceVersion, Unreadable, Unusable
+from mys3d.messages import Message
 from mys3d.model.imports import BucketSetup, IamSetup
 from mys3d.model.names import Instant
 from mys3d.ports import Ports
@@ -28,10 +29,7 @@ from mys3d.remote.address import Address, Credentials
 from mys3d.remote.errors import Refused
 from mys3d.s3 import dates
 
-_HIDDEN_KEYS: Final = (
-    "MinIO does not list the keys below a/ while a key a exists, so such keys are neither copied nor compared. "
-    "An import from the volume of a MinIO with one drive finds them."
-)
+_HIDDEN_KEYS: Final = Message("import_source.hidden-keys")
 
 
 async def open_store(ports: Ports, address: Address, credentials: Credentials) -> Source:
@@ -62,7 +60,7 @@ class LiveStore:
         self._ahead: Final = ReadAhead()
 
     async def notes(self) -> list[str]:
-        return [_HIDDEN_KEYS] if self._maker is Maker.MINIO else []
+        return [str(_HIDDEN_KEYS)] if self._maker is Maker.MINIO else []
 
     async def bucket_names(self) -> list[str]:
         created: dict[str, Instant | None] = {}
@@ -73,7 +71,7 @@ class LiveStore:
                 self._created = created
                 return sorted(created)
             if not count < len(created) <= limits.source_buckets_max:
-                raise Unusable("The source's list of buckets does not end. Name the buckets with --bucket.")
+                raise Unusable(Message("import_source.endless-buckets"))
             query["continuation-token"] = token
 
     async def bucket(self, name: str) -> BucketSetup:
@@ -111,14 +109,11 @@ class LiveStore:
         try:
             root = parse((await self._store.send("GET", query=query)).body)
         except Refused as error:
-            raise Unusable(
-                f"The source's key may not list all buckets: {reason(error)}. Give it the permission "
-                "s3:ListAllMyBuckets, or name the buckets with --bucket."
-            ) from error
+            raise Unusable(Message("import_source.may-not-list", why=reason(error))) from error
         except Unreadable as error:
             raise Unavailable(str(error)) from error
         if root is None or not root.tag.startswith("ListAllMyBuckets"):
-            raise Unavailable("The source's list of buckets is not a valid document.")
+            raise Unavailable(Message("import_source.invalid-bucket-list"))
         for bucket in root.iterfind("Buckets/Bucket"):
             created[bucket.findtext("Name") or ""] = dates.parse_date(bucket.findtext("CreationDate") or "")
         created.pop("", None)
@@ -127,7 +122,7 @@ class LiveStore:
     async def _examine(self, name: str) -> _Bucket:
         """Find out whether a bucket has versions and locks. Raises Unreadable, Unavailable."""
         if name in ("", ".", ".."):
-            raise Unreadable("The source does not have this bucket.")
+            raise Unreadable(Message("import_source.no-bucket"))
         address = Address(self._address.url, self._store.region, self._address.authority)
         requests = Requests(self._ports, address, self._credentials, name)
         is_unversioned = await _is_absent(requests, "versioning")

@@ -15,6 +15,7 @@ from mys3d import limits
 from mys3d.importer.details import details_of
 from mys3d.importer.live_requests import Maker, Requests, is_unsupported, parse, refusal
 from mys3d.importer.source import Changed, Details, SourceVersion, Unreadable
+from mys3d.messages import Message
 from mys3d.model.locks import Lock
 from mys3d.remote.errors import Refused
 from mys3d.s3 import dates
@@ -22,11 +23,11 @@ from mys3d.s3 import dates
 _MODE: Final = "x-amz-object-lock-mode"
 _UNTIL: Final = "x-amz-object-lock-retain-until-date"
 _HOLD: Final = "x-amz-object-lock-legal-hold"
-# By subresource: the root of its document, its name in a sentence, and the permission that reads it.
+# By subresource: the root of its document, its name in a sentence, and the permissions that read it.
 _DOCUMENTS: Final = {
-    "tagging": ("Tagging", "its tags", "s3:GetObjectTagging and s3:GetObjectVersionTagging"),
-    "retention": ("Retention", "its retention", "s3:GetObjectRetention"),
-    "legal-hold": ("LegalHold", "its legal hold", "s3:GetObjectLegalHold"),
+    "tagging": ("Tagging", Message("import_source.its-tags"), ("s3:GetObjectTagging", "s3:GetObjectVersionTagging")),
+    "retention": ("Retention", Message("import_source.its-retention"), ("s3:GetObjectRetention",)),
+    "legal-hold": ("LegalHold", Message("import_source.its-legal-hold"), ("s3:GetObjectLegalHold",)),
 }
 _NOT_SET: Final = ("NoSuchObjectLockConfiguration", "ObjectLockConfigurationNotFoundError", "NoSuchTagSet")
 
@@ -77,7 +78,7 @@ class DetailsReader:
             return []
         root = await self._document(version, "tagging")
         if root is None and count != "0" and "tagging" in self._unsupported:
-            raise Unreadable("It has tags, but the source cannot return them.")
+            raise Unreadable(Message("import_source.tags-unreadable"))
         tags = () if root is None else root.iter("Tag")
         return [(tag.findtext("Key") or "", tag.findtext("Value") or "") for tag in tags]
 
@@ -114,7 +115,7 @@ class DetailsReader:
         """None: the version does not have it. Raises Unreadable, Changed."""
         if subresource in self._unsupported:
             return None
-        tag, what, permission = _DOCUMENTS[subresource]
+        tag, what, permissions = _DOCUMENTS[subresource]
         query = {subresource: "", **self.query(version)}
         try:
             answer = await self._requests.send("GET", version.key, query, bytes_max=limits.source_error_bytes_max)
@@ -124,11 +125,11 @@ class DetailsReader:
             elif is_gone(error):
                 raise Changed from error
             elif error.code not in _NOT_SET:
-                raise Unreadable(refusal(error, what, permission)) from error
+                raise Unreadable(refusal(error, what, *permissions)) from error
             return None
         root = parse(answer.body)
         if root is None or not root.tag.endswith(tag):
-            raise Unreadable(f"The source's answer for {what} is not a valid document.")
+            raise Unreadable(Message("import_source.invalid-document", what=what))
         return root
 
 

@@ -15,6 +15,7 @@ from mys3d import limits
 from mys3d.importer.live_pages import Page, page_of
 from mys3d.importer.live_requests import NOTHING, Maker, Requests, is_unsupported, parse, refusal
 from mys3d.importer.source import History, SourceVersion, Unreadable
+from mys3d.messages import Message
 from mys3d.remote.client import etag_of
 from mys3d.remote.errors import Refused
 from mys3d.threads import in_turn
@@ -22,14 +23,11 @@ from mys3d.threads import in_turn
 _MINIO_CURSOR: Final = "[minio_cache:"  # follows the key in a marker, and spares MinIO a new walk for each page
 _MINIO_INVALID_NAME: Final = ("XMinioInvalidObjectName", "XMinioInvalidResourceName")
 _RESTORE_STATUS: Final = {"x-amz-optional-object-attributes": "RestoreStatus"}
-_NOT_VALID: Final = "The source's listing of this bucket is not valid."
-_STUCK: Final = "The source's listing of this bucket does not advance from one page to the next."
-_HIDDEN: Final = (
-    "The source may have this key but does not list it, so its versions are unknown. MinIO hides the keys below a/ "
-    "while a key a exists; an import from its volume finds them."
-)
-_TOO_MANY: Final = f"It has more than {limits.source_versions_max:,} versions. Delete old ones at the source."
-_UNSTEADY: Final = "Its versions changed, or were incomplete, each time that they were listed."
+_NOT_VALID: Final = Message("import_source.invalid-listing")
+_STUCK: Final = Message("import_source.stuck-listing")
+_HIDDEN: Final = Message("import_source.hidden-key")
+_TOO_MANY: Final = Message("import_source.too-many-versions", most=limits.source_versions_max)
+_UNSTEADY: Final = Message("import_source.unsteady-versions")
 
 
 class _ImpossibleKey(Unreadable):
@@ -72,7 +70,7 @@ class Listing:
         if history.versions or history.obstacle or not await self._exists(key):
             return history
         history = await self._listed_history(key)  # it may have been written just now
-        return history if history.versions else History(key, obstacle=history.obstacle or _HIDDEN)
+        return history if history.versions else History(key, obstacle=history.obstacle or str(_HIDDEN))
 
     async def _end_at_whole_key(self, page: Page, histories: list[History]) -> str:
         """Drop or complete the last key of a truncated page, and return the marker for the next one."""
@@ -92,8 +90,8 @@ class Listing:
             versions = await self._versions(key)
             if versions is not None:
                 is_too_long = len(versions) > limits.source_versions_max
-                return History(key, obstacle=_TOO_MANY) if is_too_long else History(key, versions[::-1])
-        return History(key, obstacle=_UNSTEADY)
+                return History(key, obstacle=str(_TOO_MANY)) if is_too_long else History(key, versions[::-1])
+        return History(key, obstacle=str(_UNSTEADY))
 
     async def _versions(self, key: str) -> list[SourceVersion] | None:
         """Newest first, and no more than a page beyond the limit. None: the pages do not show all of them."""
@@ -145,7 +143,7 @@ class Listing:
         except Refused as error:
             kind = _ImpossibleKey if error.code in _MINIO_INVALID_NAME else Unreadable
             permission = "s3:ListBucketVersions" if self.has_versions else "s3:ListBucket"
-            raise kind(refusal(error, "the listing of this bucket", permission)) from error
+            raise kind(refusal(error, Message("import_source.the-listing"), permission)) from error
         if "metadata" in query and (b"<!" in answer.body or answer.body.count(b"<?") > 1):
             return None  # MinIO does not escape names of metadata, and a comment could hide rows
         work = partial(page_of, answer.body, self._maker)
@@ -163,8 +161,8 @@ async def lists_versions(requests: Requests, *, is_unversioned: bool) -> bool:
         if is_unversioned and error.status in (400, 403, 405, 501):
             return False
         if is_unsupported(error):
-            raise Unreadable("The bucket may have versions, but the source cannot list them.") from error
-        raise Unreadable(refusal(error, "the versions of this bucket", "s3:ListBucketVersions")) from error
+            raise Unreadable(Message("import_source.versions-unlisted")) from error
+        raise Unreadable(refusal(error, Message("import_source.the-versions"), "s3:ListBucketVersions")) from error
     if root is not None and root.tag == "ListVersionsResult":
         return True
     if not is_unversioned:

@@ -14,26 +14,23 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
 from mys3d.importer.live_requests import AMAZON, Maker, Requests, authentication_failure, parse, reason
 from mys3d.importer.live_settings import ADMIN
 from mys3d.importer.source import Unusable
+from mys3d.messages import Message
 from mys3d.model.names import NodeId
 from mys3d.ports import HttpAnswer, Ports
 from mys3d.registry import queries
-from mys3d.remote.errors import Refused
+from mys3d.remote.errors import Refused, foreign_cause
 
 _PORTS: Final = {"http": 80, "https": 443}
 _RELEASE: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _DEPLOYMENT: Final = re.compile(r"[0-9A-Za-z-]{1,64}")
-_EXPECTED: Final = "The address of the source must be http://HOST[:PORT] or https://HOST[:PORT]"
-_NOT_S3: Final = (
-    "This address does not serve the S3 API. If it is that of a web console, use the port of the API instead, which is "
-    "usually 9000."
-)
-_USE_HTTPS: Final = "The source expects TLS at this address. Use https:// instead of http://."
-_USE_HTTP: Final = "The source does not use TLS at this address. Use http:// instead of https://."
-_ITSELF: Final = "This address belongs to this cluster. Give the address of the store that the data comes from."
+_NOT_S3: Final = Message("import_source.not-s3")
+_USE_HTTPS: Final = Message("import_source.use-https")
+_USE_HTTP: Final = Message("import_source.use-http")
+_ITSELF: Final = Message("import_source.itself")
 
 
 class _Server(msgspec.Struct, frozen=True):
@@ -60,13 +57,13 @@ def origin_of(url: str) -> str:
         parts = urlsplit(url)
         port = parts.port
     except ValueError:
-        raise Unusable(f"{_EXPECTED}, but its host or port is not valid.") from None
+        raise Unusable(Message("import_source.invalid-host")) from None
     if parts.scheme not in _PORTS or not parts.hostname or not parts.hostname.isascii() or port == 0:
-        raise Unusable(f"{_EXPECTED}.")
+        raise Unusable(Message("import_source.invalid-address"))
     if "@" in parts.netloc:
-        raise Unusable(f"{_EXPECTED}, without a user or a password: addresses are shown and logged.")
+        raise Unusable(Message("import_source.address-with-user"))
     if parts.path.strip("/") or parts.query or parts.fragment:
-        raise Unusable(f"{_EXPECTED}, without a path. To import only some buckets, name them with --bucket.")
+        raise Unusable(Message("import_source.address-with-path"))
     host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
     return f"{parts.scheme}://{host}" + ("" if port in (None, _PORTS[parts.scheme]) else f":{port}")
 
@@ -112,39 +109,39 @@ async def _greet(store: Requests, origin: str) -> HttpAnswer:
         if error.code == "AccessDenied":
             return error.answer
         if error.is_transient or error.status >= 500:
-            raise Unavailable(f"The source does not answer: {reason(error)}.") from error
+            raise Unavailable(Message("import_source.unreachable", why=reason(error))) from error
         raise Unusable(_why_refused(error, origin)) from error
     except Unavailable as error:
-        raise _connection_failure(str(error), origin) from error
+        raise _connection_failure(message_of(error), origin) from error
     root = parse(answer.body)
     if root is not None and root.tag == "ListBucketResult":
-        raise Unusable("This is the address of one bucket. Give that of the store, and name the bucket with --bucket.")
+        raise Unusable(Message("import_source.address-of-bucket"))
     if root is None or not root.tag.startswith("ListAllMyBuckets"):
         raise Unusable(_NOT_S3)
     return answer
 
 
-def _why_refused(error: Refused, origin: str) -> str:
+def _why_refused(error: Refused, origin: str) -> Message:
     is_redirected = error.answer.headers.get("location", "").startswith("https://")
     if origin.startswith("http://") and (is_redirected or (error.status == 400 and b"HTTPS" in error.answer.body)):
         return _USE_HTTPS
     if not error.code or "API port" in error.message:
         return _NOT_S3
-    return f"The source refuses to list its buckets: {reason(error)}."
+    return Message("import_source.listing-refused", why=reason(error))
 
 
-def _connection_failure(text: str, origin: str) -> Exception:
-    if "CERTIFICATE_VERIFY_FAILED" in text:
-        why = text.partition("verify failed: ")[2].partition(" (_ssl")[0].rstrip(".")
-        return Unusable(
-            f"The certificate of the source is not trusted ({why}). Use the host name that it was issued for, and "
-            "name the file with the certificate of its authority with --ca-file."
-        )
-    if any(sign in text for sign in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "record layer failure")):
+def _connection_failure(failure: Message, origin: str) -> Exception:
+    foreign = foreign_cause(failure)
+    if "CERTIFICATE_VERIFY_FAILED" in foreign:
+        why = foreign.partition("verify failed: ")[2].partition(" (_ssl")[0].rstrip(".")
+        return Unusable(Message("import_source.untrusted-certificate", why=why))
+    if any(sign in foreign for sign in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "record layer failure")):
         return Unusable(_USE_HTTP)
-    is_cut_off = any(sign in text for sign in ("was closed", "reset by peer", "Expected HTTP/"))
-    hint = " If it expects TLS, use https:// instead of http://." if is_cut_off and origin.startswith("http://") else ""
-    return Unavailable(f"The source does not answer: {text}.{hint}")
+    is_cut_off = failure.find("connection.closed-early") or any(
+        sign in foreign for sign in ("reset by peer", "Expected HTTP/")
+    )
+    may_need_tls = is_cut_off and origin.startswith("http://")
+    return Unavailable(Message("import_source.cut-off" if may_need_tls else "import_source.unreachable", why=failure))
 
 
 async def _info(store: Requests, *, is_expected: bool) -> tuple[_Info | None, bool]:
@@ -153,7 +150,7 @@ async def _info(store: Requests, *, is_expected: bool) -> tuple[_Info | None, bo
         info = msgspec.json.decode((await store.send_once("GET", ADMIN + "info")).body, type=_Info)
     except Unavailable as error:
         if not isinstance(error, Refused) or (error.is_transient and is_expected):
-            raise Unavailable(f"The source does not answer: {reason(error)}.") from error
+            raise Unavailable(Message("import_source.unreachable", why=reason(error))) from error
         return None, error.answer.body.startswith(b'{"Code":')
     except (msgspec.DecodeError, RecursionError):
         return None, False

@@ -15,9 +15,10 @@ from xml.etree.ElementTree import Element
 from mys3d.importer.details import ENCRYPTION, details_of
 from mys3d.importer.live_requests import Maker, parse
 from mys3d.importer.source import NULL, Details, SourceVersion, Unreadable
+from mys3d.messages import Message
 from mys3d.s3 import dates
 
-ARCHIVED: Final = "It is archived at the source. Restore it there, and import again."
+ARCHIVED: Final = Message("import_source.archived")
 _ARCHIVES: Final = ("GLACIER", "DEEP_ARCHIVE")
 _ROWS: Final = {"ListVersionsResult": ("Version", "DeleteMarker"), "ListBucketResult": ("Contents",)}
 
@@ -72,9 +73,9 @@ def _version_of(row: Element, maker: Maker, *, is_encoded: bool) -> SourceVersio
         raise ValueError("a row has an impossible size")
     details, obstacle = None, ""
     if not is_encoded and "\ufffd" in key and maker is Maker.SEAWEEDFS:
-        obstacle = "Its key has a control character, which SeaweedFS replaces when it lists versions."
+        obstacle = str(Message("import_source.control-character"))
     elif maker is Maker.AMAZON and row.findtext("StorageClass") in _ARCHIVES:
-        obstacle = "" if row.findtext("RestoreStatus/RestoreExpiryDate") else ARCHIVED
+        obstacle = "" if row.findtext("RestoreStatus/RestoreExpiryDate") else str(ARCHIVED)
     elif maker is Maker.MINIO:
         try:
             details = _listed_details(row)

@@ -15,9 +15,9 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
 from mys3d.importer.source import Changed, Unreadable
-from mys3d.model.imports import WRONG_KEY, WRONG_SECRET
+from mys3d.messages import Message, verbatim
 from mys3d.ports import Http, HttpAnswer, HttpRequest, Ports
 from mys3d.remote.address import Address, Credentials
 from mys3d.remote.client import S3Client, back_off
@@ -32,15 +32,17 @@ AMAZON: Final = re.compile(
 )
 _REGION: Final = re.compile(r"[a-z]{2,4}(?:-[a-z]+)+-[0-9]+")
 _NAMESPACE: Final = re.compile(rb"""\sxmlns=["'][^"']*["']""")
-_WRONG_TOKEN: Final = "The session token has expired or is not valid. Start the import again with new credentials."
-_WRONG_CLOCK: Final = "The clocks of the source and of this cluster are too far apart. Set both to the correct time."
+_WRONG_KEY: Final = Message("import_source.wrong-key")
+_WRONG_SECRET: Final = Message("import_source.wrong-secret")
+_WRONG_TOKEN: Final = Message("import_source.wrong-token")
+_WRONG_CLOCK: Final = Message("import_source.wrong-clock")
 # By error code. Garage has one code for all of them, so there the beginning of the message counts.
 _NOT_AUTHENTICATED: Final = {
-    "InvalidAccessKeyId": WRONG_KEY,
-    "XMinioAccessKeyDisabled": WRONG_KEY,
-    "Forbidden: No such key": WRONG_KEY,
-    "SignatureDoesNotMatch": WRONG_SECRET,
-    "Forbidden: Invalid signature": WRONG_SECRET,
+    "InvalidAccessKeyId": _WRONG_KEY,
+    "XMinioAccessKeyDisabled": _WRONG_KEY,
+    "Forbidden: No such key": _WRONG_KEY,
+    "SignatureDoesNotMatch": _WRONG_SECRET,
+    "Forbidden: Invalid signature": _WRONG_SECRET,
     "ExpiredToken": _WRONG_TOKEN,
     "InvalidToken": _WRONG_TOKEN,
     "InvalidTokenId": _WRONG_TOKEN,
@@ -114,9 +116,7 @@ class Requests:
             if _is_final(error):
                 raise
             await self._probe()
-            raise Unreadable(
-                f"The source answers other requests, but this one keeps failing: {reason(error)}."
-            ) from error
+            raise Unreadable(Message("import_source.request-fails", why=reason(error))) from error
 
     async def send_once(
         self,
@@ -144,7 +144,7 @@ class Requests:
             await self.send_once("GET", query={"max-keys": "1"} if self._bucket else NOTHING)
         except Unavailable as error:
             if not _is_final(error):
-                text = authentication_failure(error) or f"The source does not answer: {reason(error)}."
+                text = authentication_failure(error) or Message("import_source.unreachable", why=reason(error))
                 raise Unavailable(text) from error
 
     def _client_for(self, address: Address) -> S3Client:
@@ -161,14 +161,14 @@ def _is_final(error: Unavailable) -> bool:
     return error.status == 501 or not (error.is_transient or error.status >= 500)
 
 
-def authentication_failure(error: Unavailable) -> str:
-    """Return a sentence if the store does not accept the credentials, and else an empty text."""
+def authentication_failure(error: Unavailable) -> Message | None:
+    """Why the store does not accept the credentials. None: the error has another cause."""
     if not isinstance(error, Refused):
-        return ""
+        return None
     matches = (
         text for sign, text in _NOT_AUTHENTICATED.items() if error.code == sign or error.message.startswith(sign)
     )
-    return next(matches, "")
+    return next(matches, None)
 
 
 def is_unsupported(error: Refused) -> bool:
@@ -176,23 +176,27 @@ def is_unsupported(error: Refused) -> bool:
     return error.status == 501 or error.code in ("NotImplemented", "UnsupportedOperation", "UnsupportedArgument")
 
 
-def reason(error: Unavailable) -> str:
+def reason(error: Unavailable) -> Message:
     """What went wrong, as a part of a sentence."""
     if not isinstance(error, Refused):
-        return str(error)
-    return f"{error.status} {error.code}".strip() + (f" ({error.message.rstrip('.')})" if error.message else "")
+        return message_of(error)
+    explanation = f" ({error.message.rstrip('.')})" if error.message else ""
+    return verbatim(f"{error.status} {error.code}".strip() + explanation)
 
 
-def refusal(error: Refused, what: str, permission: str) -> str:
-    """A sentence that says why `what`, such as "its tags", cannot be read."""
+def refusal(error: Refused, what: Message | None, *permissions: str) -> Message:
+    """Why `what`, such as the tags of an object, cannot be read. None: the object itself."""
     if error.code == "NoSuchBucket":
-        return "The source does not have this bucket."
+        return Message("import_source.no-bucket")
     if error.status == 403 and error.code in ("", "AccessDenied"):
-        return f"The source's key may not read {what}: it needs the permission {permission}."
+        if what is None:
+            return Message("import_source.object-denied", permissions=permissions)
+        return Message("import_source.denied", what=what, permissions=permissions)
     if 300 <= error.status < 400:
-        region = f" in the region {error.region}" if error.region else ""
-        return f"The source keeps this bucket at another address{region}. Import it from that address."
-    return f"The source refuses to return {what}: {reason(error)}."
+        return Message("import_source.other-region" if error.region else "import_source.elsewhere", region=error.region)
+    if what is None:
+        return Message("import_source.object-refused", why=reason(error))
+    return Message("import_source.refused", what=what, why=reason(error))
 
 
 def parse(document: bytes) -> Element | None:

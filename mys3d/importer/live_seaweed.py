@@ -11,12 +11,10 @@ from typing import Final
 from mys3d import limits
 from mys3d.importer.live_listing import Listing
 from mys3d.importer.source import History, Unreadable
+from mys3d.messages import Message
 
 _HIGHEST: Final = "\U0010ffff"
-_CROWDED: Final = (
-    "SeaweedFS cannot list its versions reliably, because it and the keys that begin with it have more than "
-    f"{limits.source_page_rows:,} together."
-)
+_CROWDED: Final = Message("import_source.crowded", most=limits.source_page_rows)
 
 
 class SeaweedListing(Listing):
@@ -31,13 +29,13 @@ class SeaweedListing(Listing):
                 yield [History(key, versions[::-1]) for key, versions in page.keys.items() if key > after]
                 continue
             if prefix > after and await self._exists(prefix):
-                yield [History(prefix, obstacle=_CROWDED)]
+                yield [History(prefix, obstacle=str(_CROWDED))]
             waiting += reversed(await self._longer_prefixes(prefix))
 
     async def history(self, key: str) -> History:
         page = await self._page(limits.source_page_rows, prefix=key)
         if page.is_truncated:
-            return History(key, obstacle=_CROWDED if await self._exists(key) else "")
+            return History(key, obstacle=str(_CROWDED) if await self._exists(key) else "")
         return History(key, page.keys.get(key, [])[::-1])
 
     async def _longer_prefixes(self, prefix: str) -> list[str]:
@@ -48,7 +46,7 @@ class SeaweedListing(Listing):
             character = min(page.keys).removeprefix(prefix)[:1]
             last = characters[-1] if characters else "\0"
             if character <= last:
-                raise Unreadable("The source's listing of this bucket is not in order.")
+                raise Unreadable(Message("import_source.unordered-listing"))
             if character == "/":  # the directory a/ is found before a-b, which sorts first
                 characters += map(chr, range(ord(last) + 1, ord("/")))
             characters.append(character)

@@ -12,8 +12,10 @@ from xml.etree.ElementTree import Element
 import msgspec
 
 from mys3d import limits
+from mys3d.errors import message_of
 from mys3d.importer.live_requests import Maker, Requests, gather, is_unsupported, parse, reason, refusal
 from mys3d.importer.source import Unreadable
+from mys3d.messages import Message
 from mys3d.minio.zips import BadArchive, unpack
 from mys3d.model.imports import IamSetup
 from mys3d.remote.address import Credentials
@@ -55,9 +57,6 @@ _IAM_FILES: Final = (
     "group_mappings.json",
 )
 _TABLE: Final = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
-_NO_EXPORT: Final = (
-    "This release of MinIO cannot export its users. Update it, or stop it and import the users from its volume."
-)
 
 
 class _Quota(msgspec.Struct, frozen=True):
@@ -97,14 +96,14 @@ async def setting(bucket: Requests, subresource: str) -> bytes | None:
         is_garage = subresource in ("cors", "lifecycle") and not error.answer.body  # it has no error document for them
         if is_unsupported(error) or (error.status == 404 and (error.code not in ("", "NoSuchBucket") or is_garage)):
             return None
-        raise Unreadable(refusal(error, "this setting", _SETTINGS[subresource])) from error
+        raise Unreadable(refusal(error, Message("import_source.this-setting"), _SETTINGS[subresource])) from error
     if not document.strip():
         return None
     if subresource == "policy" and document.lstrip().startswith(b"{"):
         return document
     root = parse(document)
     if root is None or root.tag.lower() in ("html", "error"):
-        raise Unreadable("The source's answer for this setting is not a valid document.")
+        raise Unreadable(Message("import_source.invalid-setting"))
     return None if _is_default(root) else document
 
 
@@ -137,9 +136,9 @@ async def _quota(store: Requests, name: str) -> bytes | None:
     except Refused as error:
         if b"XMinioAdminNoSuchQuotaConfiguration" in error.answer.body:
             return None
-        raise Unreadable(refusal(error, "this setting", "admin:GetBucketQuota")) from error
+        raise Unreadable(refusal(error, Message("import_source.this-setting"), "admin:GetBucketQuota")) from error
     except msgspec.DecodeError as error:
-        raise Unreadable("The source's answer for this setting is not a valid document.") from error
+        raise Unreadable(Message("import_source.invalid-setting")) from error
 
 
 async def iam_of(store: Requests, credentials: Credentials) -> IamSetup:
@@ -150,8 +149,8 @@ async def iam_of(store: Requests, credentials: Credentials) -> IamSetup:
         others = await in_turn(partial(_access_keys, files))
     except Refused as error:
         if error.status == 403:
-            return IamSetup(unreadable=refusal(error, "its users", "admin:ExportIAM"))
-        return IamSetup(unreadable=f"{_NO_EXPORT} It answered {reason(error)}.")
+            return IamSetup(unreadable=str(refusal(error, Message("import_source.its-users"), "admin:ExportIAM")))
+        return IamSetup(unreadable=str(Message("import_source.no-export", why=reason(error))))
     except Unreadable as error:
         return IamSetup(unreadable=str(error))
     is_root = not credentials.token and credentials.access_key not in others  # the export has every other lasting key
@@ -163,7 +162,7 @@ def _unzipped(archive: bytes) -> dict[str, bytes]:
     try:
         return {path.rpartition("/")[2]: data for path, data in unpack(archive, limits.source_iam_bytes_max).items()}
     except BadArchive as error:
-        raise Unreadable(f"MinIO's export of its users {error}.") from error
+        raise Unreadable(Message("import_source.invalid-export", why=message_of(error))) from error
 
 
 def _access_keys(files: Mapping[str, bytes]) -> set[str]:
@@ -171,5 +170,5 @@ def _access_keys(files: Mapping[str, bytes]) -> set[str]:
     try:
         tables = {name: _TABLE.decode(files[name]) or {} for name in _IAM_FILES}
     except (KeyError, msgspec.DecodeError, RecursionError) as error:
-        raise Unreadable("MinIO's export of its users is incomplete. Its log may say why.") from error
+        raise Unreadable(Message("import_source.incomplete-export")) from error
     return {*tables["users.json"], *tables["svcaccts.json"]}

@@ -20,6 +20,7 @@ from mys3d.importer.live_details import DetailsReader, is_gone
 from mys3d.importer.live_pages import ARCHIVED
 from mys3d.importer.live_requests import NOTHING, Maker, Requests, gather, parse, refusal
 from mys3d.importer.source import NULL, Changed, Details, Download, SourceVersion, Unreadable
+from mys3d.messages import Message
 from mys3d.model.objects import Checksum
 from mys3d.ports import HttpAnswer
 from mys3d.remote.errors import Refused
@@ -92,7 +93,7 @@ class VersionReader:
         answer = await self._request("GET", version, {"range": f"bytes={start}-{stop - 1}"}, bytes_max=stop - start)
         is_whole = answer.status == 200 and stop - start == version.size
         if not is_whole and answer.headers.get("content-range") != f"bytes {start}-{stop - 1}/{version.size}":
-            raise Unreadable("The source returned another range of its bytes than was requested.")
+            raise Unreadable(Message("import_source.wrong-range"))
         _check_length(len(answer.body), stop - start)
         return answer.body
 
@@ -129,9 +130,9 @@ class VersionReader:
         try:
             headers = (await self._requests.send("HEAD", version.key, query)).headers
         except Refused as error:
-            raise Unreadable("The source does not tell the lengths of its parts.") from error
+            raise Unreadable(Message("import_source.unknown-parts")) from error
         if headers.get("x-amz-mp-parts-count") != str(count):
-            raise Unreadable("The source does not tell the lengths of its parts.")
+            raise Unreadable(Message("import_source.unknown-parts"))
         return _number(headers.get("content-length", ""))
 
     async def _request(
@@ -161,23 +162,23 @@ async def _slice(body: bytes, start: int, stop: int) -> AsyncGenerator[bytes, No
 def _number(text: str) -> int:
     """Raises Unreadable."""
     if not _NUMBER.fullmatch(text):
-        raise Unreadable("The source returned a length that is not a number.")
+        raise Unreadable(Message("import_source.invalid-length"))
     return int(text)
 
 
 def _check_length(received: int, expected: int) -> None:
     if received != expected:
-        raise Unreadable(f"The source returned {received} bytes of it where its listing promises {expected}.")
+        raise Unreadable(Message("import_source.wrong-length", received=received, expected=expected))
 
 
-def _why_refused(error: Refused) -> str:
+def _why_refused(error: Refused) -> Message:
     if error.code == "InvalidObjectState" and ("storage class" in error.message or "access tier" in error.message):
         return ARCHIVED
     if error.status == 400 and _NEEDS_CUSTOMER_KEY.search(error.message):
         return CUSTOMER_KEY
     if "kms:" in error.message:
-        return refusal(error, "it", "kms:Decrypt")
-    return refusal(error, "it", "s3:GetObject and s3:GetObjectVersion")
+        return refusal(error, None, "kms:Decrypt")
+    return refusal(error, None, "s3:GetObject", "s3:GetObjectVersion")
 
 
 def _checksums_of(headers: Mapping[str, str], parts_count: int) -> tuple[Checksum, ...]:

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from mys3d.importer.source import NULL, Details, SourceVersion
+from mys3d.messages import Message
 from mys3d.model.locks import Lock
 from mys3d.model.names import Instant, VersionId
 from mys3d.model.objects import Version
@@ -114,16 +115,16 @@ def is_same(here: Version, there: SourceVersion) -> bool:
     return here.is_marker or (here.length, here.etag) == (there.size, there.etag)
 
 
-def unequal_details(here: Version, there: Details) -> str:
-    """Such as "tags and legal hold". Empty: they are equal."""
+def unequal_details(here: Version, there: Details) -> tuple[Message, ...]:
+    """The details in which they differ, such as the tags."""
     own, lock = here.lock or Lock(is_held=None), there.lock or Lock(is_held=None)
     ours, theirs = here.content, there.content
     pairs = {
-        "content type": (ours.content_type, theirs.content_type),
-        "headers": (ours.headers, theirs.headers),
-        "metadata": (ours.metadata, theirs.metadata),
-        "tags": (ours.tags, theirs.tags),
-        "retention": (own.mode and (own.mode, own.until), lock.mode and (lock.mode, lock.until)),
-        "legal hold": (own.is_held, lock.is_held),
+        "imports.detail-content-type": (ours.content_type, theirs.content_type),
+        "imports.detail-headers": (ours.headers, theirs.headers),
+        "replication.feature-metadata": (ours.metadata, theirs.metadata),
+        "replication.feature-tags": (ours.tags, theirs.tags),
+        "imports.detail-retention": (own.mode and (own.mode, own.until), lock.mode and (lock.mode, lock.until)),
+        "imports.detail-legal-hold": (own.is_held, lock.is_held),
     }
-    return " and ".join(name for name, (first, second) in pairs.items() if first != second)
+    return tuple(Message(name) for name, (first, second) in pairs.items() if first != second)

@@ -11,8 +11,9 @@ from typing import Final
 from mys3d.api.services import Services
 from mys3d.auth import data_keys
 from mys3d.auth.data_keys import KeyRefused
-from mys3d.errors import Rejected, S3Error
+from mys3d.errors import Rejected, S3Error, message_of
 from mys3d.importer.source import Details, Unreadable
+from mys3d.messages import Message
 from mys3d.minio.migration import buckets, exposure, iam, iam_export
 from mys3d.minio.migration.buckets import Stage
 from mys3d.minio.migration.draft import Draft, Status, as_comparison, as_plan, carry_out, try_out
@@ -89,7 +90,7 @@ class Setup:
             await buckets.create_key(self._ports, self._vault, data_keys.name_of(wanted))
             return Encrypted(*await data_keys.new_key(self._ports, self._vault, wanted))
         except (KeyRefused, Rejected, S3Error) as error:
-            raise Unreadable(f"It cannot be encrypted here: {str(error).removesuffix('.')}.") from error
+            raise Unreadable(Message("imports.not-encryptable", why=str(error).removesuffix("."))) from error
 
     async def plan_iam(self, iam: IamSetup) -> list[Finding]:
         def plan(draft: Draft) -> None:
@@ -110,16 +111,19 @@ class Setup:
         try:
             export = iam_export.read(setup)
         except iam_export.BadExport as error:
-            draft.say(Status.LEFT_OUT, USER, "", f"Users, groups and policies are left out: {error}.")
+            text = Message("migration.users-left-out", why=message_of(error))
+            if setup.unreadable:  # a whole sentence, which is recognised only with its full stop
+                text = Message("migration.users-unreadable", why=f"{error}.")
+            draft.say(Status.LEFT_OUT, USER, "", text)
             return
         iam.reconcile(draft, export, self._vault, self._ports.entropy)
 
 
-def _root_note(draft: Draft, access_key: str) -> str:
+def _root_note(draft: Draft, access_key: str) -> Message:
     """The secret of the source's root is not in its export, and a volume does not name its access key either."""
     if access_key and not buckets.is_root(draft.rows, access_key):
-        return f"MinIO's root key {access_key} is not imported. Clients that use it need this cluster's: mys3d key root"
-    return "MinIO's root key is not imported. It works here only if this cluster's root has the same key and secret."
+        return Message("migration.other-root-key", access_key=access_key)
+    return Message("migration.root-key")
 
 
 async def forget_setup(ports: ObjectPorts) -> None:

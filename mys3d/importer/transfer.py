@@ -23,6 +23,7 @@ from mys3d.engine.hashing import MD5, combined, hash_of, off_loop
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.importer.retries import with_retries
 from mys3d.importer.source import Changed, Details, Download, Source, SourceVersion, Unreadable
+from mys3d.messages import Message
 from mys3d.model.buckets import Bucket
 from mys3d.model.imports import Imported
 from mys3d.model.names import BucketId, ObjectKey, UploadId, VersionId
@@ -52,7 +53,7 @@ class _Mismatch(Unavailable):
     """The bytes do not match what the source says of them."""
 
     def __init__(self, md5s: Sequence[bytes]) -> None:
-        super().__init__("the bytes do not match the ETag or checksum of the source")
+        super().__init__(Message("imports.checksum-mismatch"))
         self.md5s: Final = md5s
 
 
@@ -90,7 +91,7 @@ class Transfers:
     async def copy(self, bucket: Bucket, version: SourceVersion, imported: Imported) -> VersionId:
         """Raises Unreadable, Changed, Rejected, S3Error, Unavailable, OutcomeUnknown."""
         if version.size > limits.object_bytes_max:
-            raise Unreadable(f"It has {version.size} bytes, and an object can have {limits.object_bytes_max}.")
+            raise Unreadable(Message("imports.object-too-large", size=version.size, most=limits.object_bytes_max))
         if version.size <= limits.import_large_bytes:
             return await self._verified(bucket, version, imported)
         async with self._large:
@@ -104,7 +105,7 @@ class Transfers:
         try:
             return await self._attempt(bucket, version, imported, earlier)
         except _Mismatch as mismatch:
-            why = "Its bytes do not match its ETag or checksum, and were different in two downloads."
+            why = Message("imports.unstable-bytes")
             raise Unreadable(why) from mismatch
 
     async def _attempt(
@@ -195,7 +196,7 @@ class _Copy:
         def decide(seen: multipart.Seen) -> multipart.Completion:
             etags = [None if (part := seen.parts.get(number)) is None else part.etag for number in numbers]
             if seen.upload is None or etags != [part.etag for part in parts]:
-                raise Unavailable("a client changed or aborted the upload of an import")
+                raise Unavailable(Message("imports.upload-disturbed"))
             return multipart.Completion(numbers, own, checksums, imported=new.imported)
 
         place = Place(self._new.bucket.id, self._new.key)
@@ -239,7 +240,7 @@ class _Copy:
                     self._count(len(piece))
                     yield piece
                 if count != stop - start:
-                    raise Unreadable(f"The source sent {count} bytes of it instead of {stop - start}.")
+                    raise Unreadable(Message("imports.wrong-length", count=count, expected=stop - start))
             except (Unreadable, Changed) as failure:
                 failures.append(failure)
                 raise Unavailable(str(failure)) from failure

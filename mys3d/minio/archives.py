@@ -66,7 +66,7 @@ async def import_iam(desk: Desk, request: ImportUsers) -> None:
     """
     failed = [entry for entry in await _import_users(desk, request) if entry.status is Status.LEFT_OUT]
     if failed:
-        reasons = listed(f"{entry.kind} {entry.name}: {entry.text.removesuffix('.')}" for entry in failed)
+        reasons = listed(f"{entry.kind} {entry.name}: {str(entry.text).removesuffix('.')}" for entry in failed)
         raise S3Error(errors.INVALID, f"Everything was imported except {reasons}.")
 
 
@@ -77,7 +77,7 @@ async def import_iam_v2(desk: Desk, request: ImportUsers) -> object:
     }
     for entry in await _import_users(desk, request):
         if entry.status is Status.LEFT_OUT:
-            answer["failed"][_ENTITIES[entry.kind]].append({"name": entry.name, "error": entry.text})
+            answer["failed"][_ENTITIES[entry.kind]].append({"name": entry.name, "error": str(entry.text)})
         elif entry.status is not Status.NOTE:
             answer["added" if entry.status is Status.PENDING else "skipped"][_ENTITIES[entry.kind]].append(entry.name)
     return answer
@@ -191,7 +191,7 @@ def _status_of(entries: Iterable[Entry]) -> dict[str, object]:
     problems: dict[str, list[str]] = {}
     for entry in entries:
         field = _FIELDS.get(entry.kind, "")
-        problems.setdefault(field, []).extend([entry.text] if entry.status is Status.LEFT_OUT else [])
+        problems.setdefault(field, []).extend([str(entry.text)] if entry.status is Status.LEFT_OUT else [])
     texts = {field: " ".join(each) for field, each in problems.items()}
     status: dict[str, object] = {"error": rest} if (rest := texts.pop("", "")) else {}
     return status | {field: {"isSet": True, **({"error": text} if text else {})} for field, text in texts.items()}

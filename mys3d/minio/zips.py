@@ -8,6 +8,7 @@ import zipfile
 import zlib
 
 from mys3d import limits
+from mys3d.messages import Message
 
 
 class BadArchive(Exception):
@@ -19,19 +20,19 @@ def unpack(archive: bytes, bytes_max: int) -> dict[str, bytes]:
     files: dict[str, bytes] = {}
     left = bytes_max
     if archive.count(b"PK\x01\x02") > limits.import_archive_files_max:  # each entry of its directory begins so
-        raise BadArchive(f"has more than {limits.import_archive_files_max} files")
+        raise BadArchive(Message("import_source.archive-too-many-files", most=limits.import_archive_files_max))
     try:
         with zipfile.ZipFile(io.BytesIO(archive)) as opened:
             for member in opened.infolist():
                 if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
-                    raise BadArchive("is compressed with another method than deflate")  # the others have no limit
+                    raise BadArchive(Message("import_source.archive-not-deflate"))  # the others have no limit
                 if member.filename in files:
-                    raise BadArchive("has two files of the same name")
+                    raise BadArchive(Message("import_source.archive-duplicate"))
                 with opened.open(member) as file:
                     data = files[member.filename] = file.read(left + 1)
                 left -= len(data)
                 if left < 0:
-                    raise BadArchive(f"has more than {bytes_max} bytes when it is unpacked")
+                    raise BadArchive(Message("import_source.archive-too-large", most=bytes_max))
     except (zipfile.BadZipFile, zlib.error, EOFError, ValueError, OverflowError, RuntimeError) as error:
-        raise BadArchive("is not a valid archive") from error
+        raise BadArchive(Message("import_source.archive-invalid")) from error
     return {path: data for path, data in files.items() if not path.endswith("/")}

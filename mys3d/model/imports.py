@@ -12,12 +12,6 @@ import msgspec
 from mys3d.model.names import Instant, VersionId
 
 _TOTAL_MAX: Final = 2**63 - 1  # a source can list any size, and a row cannot hold a larger sum
-# The values of `Import.error` when the source refuses the keys.
-WRONG_KEY: Final = "The source does not know this access key, or has disabled it. Check the key and the address."
-WRONG_SECRET: Final = (
-    "The source does not accept the signature. Check the secret key, and that a proxy in front of the source passes "
-    "on the Host header unchanged."
-)
 
 
 class Phase(enum.StrEnum):

@@ -11,6 +11,7 @@ import tests.restoring
 from mys3d import limits
 from mys3d.admin import calls, imports
 from mys3d.errors import Rejected, S3Error
+from mys3d.messages.wire import as_record
 from mys3d.model.declarations import Impact, without_secrets
 from mys3d.model.imports import Phase, Totals
 from mys3d.registry import members
@@ -33,7 +34,7 @@ async def test_each_call_can_be_repeated_and_no_answer_has_the_secret(jobs: Jobs
     assert answers[-1].running_import.phase is Phase.COPYING
     answers += [await imports.cancel_import(request=calls.CancelImport(), **jobs.parts) for _ in range(2)]
     assert answers[-1].job.phase is Phase.CANCELLED and (await jobs.status()).running_import is None
-    assert SECRET_KEY.encode() not in msgspec.json.encode(answers)
+    assert SECRET_KEY.encode() not in msgspec.json.encode(answers, enc_hook=as_record)
     await jobs.begin()
     with pytest.raises(Rejected, match="another import has replaced this one"):
         await imports.cancel_import(request=calls.CancelImport(begun.job.id), **jobs.parts)

@@ -5,6 +5,7 @@ from typing import Any
 from mys3d import limits
 from mys3d.admin.calls import ImportCounts, ImportFinding, ImportState
 from mys3d.cli.import_lines import Pace, next_steps, plan_lines, progress_line
+from mys3d.messages import verbatim
 from mys3d.model.imports import Phase, Totals, Verdict
 from tests.import_jobs import import_state
 
@@ -41,9 +42,13 @@ def test_rate_and_remaining_time_follow_the_last_minute_of_the_present_walk() ->
 def test_a_plan_warns_of_deletions_and_summarises_equal_findings(monkeypatch: Any) -> None:
     monkeypatch.setattr(limits, "import_examples_max", 2)
     reasons = {"a": "SSE-C.", "b": "SSE-C.", "c": "SSE-C.", "d": "Damaged.", "e": "Too long.", "f": "Too long."}
-    findings = [ImportFinding(Verdict.LEFT_OUT, "object", key, text, "photos") for key, text in reasons.items()]
-    findings += [ImportFinding(Verdict.LEFT_OUT, "replication", "", "No.", bucket) for bucket in ("logs", "photos")]
-    findings += [ImportFinding(Verdict.NOTE, "user", "ann", "Disabled.")]
+    findings = [
+        ImportFinding(Verdict.LEFT_OUT, "object", key, verbatim(text), "photos") for key, text in reasons.items()
+    ]
+    findings += [
+        ImportFinding(Verdict.LEFT_OUT, "replication", "", verbatim("No."), bucket) for bucket in ("logs", "photos")
+    ]
+    findings += [ImportFinding(Verdict.NOTE, "user", "ann", verbatim("Disabled."))]
     planned = job("planned", plan=Totals(deleted_versions=3))
     short, whole = ([*plan_lines(planned, findings, is_complete=each)] for each in (False, True))
     assert short[0] == "import from /old on n1" and "TO DELETE HERE: 3 imported versions" in short[3]

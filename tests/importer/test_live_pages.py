@@ -49,7 +49,7 @@ def test_only_amazon_archives_objects_and_a_restored_one_can_be_read():
     cold = "<StorageClass>GLACIER</StorageClass>"
     restored = f"{cold}<RestoreStatus><RestoreExpiryDate>2030-01-01T00:00:00Z</RestoreExpiryDate></RestoreStatus>"
     rows = row("a", 1, more=cold), row("a", 2, more=restored)
-    assert [version.obstacle for version in page(*rows, maker=Maker.AMAZON).keys["a"]] == [ARCHIVED, ""]
+    assert [version.obstacle for version in page(*rows, maker=Maker.AMAZON).keys["a"]] == [str(ARCHIVED), ""]
     assert [version.obstacle for version in page(*rows, maker=Maker.MYS3D).keys["a"]] == ["", ""]
 
 

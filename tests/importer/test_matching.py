@@ -32,4 +32,4 @@ def test_a_difference_is_named_and_the_storage_class_is_none():
     assert is_same(version(1), SourceVersion("a", "v", 5, 0, "e"))
     assert not is_same(version(1), SourceVersion("a", "null", 5, 0, "e"))
     there = Details(Content("text/plain", storage_class="GLACIER", tags=(("k", "v"),)), Lock(is_held=True))
-    assert unequal_details(version(1), there) == "tags and legal hold"
+    assert [*map(str, unequal_details(version(1), there))] == ["tags", "legal hold"]

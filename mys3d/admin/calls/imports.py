@@ -7,6 +7,7 @@ from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.calls.table import Request, Right, call
+from mys3d.messages import Message
 from mys3d.model.declarations import Secrecy, hidden
 from mys3d.model.imports import Phase as ImportPhase
 from mys3d.model.imports import Totals as ImportTotals
@@ -51,7 +52,7 @@ class ImportState(msgspec.Struct, frozen=True):
     walk: ImportCounts
     copied: ImportCounts
     differences_count: int
-    error: str
+    error: Message  # why it has failed or is blocked; its text is empty otherwise
     problem: Problem | None  # why it cannot continue
     space: ImportFit | None  # only while it waits for confirmation
 
@@ -71,7 +72,7 @@ class ImportFinding(msgspec.Struct, frozen=True):
     verdict: ImportVerdict
     kind: str
     name: str
-    text: str
+    text: Message
     bucket: str = ""
 
 

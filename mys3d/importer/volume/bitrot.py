@@ -7,15 +7,12 @@ from collections.abc import Sequence
 from typing import Final
 
 from mys3d.importer.source import Unusable
-from mys3d.importer.volume.files import LIVE_IMPORT
+from mys3d.messages import Message
 
 CHECKSUM_BYTES: Final = 32
 KEY: Final = bytes.fromhex("4be734fa8e238acd263e83e6bb968552040f935da39f441497e09d1322de36a0")
 
-_NO_NUMPY: Final = (
-    "MinIO's checksums cannot be verified, because NumPy does not load on this node. On x86 it needs a processor of "
-    f"the level x86-64-v2, which a virtual machine may not offer. Use another node, or {LIVE_IMPORT}"
-)
+_NO_NUMPY: Final = Message("import_volume.no-numpy")
 
 
 def are_intact(blocks: Sequence[bytes]) -> list[bool]:

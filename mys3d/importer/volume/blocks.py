@@ -19,6 +19,7 @@ from mys3d.importer.source import Unreadable
 from mys3d.importer.volume import bitrot
 from mys3d.importer.volume.files import Directory, Names, shown
 from mys3d.importer.volume.stored import Part, Stored
+from mys3d.messages import Message
 
 Range = tuple[Part, int, int]  # with a start and a stop in it
 
@@ -134,8 +135,9 @@ class Blocks:
         read = {index: data for index, (block, data) in pairs if block.has_checksum and isinstance(data, bytes)}
         for index, is_intact in zip(read, bitrot.are_intact(list(read.values())), strict=True):
             if not is_intact:
-                damage = f"the block at byte {batch[index].offset} does not match MinIO's bitrot checksum"
-                contents[index] = Unreadable(f"{shown(batch[index].path)} is damaged: {damage}.")
+                contents[index] = Unreadable(
+                    Message("import_volume.bitrot", path=shown(batch[index].path), offset=batch[index].offset)
+                )
         return contents
 
 
@@ -144,7 +146,7 @@ def _read(top: Directory, path: Names, blocks: Sequence[Block]) -> list[bytes | 
     try:
         with top.below(path[:-1]) as parent, parent.file(path[-1]) if parent else nullcontext() as file:
             if file is None:
-                raise Unreadable(f"{shown(path)} is missing.")
+                raise Unreadable(Message("import_volume.file-missing", path=shown(path)))
             contents.extend(file.read(block.offset, block.size) for block in blocks)
     except Unreadable as error:
         contents += [Unreadable(str(error))] * (len(blocks) - len(contents))

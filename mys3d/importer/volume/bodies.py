@@ -16,11 +16,13 @@ from typing import Final
 import trio
 
 from mys3d import limits
+from mys3d.errors import message_of
 from mys3d.importer.source import Unreadable
 from mys3d.importer.volume import s2
 from mys3d.importer.volume.blocks import Block, Blocks, Range, blocks_of
 from mys3d.importer.volume.files import shown
 from mys3d.importer.volume.stored import Part, Stored
+from mys3d.messages import Message
 
 _MD5: Final = re.compile("[0-9a-f]{32}")
 
@@ -76,14 +78,16 @@ class Body:
                     elif piece := await anext(pieces, b""):
                         stream.feed(piece)
                     else:
-                        raise Unreadable(f"{shown(part.path)} is damaged: its compressed data ends too early.")
+                        raise Unreadable(Message("import_volume.compressed-truncated", path=shown(part.path)))
 
 
 async def _take(stream: s2.Stream, part: Part) -> bytes:
     try:
         return await trio.to_thread.run_sync(stream.take)
     except ValueError as error:
-        raise Unreadable(f"The compressed data of {shown(part.path)} is damaged: {error}.") from error
+        raise Unreadable(
+            Message("import_volume.compressed-damaged", path=shown(part.path), why=message_of(error))
+        ) from error
 
 
 def _ranges(parts: Sequence[Part], start: int, stop: int) -> Iterator[Range]:
@@ -107,9 +111,6 @@ async def _matching_etag(pieces: AsyncGenerator[bytes, None], stored: Stored) ->
             else:
                 await trio.to_thread.run_sync(md5.update, piece)
     if md5.hexdigest() != stored.version.etag:
-        raise Unreadable(
-            f"{shown(stored.parts[0].path)} does not match its ETag: it is damaged, or was changed without MinIO. "
-            "If its content is right, upload the file with an S3 client."
-        )
+        raise Unreadable(Message("import_volume.etag-mismatch", path=shown(stored.parts[0].path)))
     if last:
         yield last

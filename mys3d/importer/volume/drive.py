@@ -15,9 +15,10 @@ import msgspec
 
 from mys3d import limits
 from mys3d.config.sources import IDENTITY_NAME
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
 from mys3d.importer.source import Unreadable, Unusable
-from mys3d.importer.volume.files import LIVE_IMPORT, SYSTEM, Directory, Kind, failure
+from mys3d.importer.volume.files import SYSTEM, Directory, Kind, failure
+from mys3d.messages import Message
 from mys3d.model.names import Instant
 
 _BUCKET: Final = re.compile(rb"[A-Za-z0-9][A-Za-z0-9._:-]{1,61}[A-Za-z0-9]")  # MinIO once allowed more than S3 does
@@ -53,9 +54,9 @@ class Drive:
             try:
                 is_same = _read_format(top) == self.format_json
             except Unreadable as error:
-                raise Unavailable(f"In {self.path}, {error}") from error
+                raise Unavailable(Message("import_volume.inside", path=self.path, why=message_of(error))) from error
             if not is_same:
-                raise Unavailable(f"{self.path} no longer holds the volume of this MinIO. Is it still mounted?")
+                raise Unavailable(Message("import_volume.unmounted", path=self.path))
             yield top
 
     def bucket_names(self) -> list[str]:
@@ -72,13 +73,12 @@ class Drive:
             written_at, uploads_count = _last_written(top), _count_uploads(top)
         notes = []
         if abs(now - written_at) < limits.minio_quiet_seconds * 1000:
-            notes.append(
-                f"MinIO wrote to this volume within the last {limits.minio_quiet_seconds // 60} minutes. If it "
-                "is still running, stop it first, or import from its address instead: mys3d import http://HOST:9000"
-            )
+            notes.append(str(Message("import_volume.recently-written", minutes=limits.minio_quiet_seconds // 60)))
         if uploads_count:
-            count = f"at least {uploads_count}" if uploads_count == limits.minio_uploads_max else uploads_count
-            notes.append(f"Unfinished multipart uploads are not imported, and the volume has {count}.")
+            is_cut = uploads_count == limits.minio_uploads_max
+            notes.append(
+                str(Message("import_volume.many-uploads" if is_cut else "import_volume.uploads", count=uploads_count))
+            )
         return notes
 
 
@@ -91,26 +91,31 @@ def recognise(path: Path) -> Drive:
     try:
         with Directory.top(path) as top, top.below([SYSTEM]) as system:
             if system is None:
-                raise Unusable(f"{path} is not the volume of a MinIO: it has no directory .minio.sys.{_hint(top)}")
+                raise Unusable(Message("import_volume.not-a-volume", path=path, hint=_hint(top)))
             data = _read_format(top)
     except FileNotFoundError as error:
-        where = "The path must be one that the node sees; in a container, mount the volume there."
-        raise Unusable(f"{path} does not exist. {where}") from error
+        raise Unusable(Message("import_volume.no-directory", path=path)) from error
     except OSError as error:
-        raise Unusable(str(failure(error, str(path)))) from error
+        raise Unusable(message_of(failure(error, str(path)))) from error
     except Unreadable as error:
-        raise Unusable(f"In {path}, {error}") from error
+        raise Unusable(Message("import_volume.inside", path=path, why=message_of(error))) from error
     try:
         stored = msgspec.json.decode(data or b"", type=_Format)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        state = "missing" if data is None else "damaged"
-        raise Unusable(f"{path}/.minio.sys/format.json is {state}. If you can, {LIVE_IMPORT}") from error
+        raise Unusable(
+            Message("import_volume.format-missing" if data is None else "import_volume.format-damaged", path=path)
+        ) from error
     if stored.format not in ("fs", "xl", "xl-single"):
-        raise Unusable(f"{path} has a format of MinIO that cannot be read. To copy its data, {LIVE_IMPORT}")
+        raise Unusable(Message("import_volume.unknown-format", path=path))
     drives_count = sum(map(len, stored.xl.sets))
     if stored.format != "fs" and drives_count != 1:
-        which = f"one of {drives_count} drives" if drives_count else "one of several drives"
-        raise Unusable(f"{path} is {which} of a MinIO, and holds only a part of each object. Instead, {LIVE_IMPORT}")
+        raise Unusable(
+            Message(
+                "import_volume.one-drive-of" if drives_count else "import_volume.one-drive",
+                path=path,
+                count=drives_count,
+            )
+        )
     return Drive(path, stored.id, stored.format == "fs", data or b"")
 
 
@@ -119,7 +124,7 @@ def _read_format(top: Directory) -> bytes | None:
         return system.read(b"format.json", limits.minio_document_bytes_max) if system else None
 
 
-def _hint(top: Directory) -> str:
+def _hint(top: Directory) -> Message:
     """The volume is often one level further down."""
     volumes = []
     for name, _ in islice(top.entries(), limits.minio_batch_keys):
@@ -129,8 +134,8 @@ def _hint(top: Directory) -> str:
         except Unreadable:
             continue  # such as lost+found
     if len(volumes) > 1:
-        return f" {len(volumes)} directories in it have one. If they are the drives of one MinIO, {LIVE_IMPORT}"
-    return f" Its subdirectory {volumes[0]} has one." if volumes else " Give the directory that MinIO was started with."
+        return Message("import_volume.several-below", count=len(volumes))
+    return Message("import_volume.one-below", name=volumes[0]) if volumes else Message("import_volume.none-below")
 
 
 def _last_written(top: Directory) -> Instant:

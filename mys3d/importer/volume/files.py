@@ -17,11 +17,11 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.importer.source import Unreadable
+from mys3d.messages import Message
 
 Names = tuple[bytes, ...]  # a path below a directory
 
 SYSTEM: Final = b".minio.sys"
-LIVE_IMPORT: Final = "start MinIO on its data again and import from it: mys3d import http://HOST:9000"
 
 _FLAGS: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
 _ABSENT: Final = (errno.ENOENT, errno.ENAMETOOLONG)
@@ -100,9 +100,9 @@ class Directory:
                 return None
             raise self._failure(error, name) from error
         if stat.S_ISLNK(status.st_mode):
-            raise Unreadable(f"{shown((*self.names, name))} is a symbolic link, and the import does not follow links.")
+            raise Unreadable(Message("import_volume.link", path=shown((*self.names, name))))
         if not stat.S_ISREG(status.st_mode) and not stat.S_ISDIR(status.st_mode):
-            raise Unreadable(f"{shown((*self.names, name))} is neither a regular file nor a directory.")
+            raise Unreadable(Message("import_volume.special-file", path=shown((*self.names, name))))
         return status
 
     def entries(self) -> Iterator[tuple[bytes, Kind]]:
@@ -120,7 +120,9 @@ class Directory:
             if file is None:
                 return None
             if file.size > bytes_max:
-                raise Unreadable(f"{file} has {file.size} bytes, and at most {bytes_max} are read.")
+                raise Unreadable(
+                    Message("import_volume.file-too-large", path=str(file), size=file.size, most=bytes_max)
+                )
             return file.read(0, file.size)
 
     @contextmanager
@@ -140,7 +142,7 @@ class Directory:
             os.close(descriptor)
 
     def _failure(self, error: OSError, *name: bytes) -> Unreadable:
-        return failure(error, shown((*self.names, *name)) or "The volume")
+        return failure(error, shown((*self.names, *name)) or Message("import_volume.the-volume"))
 
 
 class File:
@@ -162,7 +164,7 @@ class File:
             raise failure(error, str(self)) from error
         if len(data) < length:
             raise Unreadable(
-                f"{self} is truncated: it has {self.size} bytes, and should have {offset + length} or more."
+                Message("import_volume.file-truncated", path=str(self), size=self.size, least=offset + length)
             )
         return data
 
@@ -173,9 +175,12 @@ def _kind(entry: os.DirEntry[str]) -> Kind:
     return Kind.FILE if entry.is_file(follow_symlinks=False) else Kind.OTHER
 
 
-def failure(error: OSError, subject: str) -> Unreadable:
-    hint = f" The node runs as user {os.geteuid()}, who needs read access." if error.errno == errno.EACCES else ""
-    return Unreadable(f"{subject} cannot be read: {error.strerror}.{hint}")
+def failure(error: OSError, subject: str | Message) -> Unreadable:
+    """`subject`: a path, or the volume as a whole."""
+    why = str(error.strerror)
+    if error.errno == errno.EACCES:
+        return Unreadable(Message("import_volume.read-denied", subject=subject, why=why, user=os.geteuid()))
+    return Unreadable(Message("import_volume.read-failed", subject=subject, why=why))
 
 
 def in_order(names: Callable[[], Iterable[bytes]]) -> Iterator[bytes]:

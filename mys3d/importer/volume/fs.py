@@ -18,6 +18,7 @@ from mys3d.importer.source import NULL, SourceVersion, Unreadable
 from mys3d.importer.volume.files import SYSTEM, Directory, Kind, Names, shown
 from mys3d.importer.volume.stored import INTERNAL, Part, Stored, StoredKey, describe, is_transformed
 from mys3d.importer.volume.walk import Walk, unreadable
+from mys3d.messages import Message
 from mys3d.model.names import Instant
 from mys3d.s3 import mime
 
@@ -104,7 +105,7 @@ def _read_meta(top: Directory, path: Names) -> _Meta:
     try:
         return _Meta() if data is None else msgspec.json.decode(data, type=_Meta)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise Unreadable(f"{shown((*names, META))} is damaged: it is not the JSON that MinIO writes.") from error
+        raise Unreadable(Message("import_volume.invalid-json", path=shown((*names, META)))) from error
 
 
 def _parts(path: Names, size: int, listed: Sequence[_Part], metadata: Mapping[str, bytes]) -> list[Part]:
@@ -117,10 +118,10 @@ def _parts(path: Names, size: int, listed: Sequence[_Part], metadata: Mapping[st
             for part, offset in zip(listed, offsets, strict=False)
         ]
     if listed:
-        raise Unreadable(f"{shown(path)} has {size} bytes, which is not the sum of the parts in its fs.json.")
+        raise Unreadable(Message("import_volume.wrong-size", path=shown(path), size=size))
     declared = metadata.get(f"{INTERNAL}actual-size", b"")
     if has_own_lengths and declared.isdigit() and len(declared) < 20:
         return [Part(path, size, int(declared))]
     if f"{INTERNAL}compression" in metadata:
-        raise Unreadable(f"{shown(path)} is compressed, and its fs.json does not have its length.")
+        raise Unreadable(Message("import_volume.unknown-size", path=shown(path)))
     return [Part(path, size, size)]

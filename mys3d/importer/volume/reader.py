@@ -17,25 +17,24 @@ from typing import Final
 import trio
 
 from mys3d import limits
+from mys3d.errors import message_of
 from mys3d.importer.source import Changed, Details, Download, History, Source, SourceVersion, Unreadable, Unusable
 from mys3d.importer.volume import settings, users
 from mys3d.importer.volume.blocks import Blocks
 from mys3d.importer.volume.bodies import Body
 from mys3d.importer.volume.drive import Drive, is_bucket_name, recognise
-from mys3d.importer.volume.files import LIVE_IMPORT, SYSTEM, Directory, Names, shown
+from mys3d.importer.volume.files import SYSTEM, Directory, Names, shown
 from mys3d.importer.volume.fs import Fs
 from mys3d.importer.volume.stored import Layout, Stored, StoredKey
 from mys3d.importer.volume.xl import Xl
+from mys3d.messages import Message
 from mys3d.model.imports import BucketSetup, IamSetup
 from mys3d.ports import Clock, Ports
 
 _VERSION_BYTES: Final = 2048  # about what the records of a version take in memory
 _PART_BYTES: Final = 256  # and those of each of its parts
 _IAM: Final = (SYSTEM, b"config", b"iam")
-_NO_IAM: Final = (
-    f"The volume has no {shown(_IAM)}. If MinIO had no users, import with --no-users. If it kept them in etcd, "
-    f"{LIVE_IMPORT}"
-)
+_NO_IAM: Final = Message("import_volume.no-users", path=shown(_IAM))
 
 
 async def open_volume(ports: Ports, path: Path) -> Source:
@@ -63,7 +62,7 @@ class Volume:
         try:
             return await trio.to_thread.run_sync(self._drive.notes, self._clock.now())
         except Unreadable as error:
-            return [f"It is not known whether the volume has unfinished uploads: {error}"]
+            return [str(Message("import_volume.uploads-unknown", why=message_of(error)))]
 
     async def bucket_names(self) -> list[str]:
         try:
@@ -82,7 +81,14 @@ class Volume:
         except Unreadable as error:
             return settings.unknown(name, str(error))
         except ValueError as error:
-            return settings.unknown(name, f"{shown(folder)}/{settings.COMBINED} is damaged: {error}.")
+            return settings.unknown(
+                name,
+                str(
+                    Message(
+                        "import_volume.file-damaged", path=f"{shown(folder)}/{settings.COMBINED}", why=message_of(error)
+                    )
+                ),
+            )
 
     async def iam(self) -> IamSetup:
         stored: dict[str, dict[str, bytes]] = {folder: {} for folder in users.FOLDERS}
@@ -96,7 +102,7 @@ class Volume:
                         files[key.key] = await self._document(names, key)
                         size += len(key.key) + len(files[key.key])
                         if size > limits.minio_iam_bytes_max:
-                            raise Unreadable(f"They take more than {limits.minio_iam_bytes_max} bytes.")
+                            raise Unreadable(Message("import_volume.users-too-large", most=limits.minio_iam_bytes_max))
             return await trio.to_thread.run_sync(users.export, stored, self._clock.now())
         except Unreadable as error:
             return IamSetup(unreadable=str(error))
@@ -162,9 +168,11 @@ class Volume:
         """Raises Unreadable."""
         obstacle = key.obstacle or key.versions[-1].version.obstacle
         if not obstacle and key.versions[-1].version.size > limits.minio_document_bytes_max:
-            obstacle = f"It has more than {limits.minio_document_bytes_max} bytes."
+            obstacle = str(Message("imports.document-too-large", most=limits.minio_document_bytes_max))
         if obstacle:
-            raise Unreadable(f"{shown(folder)}/{key.key} cannot be read. {obstacle}")
+            raise Unreadable(
+                Message("import_volume.document-unreadable", folder=shown(folder), name=key.key, why=obstacle)
+            )
         async with aclosing(Body(self._blocks, key.versions[-1]).read(0, key.versions[-1].version.size)) as pieces:
             return b"".join([piece async for piece in pieces])
 
@@ -175,7 +183,7 @@ class Volume:
         """The top of the volume and a directory in it. One of MinIO's own may be absent, but a bucket may not."""
         with self._drive.top() as top, top.below(names) as directory:
             if directory is None and names[0] != SYSTEM:
-                raise Unreadable("The volume does not have this bucket.")
+                raise Unreadable(Message("import_volume.no-bucket"))
             yield top, directory
 
     def _check_bucket(self, name: str) -> None:
@@ -211,7 +219,7 @@ class Volume:
 
 def _bucket_path(name: str) -> Names:
     if not is_bucket_name(name.encode()):
-        raise Unreadable("The volume does not have this bucket.")
+        raise Unreadable(Message("import_volume.no-bucket"))
     return (name.encode(),)
 
 

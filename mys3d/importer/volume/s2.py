@@ -10,6 +10,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.engine.hashing import crt
+from mys3d.messages import Message
 
 _COMPRESSED, _PLAIN, _FIRST_SKIPPABLE = 0, 1, 0x80
 _HEADER_BYTES: Final = 4
@@ -38,7 +39,7 @@ class Stream:
             plain = body[_CRC_BYTES:] if kind == _PLAIN else decompress(body[_CRC_BYTES:])
             crc = crt().crc32c(plain)
             if ((crc >> 15 | crc << 17) + _CRC_DELTA) & 0xFFFFFFFF != int.from_bytes(body[:_CRC_BYTES], "little"):
-                raise ValueError("a chunk does not match its CRC")
+                raise ValueError(Message("import_volume.chunk-crc"))
             skipped, self._to_skip = self._to_skip, 0
             return plain[skipped:]
         return b""
@@ -53,7 +54,7 @@ class Stream:
             if kind >= _FIRST_SKIPPABLE:  # the stream's identifier, padding or an index
                 continue
             if kind not in (_COMPRESSED, _PLAIN) or len(body) < _CRC_BYTES:
-                raise ValueError("a chunk has an unknown type or is too short")
+                raise ValueError(Message("import_volume.chunk-type"))
             yield kind, body
 
 
@@ -64,20 +65,20 @@ def varint(data: bytes, at: int) -> tuple[int, int]:
         number |= (byte & 0x7F) << 7 * index
         if byte < 0x80:
             return number, at + index + 1
-    raise ValueError("a number is incomplete")
+    raise ValueError(Message("import_volume.number-incomplete"))
 
 
 def decompress(block: bytes) -> bytes:
     """Raises ValueError."""
     length, at = varint(block, 0)
     if length > limits.minio_chunk_bytes_max:
-        raise ValueError(f"a chunk declares {length} bytes")
+        raise ValueError(Message("import_volume.chunk-too-large", length=length))
     try:
         plain = _decode(block, at, length)
     except IndexError as error:
-        raise ValueError("a chunk ends within an element") from error
+        raise ValueError(Message("import_volume.chunk-truncated")) from error
     if len(plain) != length:
-        raise ValueError(f"a chunk declares {length} bytes and has {len(plain)}")
+        raise ValueError(Message("import_volume.chunk-length", length=length, found=len(plain)))
     return bytes(plain)
 
 
@@ -112,7 +113,7 @@ def _decode(block: bytes, at: int, length: int) -> bytearray:
             at += 4
         start = len(plain) - offset
         if start < 0 or not offset or len(plain) + count > length:
-            raise ValueError("a copy reaches outside its chunk")
+            raise ValueError(Message("import_volume.chunk-overrun"))
         plain += plain[start : start + count] if count <= offset else (plain[start:] * (count // offset + 1))[:count]
     if at > end:
         raise IndexError(at)

@@ -11,6 +11,7 @@ import msgspec
 
 from mys3d.importer.live_requests import parse
 from mys3d.importer.live_settings import is_unset
+from mys3d.messages import Message
 from mys3d.model.imports import BucketSetup
 from mys3d.model.names import Instant
 
@@ -42,16 +43,16 @@ _VERSIONED: Final = b"<VersioningConfiguration %s><Status>Enabled</Status></Vers
 def from_combined(name: str, data: bytes) -> BucketSetup:
     """Raises ValueError with a clause that says what is wrong."""
     if not data.startswith(_HEADER):
-        raise ValueError("it has an unknown format")
+        raise ValueError(Message("import_volume.settings-format"))
     try:
         fields = msgspec.msgpack.decode(data[len(_HEADER) :], type=dict[str, object])
     except (msgspec.DecodeError, RecursionError) as error:
-        raise ValueError("it is not valid MessagePack") from error
+        raise ValueError(Message("import_volume.settings-invalid")) from error
     documents = {}
     for subresource, (field, _) in _SETTINGS.items():
         document = fields.get(field) or b""
         if not isinstance(document, bytes):
-            raise ValueError(f"its field {field} is not a document")  # noqa: TRY004 - bad input, not a bad argument
+            raise ValueError(Message("import_volume.settings-field", field=field))  # noqa: TRY004 - bad input, not a bad argument
         documents[subresource] = document
     return _setup(name, _instant(fields.get("Created")), documents, fields.get("LockEnabled") is True)
 

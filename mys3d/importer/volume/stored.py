@@ -13,8 +13,9 @@ from msgspec.structs import replace
 
 from mys3d.importer.details import CUSTOMER_KEY, details_of
 from mys3d.importer.source import Details, History, SourceVersion, Unreadable
-from mys3d.importer.volume.files import LIVE_IMPORT, Directory, Names
+from mys3d.importer.volume.files import Directory, Names
 from mys3d.importer.volume.s2 import varint
+from mys3d.messages import Message
 from mys3d.model.names import Instant
 from mys3d.model.objects import Checksum
 from mys3d.s3 import dates
@@ -122,11 +123,11 @@ def _refuse_unreadable(metadata: Mapping[str, bytes]) -> None:
     if any(name.startswith(_ENCRYPTION) for name in metadata):
         if f"{_ENCRYPTION}sealed-key" in metadata and f"{_ENCRYPTION}s3-kms-key-id" not in metadata:
             raise Unreadable(CUSTOMER_KEY)
-        raise Unreadable(f"MinIO encrypted it. To copy it, {LIVE_IMPORT}")
+        raise Unreadable(Message("import_volume.encrypted"))
     if metadata.get(f"{INTERNAL}transition-status") == b"complete":
-        raise Unreadable(f"MinIO moved its data to a remote tier. To copy it, {LIVE_IMPORT}")
+        raise Unreadable(Message("import_volume.tiered"))
     if _text(metadata.get(f"{INTERNAL}compression", b"")) not in ("", *_COMPRESSIONS):
-        raise Unreadable(f"MinIO compressed it in an unknown format. To copy it, {LIVE_IMPORT}")
+        raise Unreadable(Message("import_volume.unknown-compression"))
 
 
 def _details(headers: dict[str, str]) -> Details:

@@ -13,7 +13,7 @@ from typing import Final
 import msgspec
 
 from mys3d.importer.source import Unreadable
-from mys3d.importer.volume.files import LIVE_IMPORT
+from mys3d.messages import Message
 from mys3d.model.imports import IamSetup
 from mys3d.model.names import Instant
 from mys3d.policy import ready_made
@@ -72,7 +72,7 @@ def _built_in(actions: Sequence[str]) -> Json:
 def _entry(folder: str, name: str, data: bytes, now: Instant, path: str) -> object:
     """None: MinIO does not export it."""
     if not data.lstrip().startswith(b"{") or b"\0" in data or not _is_text(data):
-        raise Unreadable(f"MinIO encrypted its users, or {path} is damaged. To copy them, {LIVE_IMPORT}")
+        raise Unreadable(Message("import_volume.users-encrypted", path=path))
     try:
         document = msgspec.json.decode(data, type=dict[str, object])
         if folder == "policies":
@@ -88,7 +88,7 @@ def _entry(folder: str, name: str, data: bytes, now: Instant, path: str) -> obje
         return None if name == _SITE_REPLICATOR else _service_account(name, credentials)
     except (ValueError, msgspec.DecodeError, RecursionError, OverflowError):
         # The cause is left out: its text could quote a secret key.
-        raise Unreadable(f".minio.sys/{path} is damaged: it is not the JSON that MinIO writes.") from None
+        raise Unreadable(Message("import_volume.invalid-json", path=f".minio.sys/{path}")) from None
 
 
 def _is_text(data: bytes) -> bool:

@@ -12,6 +12,7 @@ from mys3d import limits
 from mys3d.importer.source import Unreadable
 from mys3d.importer.volume.files import Directory, in_order
 from mys3d.importer.volume.stored import StoredKey
+from mys3d.messages import Message
 
 _REPLACEMENT: Final = "\ufffd".encode()  # stands for bytes of a name that are not UTF-8
 _LAST_CHARACTER: Final = "\U0010ffff".encode()
@@ -55,13 +56,13 @@ class Walk:
 
     def _visit(self, directory: Directory, segment: bytes, key: bytes) -> tuple[StoredKey | None, bool]:
         if len(key) > limits.key_bytes_max or len(directory.names) > limits.minio_depth_max:
-            return unreadable(key, "Its path in the volume is too long or too deep for a key."), False
+            return unreadable(key, str(Message("import_volume.path-too-long"))), False
         try:
             stored, has_children = self.visit(directory, segment, key)
         except Unreadable as error:
             return unreadable(key, str(error)), False
         if stored is None and not has_children and _REPLACEMENT in segment and not segment.endswith(b"/"):
-            return unreadable(key, "Its name in the volume is not UTF-8, so it cannot be a key."), False
+            return unreadable(key, str(Message("import_volume.not-utf8"))), False
         return stored, has_children
 
     def _below(self, directory: Directory, name: bytes, prefix: bytes) -> Iterator[StoredKey]:

@@ -10,11 +10,13 @@ from typing import Final
 from uuid import UUID
 
 from mys3d import limits
+from mys3d.errors import message_of
 from mys3d.importer.source import NULL, SourceVersion, Unreadable
 from mys3d.importer.volume import bitrot, xl_meta
-from mys3d.importer.volume.files import LIVE_IMPORT, Directory, Kind, Names, shown
+from mys3d.importer.volume.files import Directory, Kind, Names, shown
 from mys3d.importer.volume.stored import INTERNAL, Part, Stored, StoredKey, describe, is_transformed
 from mys3d.importer.volume.walk import Walk, unreadable
+from mys3d.messages import Message
 from mys3d.model.names import Instant
 
 META: Final = b"xl.meta"
@@ -47,7 +49,7 @@ class Xl:
             stored.inline = b"".join([block[bitrot.CHECKSUM_BYTES :] for block in blocks])
             damaged = [block for block in blocks if not next(results)]
             if damaged or len(stored.inline) != stored.parts[0].size:
-                stored.refuse("Its data in xl.meta is damaged: it does not match MinIO's bitrot checksum.")
+                stored.refuse(str(Message("import_volume.inline-bitrot")))
 
 
 def _blocks(stored: Stored) -> list[bytes]:
@@ -83,7 +85,7 @@ def _without_meta(directory: Directory, key: bytes) -> StoredKey | None:
     """Part files show that this was an object and not only a prefix of other keys."""
     for name, kind in islice(directory.entries(), limits.minio_batch_keys):  # a prefix may have millions
         if kind is Kind.DIRECTORY and _DATA_DIRECTORY.fullmatch(name) and _has_parts(directory, name):
-            return unreadable(key, f"{shown(directory.names)} has part files, but its xl.meta is missing.")
+            return unreadable(key, str(Message("import_volume.meta-missing", path=shown(directory.names))))
     return None
 
 
@@ -106,11 +108,11 @@ def _read(directory: Directory, key: str) -> StoredKey | None:
         meta = xl_meta.parse(data)
         versions = [_stored(key, record, meta, directory) for record in meta.versions if _is_listed(record)]
     except xl_meta.UnknownFormat as error:
-        raise Unreadable(
-            f"Its xl.meta has a format that cannot be read ({error}). To copy it, {LIVE_IMPORT}"
-        ) from error
+        raise Unreadable(Message("import_volume.meta-format", why=message_of(error))) from error
     except ValueError as error:
-        raise Unreadable(f"{shown((*directory.names, META))} is damaged: {error}.") from error
+        raise Unreadable(
+            Message("import_volume.file-damaged", path=shown((*directory.names, META)), why=message_of(error))
+        ) from error
     return StoredKey(key, versions, weight=len(data))
 
 
@@ -140,9 +142,9 @@ def _stored(key: str, record: xl_meta.Object | xl_meta.Marker, meta: xl_meta.XlM
         return stored
     stored.block_bytes = record.block_bytes
     if (record.data_drives, record.parity_drives) != (1, 0):
-        stored.refuse(f"It is erasure-coded over several drives. To copy it, {LIVE_IMPORT}")
+        stored.refuse(str(Message("import_volume.erasure-coded")))
     elif record.bitrot_algorithm != _HIGHWAY_HASH or not 1024 <= record.block_bytes <= limits.minio_block_bytes_max:
-        stored.refuse(f"It has bitrot checksums of an unknown kind. To copy it, {LIVE_IMPORT}")
+        stored.refuse(str(Message("import_volume.unknown-checksums")))
     elif record.size == 0:
         stored.inline = b""
     elif len(parts) == 1 and (inline := meta.inline.get(version_id) or meta.inline.get(directory)):
@@ -150,7 +152,7 @@ def _stored(key: str, record: xl_meta.Object | xl_meta.Marker, meta: xl_meta.XlM
         is_stale = f"{INTERNAL}inline-data" not in metadata and _has_parts(parent, directory.encode())
         stored.inline = None if is_stale else inline
     elif f"{INTERNAL}inline-data" in metadata:
-        stored.refuse("Its data in xl.meta is damaged or missing.")
+        stored.refuse(str(Message("import_volume.inline-damaged")))
     return stored
 
 
@@ -162,7 +164,7 @@ def _parts(record: xl_meta.Object, directory: Names, has_own_lengths: bool) -> l
         declared = (record.system or {}).get("X-Minio-Internal-actual-size")
         lengths = [int(declared)] if declared and declared.isdigit() else lengths
     if not len(numbers) == len(sizes) == len(lengths) or sum(sizes) != record.size or min(lengths, default=0) < 0:
-        raise ValueError("the parts of a version do not add up to its size")
+        raise ValueError(Message("import_volume.parts-sum"))
     return [
         Part((*directory, b"part.%d" % number), size, length)
         for number, size, length in zip(numbers, sizes, lengths, strict=True)

@@ -13,6 +13,7 @@ from msgspec import Meta, Raw, field
 
 from mys3d import limits
 from mys3d.engine.hashing import crt
+from mys3d.messages import Message
 
 _MAGIC: Final = b"XL2 "
 _FORMATS: Final = {b"1   ": 0, b"\1\0\0\0": 0, b"\1\0\1\0": 1, b"\1\0\2\0": 2, b"\1\0\3\0": 3}  # the minor number
@@ -75,7 +76,7 @@ _inline_of: Final = msgspec.msgpack.Decoder(dict[str, bytes]).decode
 def parse(data: bytes) -> XlMeta:
     """Raises UnknownFormat, and ValueError with a clause that says what is damaged."""
     if len(data) < 8 or not data.startswith(_MAGIC):
-        raise ValueError("it does not begin like an xl.meta")
+        raise ValueError(Message("import_volume.meta-magic"))
     minor = _FORMATS.get(data[4:8])
     if minor is None:
         raise UnknownFormat(f"{int.from_bytes(data[4:6], 'little')}.{int.from_bytes(data[6:8], 'little')}")
@@ -83,11 +84,11 @@ def parse(data: bytes) -> XlMeta:
     if minor >= 2:
         checksum, at = _integer(data, at)
         if checksum != int.from_bytes(crt().XXHash.compute_xxhash64(body)[-4:], "big"):
-            raise ValueError("it does not match its checksum")
+            raise ValueError(Message("import_volume.meta-checksum"))
     try:
         versions = _indexed(body) if minor == 3 else _journal(body)
     except (msgspec.DecodeError, RecursionError) as error:
-        raise ValueError("its list of versions is not valid") from error
+        raise ValueError(Message("import_volume.meta-versions")) from error
     return XlMeta(versions, _inline(memoryview(data)[at:]))
 
 
@@ -101,10 +102,10 @@ def _indexed(body: bytes) -> list[Object | Marker]:
     header_format, at = _integer(body, 0)
     version_format, at = _integer(body, at)
     if header_format > _HEADER_FORMAT_MAX or version_format > _VERSION_FORMAT_MAX:
-        raise UnknownFormat(f"1.3 with headers {header_format} and versions {version_format}")
+        raise UnknownFormat(Message("import_volume.meta-newer", headers=header_format, versions=version_format))
     count, at = _integer(body, at)
     if count > limits.minio_versions_max:
-        raise ValueError(f"it declares {count} versions, and at most {limits.minio_versions_max} are read")
+        raise ValueError(Message("import_volume.meta-too-many", count=count, most=limits.minio_versions_max))
     versions = []
     for _ in range(count):
         _, at = _string(body, at)
@@ -121,10 +122,10 @@ def _journal(body: bytes) -> list[Object | Marker]:
 
 def _version(entry: _Entry) -> Object | Marker:
     if entry.kind == 3:
-        raise UnknownFormat("of 2020 or earlier, which only setups with several drives used")
+        raise UnknownFormat(Message("import_volume.meta-older"))
     version = {1: entry.object, 2: entry.marker}.get(entry.kind)
     if version is None:
-        raise ValueError("one of its versions is neither an object nor a delete marker")
+        raise ValueError(Message("import_volume.meta-version-type"))
     return version
 
 
@@ -144,7 +145,7 @@ def _integer(data: bytes, at: int) -> tuple[int, int]:
     if tag is not None and tag < 0x80:
         return tag, at + 1
     if tag not in _INTEGERS:
-        raise ValueError("it is truncated, or a number is missing")
+        raise ValueError(Message("import_volume.meta-number-missing"))
     end = at + 1 + _INTEGERS[tag]
     return int.from_bytes(data[at + 1 : end], "big"), end
 
@@ -158,7 +159,7 @@ def _string(data: bytes, at: int) -> tuple[bytes, int]:
         start = at + 1 + _STRINGS[tag]
         length = int.from_bytes(data[at + 1 : start], "big")
     else:
-        raise ValueError("it is truncated, or a field is missing")
+        raise ValueError(Message("import_volume.meta-field-missing"))
     if start + length > len(data):
-        raise ValueError("it is truncated")
+        raise ValueError(Message("import_volume.meta-truncated"))
     return data[start : start + length], start + length

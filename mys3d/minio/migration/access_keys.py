@@ -7,16 +7,18 @@ same source. One whose policy cannot be translated is disabled, and denies every
 import hmac
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Final
 
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.access import check_key
 from mys3d.auth.vault import NONCE_BYTES, Vault
-from mys3d.errors import Rejected, Unavailable
+from mys3d.errors import Rejected, Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.minio.account import DENIAL, ROOTS
 from mys3d.minio.migration.buckets import is_root
-from mys3d.minio.migration.draft import Draft, Origin, Status, conflict_text, pending_text
+from mys3d.minio.migration.draft import Draft, Origin, Status, conflict_text, left_out, pending_text
 from mys3d.minio.migration.iam_export import Export, ServiceAccount
 from mys3d.minio.migration.policies import is_same_text
 from mys3d.model.access import Credential, User, is_minio_policy
@@ -30,6 +32,7 @@ from mys3d.registry.import_marks import KEY, USER, Item, marked_names
 from mys3d.registry.import_steps import ImportStep, ItemChange
 
 SERVICE_ACCOUNT: Final = "service account"  # the kind of its findings
+_SERVICE_ACCOUNT: Final = Message("migration.the-service-account")
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +46,7 @@ class _Key:
     is_disabled: bool = False
     title: str = ""
     description: str = ""
-    blocker: str = ""  # why it has no access
+    blocker: Message | None = None  # why it has no access
 
 
 class Keys:
@@ -52,7 +55,7 @@ class Keys:
     def __init__(self, draft: Draft, export: Export, vault: Vault, entropy: Entropy) -> None:
         self._draft, self._export, self._vault, self._entropy = draft, export, vault, entropy
         self._wanted: Final[dict[str, _Key]] = {}
-        self._obstacles: Final[dict[str, str]] = {}  # of the keys of users
+        self._obstacles: Final[dict[str, Message]] = {}  # of the keys of users
         self._settled: Final[set[str]] = set()
         for name, user in export.users.items():
             if why := _invalid(name, user.secret_key):
@@ -61,24 +64,24 @@ class Keys:
                 self._wanted[name] = _Key(name, user.secret_key)
         for name, account in export.service_accounts.items():
             if why := _invalid(name, account.secret_key) or self._without_parent(name, account):
-                draft.say(Status.LEFT_OUT, SERVICE_ACCOUNT, name, f"The service account is left out: {why}.")
+                draft.say(Status.LEFT_OUT, SERVICE_ACCOUNT, name, left_out(_SERVICE_ACCOUNT, why))
             else:
                 self._wanted[name] = self._of_account(account)
 
-    def _without_parent(self, name: str, account: ServiceAccount) -> str:
+    def _without_parent(self, name: str, account: ServiceAccount) -> Message | None:
         export, parent = self._export, account.parent
         if name in export.users:
-            return "a user of the source has the same access key"
+            return Message("migration.key-of-user")
         if account.is_external:
-            return f"its parent {parent} is a user of LDAP or OpenID"
+            return Message("migration.external-parent", parent=parent)
         if parent in export.users:
-            return f"the name of its parent {ROOTS} is reserved" if parent == ROOTS else ""
+            return Message("migration.reserved-parent", parent=ROOTS) if parent == ROOTS else None
         if export.root:
-            return "" if parent == export.root else f"the source has no user {parent}"
+            return None if parent == export.root else Message("migration.no-parent", parent=parent)
         was_roots = self._owner_here(name) == ROOTS and self._draft.origin(Item(KEY, name)) is not Origin.LOCAL
         if is_root(self._draft.rows, parent) or was_roots:
-            return ""
-        return f"its parent {parent} is not a user of the source, and not known to be its root"
+            return None
+        return Message("migration.unknown-parent", parent=parent)
 
     def _of_account(self, account: ServiceAccount) -> _Key:
         export, most = self._export, limits.key_words_chars_max
@@ -88,15 +91,20 @@ class Keys:
         groups = [name for name in account.groups or () if name in export.groups]
         try:
             if account.policy is None:
-                raise PolicyFault("the source did not export it")
+                raise PolicyFault(Message("migration.policy-not-exported"))
             key = replace(
                 key, policy="" if minio.is_blank(account.policy) else minio.translate_identity(account.policy)
             )
         except PolicyFault as fault:
-            return replace(key, policy=DENIAL, is_disabled=True, blocker=f"its policy cannot be translated: {fault}")
+            return replace(
+                key,
+                policy=DENIAL,
+                is_disabled=True,
+                blocker=Message("migration.key-policy-untranslatable", why=message_of(fault)),
+            )
         if lost := next((name for name in groups if owner not in (export.groups[name].members or ())), ""):
             return replace(
-                key, policy=DENIAL, is_disabled=True, blocker=f"it is in the group {lost} without its parent"
+                key, policy=DENIAL, is_disabled=True, blocker=Message("migration.group-without-parent", group=lost)
             )
         return key
 
@@ -108,12 +116,15 @@ class Keys:
         user = None if here is None else queries.user(self._draft.rows, UserId(here.user))
         return "" if user is None else user.name
 
-    def _say(self, status: Status, name: str, text: str) -> None:
-        """The key of a user is reported as a part of that user, and only if something is the matter with it."""
+    def _say(self, status: Status, name: str, text: Callable[..., Message]) -> None:
+        """The key of a user is reported as a part of that user, and only if something is the matter with it.
+
+        `text` gets the subject of its sentence, which depends on that.
+        """
         if name not in self._export.users and name != self._owner_here(name):
-            self._draft.say(status, SERVICE_ACCOUNT, name, text.replace("{}", "The service account", 1))
+            self._draft.say(status, SERVICE_ACCOUNT, name, text(subject=_SERVICE_ACCOUNT))
         elif status is not Status.SAME:
-            self._draft.say(status, USER, name, text.replace("{}", "The user's access key", 1))
+            self._draft.say(status, USER, name, text(subject=Message("migration.the-access-key")))
 
     def remove_stale(self) -> None:
         """Delete the imported keys that the source no longer has, or has for another user."""
@@ -124,11 +135,11 @@ class Keys:
             if wanted is not None and (origin is not Origin.IMPORTED or not self._has_moved(name, wanted)):
                 continue
             if origin is Origin.CHANGED:
-                self._say(Status.LEFT_OUT, name, "{} is gone at the source, but stays: it was changed here.")
+                self._say(Status.LEFT_OUT, name, partial(Message, "migration.gone-but-changed"))
             elif origin is Origin.DELETED:
                 draft.confirm(item)
             else:
-                self._say(Status.PENDING, name, pending_text("{}", exists=True, is_wanted=False))
+                self._say(Status.PENDING, name, partial(pending_text, exists=True, is_wanted=False))
                 draft.write(draft.step(item, DeleteKey(AccessKey(name))))
 
     def _has_moved(self, name: str, wanted: _Key) -> bool:
@@ -145,11 +156,11 @@ class Keys:
             if here is not None and (origin is Origin.IMPORTED or is_edited):
                 self._settle(name, UserId(here.user))
 
-    def obstacle_of_own(self, name: str) -> str:
-        """Why a new user cannot have its access key. Empty: it can."""
+    def obstacle_of_own(self, name: str) -> Message | None:
+        """Why a new user cannot have its access key. None: it can."""
         if self._here(name) is not None:
-            return f"its access key belongs to {'root' if is_root(self._draft.rows, name) else 'another user'} here"
-        return self._obstacles.get(name, "")
+            return Message("migration.key-of-root" if is_root(self._draft.rows, name) else "migration.key-of-other")
+        return self._obstacles.get(name)
 
     def has_own(self, user: User) -> bool:
         here, wanted = self._here(user.name), self._wanted.get(user.name)
@@ -168,10 +179,10 @@ class Keys:
             if (owner := roots() if wanted.owner == ROOTS != name else owners.get(wanted.owner)) is not None:
                 self._settle(name, owner.id)
             elif name != wanted.owner:
-                self._say(Status.LEFT_OUT, name, f"{{}} is left out, because its user {wanted.owner} differs here.")
+                self._say(Status.LEFT_OUT, name, partial(Message, "migration.owner-differs", user=wanted.owner))
         for name, why in self._obstacles.items():
             if name in owners:
-                self._say(Status.LEFT_OUT, name, f"{{}} is left out: {why}.")
+                self._say(Status.LEFT_OUT, name, partial(left_out, why=why))
 
     def _settle(self, name: str, user: UserId) -> None:
         draft, item, wanted, here = self._draft, Item(KEY, name), self._wanted[name], self._here(name)
@@ -179,17 +190,17 @@ class Keys:
         self._settled.add(name)
         if here is not None and here.user == user and self._is_same(here, wanted):
             draft.confirm(item)
-            status, text = Status.SAME, "{} is the same here."
+            status, text = Status.SAME, partial(Message, "migration.same")
         elif not origin.is_writable:
-            return self._say(Status.LEFT_OUT, name, conflict_text("{}", origin))
+            return self._say(Status.LEFT_OUT, name, partial(conflict_text, origin=origin))
         elif why := draft.write(self._step(name, user)):
             if here is not None:  # it must not keep what the source has taken from it
                 draft.write(draft.step(item, DeleteKey(here.access_key)))
-            return self._say(Status.LEFT_OUT, name, f"{{}} is left out: {why}.")
+            return self._say(Status.LEFT_OUT, name, partial(left_out, why=why))
         else:
-            status, text = Status.PENDING, pending_text("{}", exists=here is not None, is_wanted=True)
+            status, text = Status.PENDING, partial(pending_text, exists=here is not None, is_wanted=True)
         if wanted.blocker:
-            status, text = Status.LEFT_OUT, f"{{}} is disabled here, and denies everything: {wanted.blocker}."
+            status, text = Status.LEFT_OUT, partial(Message, "migration.key-disabled", why=wanted.blocker)
         return self._say(status, name, text)
 
     def _step(self, name: str, user: UserId) -> ImportStep:
@@ -217,12 +228,12 @@ class Keys:
         return hmac.compare_digest(secret.encode(), wanted.secret.encode())
 
 
-def _invalid(access_key: str, secret: str) -> str:
-    """Why no client could sign with a key here. Empty: it could."""
+def _invalid(access_key: str, secret: str) -> Message | None:
+    """Why no client could sign with a key here. None: it could."""
     if not access_key or not secret:
-        return "the source did not export its secret key"
+        return Message("migration.secret-not-exported")
     try:
         check_key(calls.CreateKey("", access_key=access_key, secret_key=secret))
     except Rejected as refusal:
-        return refusal.detail
-    return ""
+        return message_of(refusal)
+    return None

@@ -13,9 +13,10 @@ from msgspec.structs import replace
 
 from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
-from mys3d.errors import Rejected
+from mys3d.errors import Rejected, message_of
+from mys3d.messages import Message
 from mys3d.minio.migration import policies, rules
-from mys3d.minio.migration.draft import Draft, Origin, Status, conflict_text, pending_text
+from mys3d.minio.migration.draft import Draft, Origin, Status, conflict_text, left_out, pending_text
 from mys3d.minio.migration.settings import SETTINGS, Wanted
 from mys3d.model.access import is_minio_policy
 from mys3d.model.buckets import Bucket, BucketConfiguration, Versioning
@@ -96,7 +97,7 @@ class _Run:
         self._values: Final = dict(wanted.values)
         self._is_shared = False
 
-    def say(self, status: Status, kind: str, text: str) -> None:
+    def say(self, status: Status, kind: str, text: Message) -> None:
         self._draft.say(status, kind, "", text, self._name)
 
     @property
@@ -111,42 +112,42 @@ class _Run:
     def _current(self, name: str) -> Any:
         return SETTINGS[name].current(self._draft.rows, self._bucket)
 
-    def claim(self) -> str:
+    def claim(self) -> Message | None:
         """Create the bucket, or accept the one that exists. Returns why neither is possible."""
         draft, item = self._draft, Item(BUCKET, self._name)
         try:
             parse_bucket_name(self._name)
         except ValueError as error:
-            return f"The bucket is left out, because its name is not valid here: {error}."
+            return Message("migration.invalid-bucket-name", why=message_of(error))
         origin = draft.origin(item)
         if origin is Origin.DELETED:
-            return f"{conflict_text('The bucket', origin)} To import it again, create an empty bucket of this name."
+            return Message("migration.bucket-deleted")
         if origin is Origin.ABSENT:
             return self._create(item)
         if not is_root(draft.rows, self._bucket.owner):
             owner = queries.called(draft.rows, self._bucket.owner)
-            return f"The bucket is left out, because a bucket of this name belongs to the user {owner} here."
+            return Message("migration.bucket-of-other", owner=owner)
         if self._stage is Stage.WITHOUT_OBJECTS:
-            return ""
+            return None
         mark = mark_of(draft.rows, item) if origin is Origin.IMPORTED else None
         self._is_shared = not buckets.is_empty(draft.rows, self._bucket.id) if mark is None else mark.is_shared
         if mark is not None:
             self._restrict()
         if obstacle := self._more_open() or self._misfit():
-            return f"The objects are left out, because the bucket of this name here {obstacle}."
+            return Message("migration.bucket-unfit", why=obstacle)
         if mark is None:
             draft.write(replace(draft.step(item), is_shared=self._is_shared))
             self._restrict()
-        self.say(Status.SAME, BUCKET, "The bucket exists here.")
-        return ""
+        self.say(Status.SAME, BUCKET, Message("migration.bucket-exists"))
+        return None
 
-    def _create(self, item: Item) -> str:
+    def _create(self, item: Item) -> Message | None:
         draft = self._draft
         step = draft.step(item, CreateBucket(self._name, root_of(draft.rows), BucketConfiguration()))
         if why := draft.write(replace(step, created_at=Instant(max(0, self._wanted.setup.created_at or 0)))):
-            return f"The bucket is left out: {why}."
-        self.say(Status.PENDING, BUCKET, pending_text("The bucket", exists=False, is_wanted=True))
-        return ""
+            return left_out(Message("migration.the-bucket"), why)
+        self.say(Status.PENDING, BUCKET, pending_text(Message("migration.the-bucket"), exists=False, is_wanted=True))
+        return None
 
     def _restrict(self) -> None:
         """Withdraw what the source has changed, so that no new object arrives under a setting that it never had."""
@@ -159,35 +160,35 @@ class _Run:
                 if self._current(name) != interim:
                     self._write(name, interim)
 
-    def _more_open(self) -> str:
+    def _more_open(self) -> Message | None:
         bucket, draft = self._bucket, self._draft
         if any(grant.grantee != bucket.owner for grant in bucket.acl.grants):
-            return "has an ACL that grants access to others"
+            return Message("migration.has-grants")
         if "replication" in bucket.heeded:
-            return "is replicated to another store"
+            return Message("migration.is-replicated")
         is_own_website = self._current("website") is not None and not draft.origin(self._item("website")).is_writable
         if is_own_website and self._values.get("website") is None:
-            return "is a website, and the source's is not"
+            return Message("migration.is-website")
         origin, here, there = draft.origin(self._item("policy")), self._current("policy"), self._values.get("policy")
         follows = origin is Origin.IMPORTED or (origin is Origin.ABSENT and not self._is_shared)
         if (follows and "policy" in self._values) or self._is_same("policy"):
-            return ""
+            return None
         allowed, present = policies.statements_of(there and there.text), policies.statements_of(here and here.text)
         if self._wanted.setup.is_minio and all(each.is_deny for each in present):
-            return ""  # a Deny of MinIO only narrows the Allow beside it
+            return None  # a Deny of MinIO only narrows the Allow beside it
         is_wider = granting.by_policy(bucket.name, allowed, present).access
-        return "has a policy that allows more, or denies less, than the source's" if is_wider else ""
+        return Message("migration.wider-policy") if is_wider else None
 
-    def _misfit(self) -> str:
+    def _misfit(self) -> Message | None:
         bucket = self._bucket
         needs_lock = self._values.get("object-lock") is not None and bucket.lock is None
         if needs_lock and self._is_shared:
-            return "has objects and no object lock, which could never be switched off again"
+            return Message("migration.lacks-lock")
         needs_versions = needs_lock or self._values.get("versioning") is Versioning.ENABLED
         is_suspended = bucket.versioning is Versioning.SUSPENDED
         if needs_versions and is_suspended and not self._draft.origin(self._item("versioning")).is_writable:
-            return "has its versioning suspended, and the source's is enabled"
-        return ""
+            return Message("migration.versioning-suspended")
+        return None
 
     def _is_same(self, name: str) -> bool:
         here, there = self._current(name), self._values.get(name)
@@ -198,7 +199,7 @@ class _Run:
             return is_as_strict and policies.is_same_text(here.text, there.text)
         return bool(here.rules == there.rules if name in ("notification", "lifecycle") else here == there)
 
-    def _write(self, name: str, value: Any) -> str:
+    def _write(self, name: str, value: Any) -> Message | None:
         return self._draft.write(self._draft.step(self._item(name), SETTINGS[name].change(self._bucket.id, value)))
 
     def settle(self, name: str) -> None:
@@ -212,7 +213,7 @@ class _Run:
         if self._is_same(name):
             self._draft.confirm(item)
             if value is not None:
-                self.say(Status.SAME, name, f"{title} is the same here.")
+                self.say(Status.SAME, name, Message("migration.same", subject=title))
         elif value is None and self._stage is Stage.WITHOUT_OBJECTS:
             return None
         elif why := self._obstacle(name, origin):
@@ -220,7 +221,7 @@ class _Run:
         elif why := self._write(name, value):
             if origin is Origin.IMPORTED and name in _WITHDRAWN:
                 self._write(name, None)
-            return self.say(Status.LEFT_OUT, name, f"{title} is left out: {why}.")
+            return self.say(Status.LEFT_OUT, name, left_out(title, why))
         else:
             text = pending_text(title, exists=origin is Origin.IMPORTED, is_wanted=value is not None)
             self.say(Status.PENDING, name, text)
@@ -230,25 +231,26 @@ class _Run:
         if name != "versioning" or self._is_shared or self._stage is Stage.WITHOUT_OBJECTS:
             return
         if self._draft.origin(self._item(name)) is Origin.ABSENT and not self._write(name, Versioning.ENABLED):
-            self.say(Status.NOTE, name, "Versioning is enabled here, so that no version of the source is lost.")
+            self.say(Status.NOTE, name, Message("migration.versioning-enabled"))
 
-    def _obstacle(self, name: str, origin: Origin) -> str:
+    def _obstacle(self, name: str, origin: Origin) -> Message | None:
         title, value, block = SETTINGS[name].title, self._values[name], self._bucket.public_access
         if not origin.is_writable:
             has_rules = name == "lifecycle" and origin is not Origin.DELETED and self._draft.source
-            return conflict_text(title, origin) + (" Its rules apply to the imported objects too." if has_rules else "")
+            conflict = conflict_text(title, origin)
+            return Message("migration.rules-apply", conflict=conflict) if has_rules else conflict
         if name == "tagging" and self._bucket.has_abac:
-            return f"{title} differs, and stays as it is here: the bucket has attribute-based access control."
+            return Message("migration.has-abac", subject=title)
         if value is None:
-            return f"{title} is gone at the source, but a bucket cannot lose it." if name in _PERMANENT else ""
+            return Message("migration.permanent", subject=title) if name in _PERMANENT else None
         if self._is_shared and name in _NOT_FOR_SHARED:
-            return f"{title} is left out, because it would also apply to the objects that were here before the import."
+            return Message("migration.bucket-shared", subject=title)
         if name == "policy" and block is not None and block.block_policy and _is_public(value):
-            return f"{title} is left out, because it is public, and the bucket here has BlockPublicPolicy."
+            return Message("migration.public-blocked", subject=title)
         may_keep_versions = self._values.get("versioning", Versioning.ENABLED) is Versioning.ENABLED
         if name == "lifecycle" and may_keep_versions and self._bucket.versioning is not Versioning.ENABLED:
-            return f"{title} is left out, because versioning is not enabled here, so it could delete more."
-        return ""
+            return Message("migration.could-delete-more", subject=title)
+        return None
 
     def _choose_events(self) -> None:
         given = self._values["notification"]
@@ -256,27 +258,34 @@ class _Run:
             return
         foreign = [rule for rule in given.rules if rules.has_other_target(self._draft.rows, rule)]
         for rule in foreign:
-            why = f"the target {rule.target} is of another kind here"
-            self.say(Status.LEFT_OUT, "notification", f"The event rule for {rule.arn} is left out, because {why}.")
+            self.say(
+                Status.LEFT_OUT,
+                "notification",
+                Message("migration.target-of-other-kind", arn=rule.arn, target=rule.target),
+            )
         kept = tuple(rule for rule in given.rules if rule not in foreign)
         self._values["notification"] = replace(given, rules=kept) if kept else None
 
     def _explain(self, name: str, value: Any) -> None:
         """What the operator should know about a setting that comes along."""
         if name == "policy" and _is_public(value):
-            self.say(Status.NOTE, name, "The bucket policy gives access to everyone, as it does at the source.")
+            self.say(Status.NOTE, name, Message("migration.public-policy"))
         for rule in value.rules if name == "notification" else ():
             if why := rules.missing_target(self._draft.rows, self._bucket, rule):
                 self.say(Status.LEFT_OUT, name, why)
             else:
-                self.say(Status.NOTE, name, f"The event rule for {rule.arn} sends to the target {rule.target} here.")
+                self.say(Status.NOTE, name, Message("migration.event-target", arn=rule.arn, target=rule.target))
 
     def explain_key(self, *, has_key_server: bool) -> None:
         key = named_key(default_of(self._draft.rows, self._bucket))
         if key and has_key_server:
-            self.say(Status.NOTE, "encryption", f"The key server of this cluster needs a key {key} for this bucket.")
+            self.say(Status.NOTE, "encryption", Message("migration.key-server-needs", key=key))
         elif key and queries.newest_key(self._draft.rows, key) is None:
-            self.say(Status.PENDING, "encryption", pending_text(f"A key {key}", exists=False, is_wanted=True))
+            self.say(
+                Status.PENDING,
+                "encryption",
+                pending_text(Message("migration.a-key", key=key), exists=False, is_wanted=True),
+            )
 
 
 def _is_public(policy: BucketPolicy) -> bool:

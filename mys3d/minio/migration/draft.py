@@ -11,7 +11,8 @@ from typing import Final, TypeVar
 
 from mys3d import limits
 from mys3d.admin.policy_sizes import check_sizes
-from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected, Unavailable, message_of
+from mys3d.messages import Message, verbatim
 from mys3d.model.imports import Finding, Verdict
 from mys3d.model.names import Instant, LogIndex
 from mys3d.ports import ObjectPorts
@@ -23,14 +24,16 @@ from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay, Reader
 
 T = TypeVar("T")
-_TENSE: Final = "{tense}"  # in the text of a pending entry, which a plan and a comparison word differently
-_MISSING: Final = "{missing}"  # the same, for something that does not exist here yet
-_IN_A_PLAN: Final = {_TENSE: "and will be", _MISSING: "will be created"}
-_IN_A_COMPARISON: Final = {_TENSE: "but has not been", _MISSING: "exists at the source, but has not been created here"}
+# What a plan announces is a difference in a comparison.
+_IN_A_COMPARISON: Final = {
+    "migration.will-create": "migration.not-created",
+    "migration.will-update": "migration.not-updated",
+    "migration.will-remove": "migration.not-removed",
+}
 _SENTENCES: Final = {
-    Reason.USER_EXISTS: "another user here has this name",
-    Reason.ACCESS_KEY_EXISTS: "this access key belongs to another user here",
-    Reason.NOT_VERSIONED: "object lock and replication need versioning to be enabled",
+    Reason.USER_EXISTS: Message("migration.user-exists"),
+    Reason.ACCESS_KEY_EXISTS: Message("migration.key-exists"),
+    Reason.NOT_VERSIONED: Message("migration.needs-versioning"),
 }
 
 
@@ -62,7 +65,7 @@ class Entry:
     status: Status
     kind: str
     name: str
-    text: str  # full sentences, true before and after a pass; that of a pending one is from `pending_text`
+    text: Message  # full sentences, true before and after a pass; that of a pending one is from `pending_text`
     bucket: str = ""
 
 
@@ -90,30 +93,32 @@ class Draft:
     def step(self, item: Item, *changes: ItemChange) -> ImportStep:
         return ImportStep(item, fingerprint_of(self.rows, item), changes)
 
-    def write(self, *steps: ImportStep) -> str:
-        """Add steps that take effect together. Returns why the registry would refuse them; empty: it would not."""
+    def write(self, *steps: ImportStep) -> Message | None:
+        """Add steps that take effect together. Returns why the registry would refuse them; None: it would not."""
         command, attempt = ApplyImportSteps(self.source, steps), Overlay(self.rows)
         if fault := command.fault():
-            return f"this cluster does not accept {fault}"
+            return Message("migration.not-accepted", what=fault)
         try:
             for change in (change for step in steps for change in step.changes):
                 if isinstance(change, SetRights | PutPolicy):
                     check_sizes(self.rows, change)
         except Rejected as refusal:
-            return refusal.detail
+            return message_of(refusal)
         outcome = command.apply(attempt, Moment(LogIndex(self._index + len(self.commands) + 1), self.now))
         if isinstance(outcome, Rejected):
-            return _SENTENCES.get(outcome.reason) or outcome.detail or str(outcome.reason)
+            return _SENTENCES.get(outcome.reason) or (
+                message_of(outcome) if outcome.detail else verbatim(outcome.reason)
+            )
         attempt.merge_into(self.rows)
         self.commands.append(command)
-        return ""
+        return None
 
     def confirm(self, item: Item) -> None:
         """Note that an item is as at the source. One that was changed on both sides alike follows the source again."""
         if self.origin(item) in (Origin.CHANGED, Origin.DELETED):
             self.write(self.step(item))
 
-    def say(self, status: Status, kind: str, name: str, text: str, bucket: str = "") -> None:
+    def say(self, status: Status, kind: str, name: str, text: Message, bucket: str = "") -> None:
         self.entries.append(Entry(status, kind, name, text, bucket))
 
 
@@ -144,7 +149,7 @@ async def carry_out(ports: ObjectPorts, source: str, reconcile: Callable[[Draft]
                 return draft, result
         except Rejected as refusal:  # later steps may rely on this one, so the draft is made again
             why = str(refusal)
-    raise Unavailable(f"the settings or users that are imported keep changing here ({why})")
+    raise Unavailable(Message("migration.keeps-changing", why=why))
 
 
 async def _propose(ports: ObjectPorts, commands: Iterable[ApplyImportSteps]) -> bool:
@@ -159,46 +164,52 @@ async def _propose(ports: ObjectPorts, commands: Iterable[ApplyImportSteps]) -> 
 def as_plan(entries: Iterable[Entry]) -> list[Finding]:
     """What needs attention comes first."""
     verdicts = {Status.LEFT_OUT: Verdict.LEFT_OUT, Status.NOTE: Verdict.NOTE}
-    findings = [_finding(verdicts.get(entry.status, Verdict.INCLUDED), entry, _IN_A_PLAN) for entry in entries]
+    findings = [_finding(verdicts.get(entry.status, Verdict.INCLUDED), entry, entry.text) for entry in entries]
     return sorted(findings, key=lambda finding: finding.verdict is Verdict.INCLUDED)
 
 
 def as_comparison(entries: Iterable[Entry]) -> list[Finding]:
     return [
-        _finding(Verdict.NOTE if entry.status is Status.NOTE else Verdict.DIFFERENT, entry, _IN_A_COMPARISON)
+        _finding(Verdict.NOTE if entry.status is Status.NOTE else Verdict.DIFFERENT, entry, _compared(entry))
         for entry in entries
         if entry.status is not Status.SAME
     ]
 
 
-def _finding(verdict: Verdict, entry: Entry, wording: dict[str, str]) -> Finding:
-    text = entry.text
-    if entry.status is Status.PENDING:
-        for placeholder, words in wording.items():
-            text = text.replace(placeholder, words, 1)
-    return Finding(verdict, entry.kind, entry.name, text, entry.bucket)
+def _compared(entry: Entry) -> Message:
+    is_pending = entry.status is Status.PENDING
+    return Message(_IN_A_COMPARISON[entry.text.id], **entry.text.values) if is_pending else entry.text
 
 
-def pending_text(subject: str, *, exists: bool, is_wanted: bool) -> str:
-    """`subject`: such as "The user"."""
+def _finding(verdict: Verdict, entry: Entry, text: Message) -> Finding:
+    return Finding(verdict, entry.kind, entry.name, str(text), entry.bucket)
+
+
+def left_out(subject: Message, why: Message) -> Message:
+    return Message("migration.left-out", subject=subject, why=why)
+
+
+def pending_text(subject: Message, *, exists: bool, is_wanted: bool) -> Message:
+    """What a pass will do with an item. `subject`: such as "The user"."""
     if not is_wanted:
-        return f"{subject} is gone at the source, {_TENSE} removed here."
+        return Message("migration.will-remove", subject=subject)
     if exists:
-        return f"{subject} has changed at the source, {_TENSE} updated here."
-    return f"{subject} {_MISSING}."
+        return Message("migration.will-update", subject=subject)
+    return Message("migration.will-create", subject=subject)
 
 
-def conflict_text(subject: str, origin: Origin) -> str:
+def conflict_text(subject: Message, origin: Origin) -> Message:
     """Why an item that differs from the source is not written."""
     if origin is Origin.DELETED:
-        return f"{subject} was deleted here after it was imported, and is not created again."
+        return Message("migration.deleted-here", subject=subject)
     if origin is Origin.CHANGED:
-        return f"{subject} was changed here after it was imported. It stays as it is, and differs from the source."
-    return f"{subject} already exists here, and differs from the source. It stays as it is."
+        return Message("migration.changed-here", subject=subject)
+    return Message("migration.exists-here", subject=subject)
 
 
 def listed(names: Iterable[str]) -> str:
     """The first few names, and how many more there are."""
     everything, most = list(names), limits.import_names_shown_max
-    more = f" and {len(everything) - most} more" if len(everything) > most else ""
-    return ", ".join(everything[:most]) + more
+    if len(everything) <= most:
+        return ", ".join(everything)
+    return str(Message("migration.and-more", names=tuple(everything[:most]), count=len(everything) - most))

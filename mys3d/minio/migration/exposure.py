@@ -8,6 +8,7 @@ from itertools import islice
 
 from mys3d import limits
 from mys3d.auth.identities import named_policy
+from mys3d.messages import Message
 from mys3d.minio.account import ROOTS, is_enabled
 from mys3d.minio.migration.draft import Draft, Origin, Status, listed
 from mys3d.model.access import Rights, is_scoped
@@ -25,7 +26,7 @@ def note_local_readers(draft: Draft, bucket: str) -> None:
     """Name the users, groups and roles of this cluster whose policies reach an imported bucket."""
     readers = [name for name, policies in _holders(draft, are_imported=False) if _may_read(policies, bucket)]
     if readers:
-        text = f"Policies that exist here may allow reading this bucket to: {listed(readers)}."
+        text = Message("migration.local-readers", readers=listed(readers))
         draft.say(Status.NOTE, BUCKET, "", text, bucket)
 
 
@@ -39,10 +40,10 @@ def note_imported_readers(draft: Draft) -> None:
     reached = [name for name, names in readers.items() if names]
     if reached:
         who = listed(dict.fromkeys(each for names in readers.values() for each in names))
-        text = f"Imported policies may allow reading buckets that already exist here ({listed(reached)}) to: {who}."
+        text = Message("migration.imported-readers", buckets=listed(reached), readers=who)
         draft.say(Status.NOTE, USER, "", text)
     if holders and len(examined) < len(own):
-        text = f"Imported policies may reach {len(own) - len(examined)} more buckets here, which were not examined."
+        text = Message("migration.not-examined", count=len(own) - len(examined))
         draft.say(Status.NOTE, USER, "", text)
 
 
@@ -53,7 +54,9 @@ def _holders(draft: Draft, *, are_imported: bool) -> Iterator[tuple[str, list[Po
         is_imported = draft.origin(item) in (Origin.IMPORTED, Origin.CHANGED)
         if is_imported == are_imported and is_enabled(held) and not is_scoped(item.name):
             policies = [named_policy(draft.rows, name) for name in held.policies]
-            name = "the service accounts of root" if item == Item(USER, ROOTS) else f"{item.kind} {item.name}"
+            name = (
+                str(Message("migration.accounts-of-root")) if item == Item(USER, ROOTS) else f"{item.kind} {item.name}"
+            )
             yield name, policies + [stored(text) for _, text in held.inline]
 
 

@@ -13,11 +13,12 @@ from mys3d import limits
 from mys3d.admin.minio_policies import check_unused
 from mys3d.admin.rights import NONE
 from mys3d.auth.vault import Vault
-from mys3d.errors import Rejected, Unavailable
+from mys3d.errors import Rejected, Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.minio.account import DENIAL, ROOTS, groups_of, is_enabled, rights_of
 from mys3d.minio.migration.access_keys import Keys
 from mys3d.minio.migration.buckets import is_root, root_of
-from mys3d.minio.migration.draft import Draft, Origin, Status, conflict_text, listed, pending_text
+from mys3d.minio.migration.draft import Draft, Origin, Status, conflict_text, left_out, listed, pending_text
 from mys3d.minio.migration.iam_export import Export
 from mys3d.minio.migration.policies import is_same_text
 from mys3d.model.access import DISABLED, Rights, User, is_minio_policy, is_scoped
@@ -35,13 +36,18 @@ from mys3d.registry.transaction import Reader
 
 _DENIED: Final = ((DISABLED, DENIAL),)
 _USER_ID_BYTES: Final = 32
+_SUBJECTS: Final = {
+    USER: Message("migration.the-user"),
+    GROUP: Message("migration.the-group"),
+    POLICY: Message("migration.the-policy"),
+}
 
 
 def reconcile(draft: Draft, export: Export, vault: Vault, entropy: Entropy) -> None:
     """A first run on a draft of its own shows which users several changes concern. Raises Unavailable."""
     vault = vault.copy()  # this runs in a thread, while the cluster key may be rotated
     if vault.generation != queries.key_generation(draft.rows):  # secrets could be neither compared nor stored
-        raise Unavailable("the cluster's own keys are being rotated: try again in a moment")
+        raise Unavailable(Message("migration.keys-rotating"))
     trial = Draft(draft.before, draft.source, draft.now)
     _Run(trial, export, vault, entropy).run()
     for user in list(_at_risk(trial, draft)):
@@ -99,7 +105,7 @@ class _Run:
         self._remove(POLICY, policies)
         self._name_external()
 
-    def _say(self, status: Status, item: Item, text: str) -> None:
+    def _say(self, status: Status, item: Item, text: Message) -> None:
         self._draft.say(status, item.kind, item.name, text)
 
     def _valid(self, kind: str, names: Iterable[str]) -> Iterator[str]:
@@ -107,8 +113,12 @@ class _Run:
             if is_name(name) and (kind, name) != (USER, ROOTS):
                 yield name
             else:
-                why = "its name is reserved for the keys of root" if name == ROOTS else f"expected {NAME_RULE}"
-                self._say(Status.LEFT_OUT, Item(kind, name), f"The {kind} is left out: {why}.")
+                why = (
+                    Message("migration.reserved-name")
+                    if name == ROOTS
+                    else Message("migration.invalid-name", rule=NAME_RULE)
+                )
+                self._say(Status.LEFT_OUT, Item(kind, name), left_out(_SUBJECTS[kind], why))
 
     def _wanted_policies(self) -> dict[str, str]:
         """A built-in policy needs a row only if someone has it. A volume does not store it."""
@@ -119,11 +129,11 @@ class _Run:
         texts = {**minio.BUILT_IN, **export.policies}
         return {name: text for name, text in texts.items() if name in used or not _is_built_in(name, text)}
 
-    def _write(self, item: Item, origin: Origin, *changes: ItemChange) -> str:
+    def _write(self, item: Item, origin: Origin, *changes: ItemChange) -> Message | None:
         """Returns why it is refused."""
         most = limits.users_max if item.kind == USER else limits.policies_max
         if origin is Origin.ABSENT and self._counts[item.kind] >= most:
-            return f"this cluster already has {most} of its kind"
+            return Message("migration.too-many", most=most)
         steps = [self._draft.step(item, *changes)]
         if isinstance(changes[0], CreateUser):
             steps.append(self._keys.own_key(item.name, changes[0].id))
@@ -139,27 +149,31 @@ class _Run:
             if here is None and name in ACTIONS and not _is_built_in(name, text):
                 check_unused(draft.rows, name)
         except (PolicyFault, Rejected) as error:
-            why = error.detail if isinstance(error, Rejected) else f"it cannot be translated: {error}"
-            return self._say(Status.LEFT_OUT, item, f"The policy is left out: {why}.")
+            cause = (
+                message_of(error)
+                if isinstance(error, Rejected)
+                else Message("migration.untranslatable", why=message_of(error))
+            )
+            return self._say(Status.LEFT_OUT, item, left_out(_SUBJECTS[POLICY], cause))
         if here is not None and _is_same_policy(name, here.text, text):
             draft.confirm(item)
-            self._say(Status.SAME, item, "The policy is the same here.")
+            self._say(Status.SAME, item, Message("migration.same", subject=_SUBJECTS[POLICY]))
         elif not origin.is_writable:
-            return self._say(Status.LEFT_OUT, item, conflict_text("The policy", origin))
+            return self._say(Status.LEFT_OUT, item, conflict_text(_SUBJECTS[POLICY], origin))
         elif why := self._write(item, origin, PutPolicy(name, translated)):
-            return self._say(Status.LEFT_OUT, item, f"The policy is left out: {why}.")
+            return self._say(Status.LEFT_OUT, item, left_out(_SUBJECTS[POLICY], why))
         else:
-            self._say(Status.PENDING, item, pending_text("The policy", exists=here is not None, is_wanted=True))
+            self._say(Status.PENDING, item, pending_text(_SUBJECTS[POLICY], exists=here is not None, is_wanted=True))
         return self._matching.add(item)
 
     def _policies_of(self, item: Item, names: Sequence[str]) -> tuple[str, ...]:
         """MinIO ignores an attached policy that does not exist."""
         unknown = [name for name in names if name not in self._export.policies and name not in minio.BUILT_IN]
         if unknown:
-            self._say(Status.NOTE, item, f"The source attaches {listed(unknown)} to it, but has no such policy.")
+            self._say(Status.NOTE, item, Message("migration.unknown-policies", names=listed(unknown)))
         return tuple(name for name in names if name not in unknown)
 
-    def _unusable(self, kind: str, names: Iterable[str], held: Sequence[str]) -> str:
+    def _unusable(self, kind: str, names: Iterable[str], held: Sequence[str]) -> Message | None:
         """The first policy or group that does not mean what it does at the source.
 
         One that someone changed here stays with those who have it, since that change was meant for them.
@@ -167,8 +181,8 @@ class _Run:
         for name in names:
             item = Item(kind, name)
             if item not in self._matching and not (name in held and self._draft.origin(item) is Origin.CHANGED):
-                return f"its {kind} {name} is not imported as it is at the source"
-        return ""
+                return Message("migration.policy-differs" if kind == POLICY else "migration.group-differs", name=name)
+        return None
 
     def _group(self, name: str) -> None:
         draft, item, source = self._draft, Item(GROUP, name), self._export.groups[name]
@@ -180,13 +194,13 @@ class _Run:
         wanted = _with(start, policies, (), is_disabled=source.is_disabled)
         if here is not None and not blocker and _has(here, wanted) and self._is_same_group(here, name, origin):
             draft.confirm(item)
-            self._say(Status.SAME, item, "The group is the same here.")
+            self._say(Status.SAME, item, Message("migration.same", subject=_SUBJECTS[GROUP]))
         elif not origin.is_writable:
-            return self._say(Status.LEFT_OUT, item, conflict_text("The group", origin))
+            return self._say(Status.LEFT_OUT, item, conflict_text(_SUBJECTS[GROUP], origin))
         elif why := blocker or self._write(item, origin, wanted):
             return self._block(item, origin, here, why, (_with(start, (), (), is_disabled=True),))
         else:
-            self._say(Status.PENDING, item, pending_text("The group", exists=here is not None, is_wanted=True))
+            self._say(Status.PENDING, item, pending_text(_SUBJECTS[GROUP], exists=here is not None, is_wanted=True))
         return self._matching.add(item)
 
     def _is_same_group(self, here: Rights, name: str, origin: Origin) -> bool:
@@ -196,14 +210,16 @@ class _Run:
         members = {queries.called(self._draft.rows, user) for user in queries.members_of(self._draft.rows, name)}
         return here.name == name and members <= set(self._export.groups[name].members or ())
 
-    def _block(self, item: Item, origin: Origin, here: Rights | None, why: str, changes: Sequence[ItemChange]) -> None:
+    def _block(
+        self, item: Item, origin: Origin, here: Rights | None, why: Message, changes: Sequence[ItemChange]
+    ) -> None:
         """Keep a user or group without any access, so that an operator can give it a corrected policy."""
         rights = changes[-1]
         assert isinstance(rights, SetRights), "the last change takes its access away"
-        refusal = "" if here is not None and _has(here, rights) else self._write(item, origin, *changes)
+        refusal = None if here is not None and _has(here, rights) else self._write(item, origin, *changes)
         if refusal:
-            return self._say(Status.LEFT_OUT, item, f"The {item.kind} is left out: {refusal}.")
-        return self._say(Status.LEFT_OUT, item, f"The {item.kind} is disabled here, and has no policies: {why}.")
+            return self._say(Status.LEFT_OUT, item, left_out(_SUBJECTS[item.kind], refusal))
+        return self._say(Status.LEFT_OUT, item, Message("migration.disabled", subject=_SUBJECTS[item.kind], why=why))
 
     def _user(self, name: str) -> User | None:
         """Returns the user if its service accounts may be created."""
@@ -219,17 +235,17 @@ class _Run:
         wanted = _with(start, policies, groups, is_disabled=source.is_disabled)
         if user is not None and here is not None and not blocker and _has(here, wanted) and self._is_same(user, origin):
             draft.confirm(item)
-            self._say(Status.SAME, item, "The user is the same here.")
+            self._say(Status.SAME, item, Message("migration.same", subject=_SUBJECTS[USER]))
         elif not origin.is_writable:
-            self._say(Status.LEFT_OUT, item, conflict_text("The user", origin))
+            self._say(Status.LEFT_OUT, item, conflict_text(_SUBJECTS[USER], origin))
             return None
         elif user is None and (why := self._keys.obstacle_of_own(name)):
-            self._say(Status.LEFT_OUT, item, f"The user is left out: {why}.")
+            self._say(Status.LEFT_OUT, item, left_out(_SUBJECTS[USER], why))
             return None
         elif why := blocker or self._write(item, origin, *creation, wanted):
             self._block(item, origin, here, why, (*creation, _with(start, (), (), is_disabled=True)))
         else:
-            self._say(Status.PENDING, item, pending_text("The user", exists=user is not None, is_wanted=True))
+            self._say(Status.PENDING, item, pending_text(_SUBJECTS[USER], exists=user is not None, is_wanted=True))
         return user_named_exactly(draft.rows, name)
 
     def _is_same(self, user: User, origin: Origin) -> bool:
@@ -252,35 +268,36 @@ class _Run:
         return user if user is not None and is_root(draft.rows, user.account) else None
 
     def _remove(self, kind: str, wanted: Iterable[str]) -> None:
-        draft, subject = self._draft, f"The {kind}"
+        draft, subject = self._draft, _SUBJECTS[kind]
         for name in sorted(set(marked_names(draft.rows, draft.source, kind)).difference(wanted)):
             item = Item(kind, name)
             origin = draft.origin(item)
             if origin is Origin.DELETED:
                 draft.confirm(item)
             elif origin is Origin.CHANGED:
-                self._say(Status.LEFT_OUT, item, f"{subject} is gone at the source, but stays: it was changed here.")
+                self._say(Status.LEFT_OUT, item, Message("migration.gone-but-changed", subject=subject))
             elif why := draft.write(draft.step(item, _removal(draft.rows, item))):
-                state = self._disable(item) if kind == USER else "stays"
-                self._say(Status.LEFT_OUT, item, f"{subject} is gone at the source, but {state} here: {why}.")
+                if kind == USER:
+                    self._disable(item)
+                outcome = "migration.gone-but-disabled" if kind == USER else "migration.gone-but-stays"
+                self._say(Status.LEFT_OUT, item, Message(outcome, subject=subject, why=why))
             else:
                 self._say(Status.PENDING, item, pending_text(subject, exists=True, is_wanted=False))
 
-    def _disable(self, item: Item) -> str:
+    def _disable(self, item: Item) -> None:
         user = user_named_exactly(self._draft.rows, item.name)
         assert user is not None, "an imported user exists"
         rights = _with(SetRights(of_user(user.id), 0), (), (), is_disabled=True)
         if not _has(rights_of(self._draft.rows, user.id), rights):
             self._draft.write(self._draft.step(item, rights))
-        return "is only disabled"
 
     def _name_external(self) -> None:
-        export, why = self._export, "are left out: it comes from LDAP or OpenID, and MinIO does not store it."
+        export = self._export
         own = {*export.users, export.root}
         for name in sorted({*export.user_policies, *export.external_policies} - own):
-            self._say(Status.LEFT_OUT, Item(USER, name), f"The policies attached to this user {why}")
+            self._say(Status.LEFT_OUT, Item(USER, name), Message("migration.external-user"))
         for name in sorted(export.group_policies.keys() - export.groups.keys()):
-            self._say(Status.LEFT_OUT, Item(GROUP, name), f"The policies attached to this group {why}")
+            self._say(Status.LEFT_OUT, Item(GROUP, name), Message("migration.external-group"))
 
 
 def _with(start: SetRights, policies: tuple[str, ...], groups: tuple[str, ...], *, is_disabled: bool) -> SetRights:

@@ -11,6 +11,7 @@ from typing import Final, TypeVar
 
 import msgspec
 
+from mys3d.messages import Message
 from mys3d.model.imports import IamSetup
 from mys3d.model.names import Instant
 
@@ -104,7 +105,7 @@ def read(iam: IamSetup) -> Export:
         raise BadExport(iam.unreadable.removesuffix("."))
     missing = [name for name in _RESTRICTING if name not in iam.files]
     if missing and iam.files.keys() != {"policies.json"}:
-        raise BadExport(f"the export lacks {', '.join(missing)}")
+        raise BadExport(Message("migration.export-lacks", files=tuple(missing)))
     texts = _file(iam, "policies.json", msgspec.Raw)
     return Export(
         {name: bytes(text).decode(errors="replace") for name, text in texts.items()},
@@ -122,7 +123,7 @@ def _file(iam: IamSetup, name: str, kind: type[T]) -> dict[str, T]:
     try:
         entries = msgspec.json.decode(iam.files.get(name, b"null"), type=dict[str, kind] | None)  # type: ignore[valid-type] # built at run time
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise BadExport(f"{name} is not as MinIO writes it: {error}") from error
+        raise BadExport(Message("migration.export-invalid", name=name, why=str(error))) from error
     return dict(sorted((entries or {}).items(), key=lambda entry: entry[0]))
 
 

@@ -7,6 +7,8 @@ Deny is left out, so is every Allow.
 import json
 from typing import Final, NamedTuple
 
+from mys3d.errors import message_of
+from mys3d.messages import Message, verbatim
 from mys3d.model.access import is_minio_policy
 from mys3d.policy import minio
 from mys3d.policy.language import EVERYONE, PolicyFault, Statement, json_of
@@ -24,7 +26,7 @@ class Translated(NamedTuple):
 
     text: str | None = None
     denials: str | None = None  # the same without what it allows
-    omitted: tuple[str, ...] = ()  # sentences
+    omitted: tuple[Message, ...] = ()
 
 
 def translate(document: bytes, bucket: str, *, is_minio: bool) -> Translated:
@@ -34,14 +36,14 @@ def translate(document: bytes, bucket: str, *, is_minio: bool) -> Translated:
             return Translated(minio.translate_bucket(text, bucket))
         return _filtered(text, bucket)
     except (PolicyFault, UnicodeDecodeError) as fault:
-        return Translated(omitted=(f"The bucket policy is left out, so the bucket is private: {fault}.",))
+        return Translated(omitted=(Message("migration.bucket-policy-left-out", why=message_of(fault)),))
 
 
 def _filtered(text: str, bucket: str) -> Translated:
     """Raises PolicyFault."""
     document = json_of(text)
     if not isinstance(document, dict) or not document.get("Statement"):
-        raise PolicyFault("expected an object with a Statement")
+        raise PolicyFault(Message("migration.no-statement"))
     given = document["Statement"] if isinstance(document["Statement"], list) else [document["Statement"]]
 
     def with_only(statements: list[object]) -> str | None:
@@ -51,31 +53,31 @@ def _filtered(text: str, bucket: str) -> Translated:
     for number, statement in enumerate(given, 1):
         is_allow = isinstance(statement, dict) and statement.get("Effect") == "Allow"
         if why := _obstacle(with_only([statement]) or "", bucket):
-            omitted.append(f"Statement {number} of the bucket policy is left out: {why}.")
+            omitted.append(Message("migration.statement-left-out", number=number, why=why))
             is_deny_lost |= not is_allow
             continue
         kept.append(statement)
         if not is_allow:
             denials.append(statement)
     if is_deny_lost and kept != denials:
-        omitted.append("Every Allow of the bucket policy is left out, because a Deny is.")
+        omitted.append(Message("migration.deny-left-out"))
     whole = with_only(denials if is_deny_lost else kept) if omitted else text
     statements_of(whole)  # each statement fits, but the whole may be too long
     return Translated(whole, with_only(denials), tuple(omitted))
 
 
-def _obstacle(text: str, bucket: str) -> str:
-    """Why a policy of one statement cannot keep its meaning. Empty: it can."""
+def _obstacle(text: str, bucket: str) -> Message | None:
+    """Why a policy of one statement cannot keep its meaning. None: it can."""
     try:
         policy = minio.parse_policy(text, has_principals=True)
         minio.check_for_bucket(policy, bucket)
     except PolicyFault as fault:
-        return str(fault).removeprefix("Statement[0]").lstrip(".: ")
+        return verbatim(str(fault).removeprefix("Statement[0]").lstrip(".: "))
     (statement,) = policy.statements
     if statement.principals != frozenset((EVERYONE,)) or statement.is_not_principals:
-        return "its principals are users, accounts or services of the other store"
+        return Message("migration.foreign-principals")
     key = next((key for key in sorted(statement.keys) if key.startswith(_OF_IDENTITIES)), "")
-    return key and f"the condition key {key} describes users or accounts of the other store"
+    return Message("migration.foreign-condition", key=key) if key else None
 
 
 def statements_of(stored: str | None) -> tuple[Statement, ...]:

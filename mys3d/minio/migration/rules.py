@@ -5,12 +5,12 @@ never deletes more, or earlier, than at the source. Each function returns senten
 Source: MinIO's documentation of object lifecycle management; documents that a MinIO returns.
 """
 
-import shlex
 from dataclasses import dataclass, replace
 from typing import Annotated, Any, Final
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message, verbatim
 from mys3d.model import events
 from mys3d.model.buckets import Bucket
 from mys3d.model.lifecycle import Lifecycle, Rule
@@ -45,41 +45,41 @@ class _Lifecycle:
     updated_at: Annotated[str, Element("ExpiryUpdatedAt")] = ""
 
 
-def reason_of(error: S3Error) -> str:
+def reason_of(error: S3Error) -> Message:
     """The sentence that a client would get."""
     known = errors.CATALOGUE.get(error.code)
-    return (error.message or (error.code if known is None else known.message)).removesuffix(".") + "."
+    return verbatim((error.message or (error.code if known is None else known.message)).removesuffix(".") + ".")
 
 
-def lifecycle_of(document: bytes, *, is_minio: bool) -> tuple[Lifecycle | None, list[str]]:
+def lifecycle_of(document: bytes, *, is_minio: bool) -> tuple[Lifecycle | None, list[Message]]:
     """Raises S3Error MalformedXML."""
     rules: list[Rule] = []
-    omitted: list[str] = []
+    omitted: list[Message] = []
     for number, given in enumerate(schema.read(_Lifecycle, "LifecycleConfiguration", document).rules, 1):
         name = given.id or f"{_STEM}-{number}"
         rule, dropped = _without_extensions(replace(given, id=name), is_minio=is_minio)
-        omitted += [f"The lifecycle rule {name} is imported without {what}." for what in dropped if _acts(rule)]
+        omitted += [Message("migration.rule-reduced", name=name, what=what) for what in dropped if _acts(rule)]
         if dropped and not _acts(rule):
-            omitted.append(f"The lifecycle rule {name} is left out, because it has only {', and '.join(dropped)}.")
+            omitted.append(Message("migration.rule-empty", name=name, actions=tuple(dropped)))
             continue
         try:
             rules += lifecycle.rules_of(LifecycleConfiguration((rule,)), _STEM)
         except S3Error as error:
-            omitted.append(f"The lifecycle rule {name} is left out. {reason_of(error)}")
+            omitted.append(Message("migration.rule-invalid", name=name, why=reason_of(error)))
     return Lifecycle(tuple(rules)) if rules else None, omitted
 
 
-def _without_extensions(rule: _Rule, *, is_minio: bool) -> tuple[_Rule, list[str]]:
+def _without_extensions(rule: _Rule, *, is_minio: bool) -> tuple[_Rule, list[Message]]:
     dropped = []
     tiers = {each.storage_class for each in rule.transitions} | {e.storage_class for e in rule.noncurrent_transitions}
     if is_minio and tiers:
-        dropped.append(f"a transition to the tier {', '.join(sorted(tiers))} (objects are not moved to other stores)")
+        dropped.append(Message("migration.transition", tiers=tuple(sorted(tiers))))
         rule = replace(rule, transitions=(), noncurrent_transitions=())
     if rule.expiration is not None and rule.expiration.all_versions:
-        dropped.append("an expiration with MinIO's ExpiredObjectAllVersions (use NoncurrentVersionExpiration)")
+        dropped.append(Message("migration.all-versions"))
         rule = replace(rule, expiration=None)
     if rule.marker_expiration is not None and rule.marker_expiration.days:
-        dropped.append("MinIO's DelMarkerExpiration (use NoncurrentVersionExpiration and ExpiredObjectDeleteMarker)")
+        dropped.append(Message("migration.marker-expiration"))
     return rule, dropped
 
 
@@ -88,10 +88,10 @@ def _acts(rule: _Rule) -> bool:
     return any(others) or rule.expiration not in (None, _Expiration())
 
 
-def events_of(document: bytes) -> tuple[tuple[events.Rule, ...] | None, list[str]]:
+def events_of(document: bytes) -> tuple[tuple[events.Rule, ...] | None, list[Message]]:
     """Raises S3Error MalformedXML."""
     given = schema.read(NotificationConfiguration, "NotificationConfiguration", document)
-    omitted = [] if given.bridge is None else ["Events for EventBridge are left out: it does not exist here."]
+    omitted = [] if given.bridge is None else [Message("migration.event-bridge")]
     kept = NotificationConfiguration()
     kinds: dict[str, str] = {}  # by the name of a target: MinIO has one name for targets of several kinds
     for field in ("topics", "queues", "functions"):
@@ -103,7 +103,7 @@ def events_of(document: bytes) -> tuple[tuple[events.Rule, ...] | None, list[str
             except S3Error as error:
                 why = reason_of(error)
             if why:
-                omitted.append(f"The event rule for {entry.arn} is left out. {why}")
+                omitted.append(Message("migration.event-rule-invalid", arn=entry.arn, why=why))
             else:
                 kept = more
     return notification.rules_of(kept, _STEM) or None, omitted
@@ -114,13 +114,13 @@ def _kind_of(rule: events.Rule) -> str:
     return rule.arn.rpartition(":")[2] if rule.is_minio else ""
 
 
-def _unusable(rule: events.Rule, kinds: dict[str, str]) -> str:
+def _unusable(rule: events.Rule, kinds: dict[str, str]) -> Message | None:
     kind = _kind_of(rule)
     if kind and kind not in _KINDS:
-        return f"There are no targets of the kind {kind}; the kinds are {', '.join(sorted(_KINDS))}."
+        return Message("migration.unknown-target-kind", kind=kind, kinds=tuple(sorted(_KINDS)))
     if kinds.setdefault(rule.target, kind) != kind:
-        return f"Another rule names a target {rule.target} of another kind, and a name stands for one target here."
-    return ""
+        return Message("migration.ambiguous-target", target=rule.target)
+    return None
 
 
 def has_other_target(reader: Reader, rule: events.Rule) -> bool:
@@ -129,15 +129,20 @@ def has_other_target(reader: Reader, rule: events.Rule) -> bool:
     return target is not None and (target.kind is Kind.S3 or _kind_of(rule) not in ("", target.kind))
 
 
-def missing_target(reader: Reader, bucket: Bucket, rule: events.Rule) -> str:
-    """What makes a rule send events. Empty: it does."""
-    target, name = targets.target(reader, rule.target), shlex.quote(rule.target)
+def missing_target(reader: Reader, bucket: Bucket, rule: events.Rule) -> Message | None:
+    """What makes a rule send events. None: it does."""
+    target = targets.target(reader, rule.target)
     if target is None:
         kind = Kind(_kind_of(rule) or Kind.WEBHOOK)
-        options = "".join(f" -o {option}=..." for option in FORMS[kind].required)
-        arguments = f"{name} {kind} {FORMS[kind].schemes[0]}://HOST{options}"
-        return f"The event rule for {rule.arn} sends nothing until its target is added: mys3d target add {arguments}"
+        options = "".join(str(Message("migration.target-option", option=option)) for option in FORMS[kind].required)
+        return Message(
+            "migration.target-missing",
+            arn=rule.arn,
+            name=rule.target,
+            kind=kind,
+            scheme=FORMS[kind].schemes[0],
+            options=options,
+        )
     if not target.admits(bucket.name):
-        how = f"Define it again with --replace and --for-bucket {bucket.name}; see: mys3d target add --help"
-        return f"The event rule for {rule.arn} sends nothing, because the target {name} is for other buckets. {how}"
-    return ""
+        return Message("migration.target-for-others", arn=rule.arn, name=rule.target, bucket=bucket.name)
+    return None

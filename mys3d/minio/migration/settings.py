@@ -12,6 +12,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.minio.migration import policies, rules
 from mys3d.minio.quotas import SetQuota, size_of
 from mys3d.model.acl import PublicAccessBlock
@@ -33,7 +34,7 @@ from mys3d.registry.transaction import Reader
 from mys3d.s3 import schema, website
 from mys3d.s3.schema import Element
 
-Parsed = tuple[Any, list[str]]  # the value, or None; and sentences about what was left out
+Parsed = tuple[Any, list[Message]]  # the value, or None; and sentences about what was left out
 _BLOCK: Final = "publicAccessBlock"
 
 
@@ -41,7 +42,7 @@ _BLOCK: Final = "publicAccessBlock"
 class Setting:
     """One setting. Its value is None while a bucket does not have it."""
 
-    title: str
+    title: Message
     action: str  # the permission that sets it
     current: Callable[[Reader, Bucket], Any]
     change: Callable[[BucketId, Any], ItemChange]
@@ -56,7 +57,7 @@ class Wanted:
     author: Author | None  # of its event rules; None: an operator
     values: dict[str, Any] = field(default_factory=dict)  # without the settings that could not be read
     denials: str | None = None  # its policy without what that allows
-    omitted: list[tuple[str, str]] = field(default_factory=list)  # a subresource and a sentence
+    omitted: list[tuple[str, Message]] = field(default_factory=list)  # a subresource and a sentence
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,9 +79,9 @@ def _versioning(document: bytes, _: BucketSetup) -> Parsed:
     given = schema.read(_Versioning, "VersioningConfiguration", document)
     if given.status not in tuple(Versioning):
         raise S3Error("MalformedXML")
-    omitted = ["MFA delete is left out: no second factor is checked here."] if given.mfa_delete == "Enabled" else []
+    omitted = [Message("migration.mfa-delete")] if given.mfa_delete == "Enabled" else []
     if given.excluded or given.excludes_folders:
-        omitted.append("MinIO's exclusion of prefixes and folders is left out: every key keeps its versions here.")
+        omitted.append(Message("migration.excluded-prefixes"))
     return Versioning(given.status) or None, omitted
 
 
@@ -92,7 +93,7 @@ def _lock(document: bytes, _: BucketSetup) -> Parsed:
         return locking.rules_of(given), []
     except S3Error as error:  # the objects still need their locks
         without = locking.rules_of(locking.ObjectLockConfiguration(given.enabled))
-        return without, [f"The default retention is left out. {rules.reason_of(error)}"]
+        return without, [Message("migration.retention-invalid", why=rules.reason_of(error))]
 
 
 def _encryption(document: bytes, _: BucketSetup) -> Parsed:
@@ -139,7 +140,9 @@ def _quota_here(reader: Reader, bucket: Bucket) -> Quota | None:
     return None if counted is None else counted.quota
 
 
-def _document(title: str, action: str, kind: Document[Any], parse: Callable[[bytes, BucketSetup], Parsed]) -> Setting:
+def _document(
+    title: Message, action: str, kind: Document[Any], parse: Callable[[bytes, BucketSetup], Parsed]
+) -> Setting:
     return Setting(
         title,
         action,
@@ -152,78 +155,82 @@ def _document(title: str, action: str, kind: Document[Any], parse: Callable[[byt
 # In the order in which they are written.
 SETTINGS: Final[Mapping[str, Setting]] = {
     "versioning": Setting(
-        "The versioning state",
+        Message("migration.the-versioning"),
         "s3:PutBucketVersioning",
         lambda _, bucket: bucket.versioning or None,
         commands.SetVersioning,
         _versioning,
     ),
     "object-lock": Setting(
-        "The object lock configuration",
+        Message("migration.the-lock"),
         "s3:PutBucketObjectLockConfiguration",
         lambda _, bucket: bucket.lock,
         commands.LockBucket,
         _lock,
     ),
-    "encryption": _document("The default encryption", "s3:PutEncryptionConfiguration", ENCRYPTION, _encryption),
+    "encryption": _document(
+        Message("migration.the-encryption"), "s3:PutEncryptionConfiguration", ENCRYPTION, _encryption
+    ),
     _BLOCK: Setting(
-        "The public access block",
+        Message("migration.the-access-block"),
         "s3:PutBucketPublicAccessBlock",
         lambda _, bucket: bucket.public_access,
         commands.BlockPublicAccess,
         _block,
     ),
-    "policy": _document("The bucket policy", "s3:PutBucketPolicy", POLICY, _policy),
-    "quota": Setting("The quota", "admin:SetBucketQuota", _quota_here, commands.LimitBucket, _quota),
+    "policy": _document(Message("migration.the-bucket-policy"), "s3:PutBucketPolicy", POLICY, _policy),
+    "quota": Setting(Message("migration.the-quota"), "admin:SetBucketQuota", _quota_here, commands.LimitBucket, _quota),
     "lifecycle": _document(
-        "The lifecycle configuration",
+        Message("migration.the-lifecycle"),
         "s3:PutLifecycleConfiguration",
         LIFECYCLE,
         lambda document, setup: rules.lifecycle_of(document, is_minio=setup.is_minio),
     ),
     "cors": Setting(
-        "The CORS configuration",
+        Message("migration.the-cors"),
         "s3:PutBucketCORS",
         lambda reader, bucket: queries.cors(reader, bucket.id) or None,
         lambda bucket, value: commands.SetCors(bucket, value or ()),
         _cors,
     ),
     "tagging": Setting(
-        "The tag set",
+        Message("migration.the-tags"),
         "s3:PutBucketTagging",
         lambda _, bucket: bucket.configuration.tags or None,
         lambda bucket, value: commands.TagBucket(bucket, value or ()),
         _tags,
     ),
     "notification": _document(
-        "The event configuration",
+        Message("migration.the-events"),
         "s3:PutBucketNotification",
         NOTIFICATION,
         lambda document, _: rules.events_of(document),
     ),
-    "website": _document("The website configuration", "s3:PutBucketWebsite", WEBSITE, _website),
+    "website": _document(Message("migration.the-website"), "s3:PutBucketWebsite", WEBSITE, _website),
 }
 
 # Settings that are never imported: an element that shows that a bucket has one, and the reason.
-_OTHERS: Final[Mapping[str, tuple[bytes, str]]] = {
-    "replication": (b"<Rule>", "Replication is left out, because its keys cannot be read. Use: mys3d replicate"),
-    "logging": (b"<TargetBucket>", "Access logging is left out. Set it again with PutBucketLogging."),
-    "requestPayment": (b">Requester<", "Requester Pays is left out. Set it again with PutBucketRequestPayment."),
-    "accelerate": (b">Enabled<", "Transfer acceleration is left out: it does not exist here."),
-    "ownershipControls": (b"<Rule>", "The ownership controls are left out: root owns every imported object."),
+_OTHERS: Final[Mapping[str, tuple[bytes, Message]]] = {
+    "replication": (b"<Rule>", Message("migration.replication")),
+    "logging": (b"<TargetBucket>", Message("migration.logging")),
+    "requestPayment": (b">Requester<", Message("migration.requester-pays")),
+    "accelerate": (b">Enabled<", Message("migration.acceleration")),
+    "ownershipControls": (b"<Rule>", Message("migration.ownership")),
 }
 
 
 def wanted_of(setup: BucketSetup, author: Author | None = None) -> Wanted:
     wanted = Wanted(setup, author)
     for name, why in setup.unreadable.items():
-        wanted.omitted.append((name, f"The source's {name} setting could not be read: {why.removesuffix('.')}."))
+        wanted.omitted.append(
+            (name, Message("migration.setting-unreadable", name=name, why=why.removesuffix(".") + "."))
+        )
     for name, setting in SETTINGS.items():
         if name not in setup.unreadable:
             _parse(wanted, name, setting)
     for name, document in setup.documents.items():
-        if name not in SETTINGS and (why := _why_left_out(name, document)):
-            wanted.omitted.append((name, why))
+        if name not in SETTINGS and (text := _why_left_out(name, document)):
+            wanted.omitted.append((name, text))
     if wanted.values.get("notification"):
         wanted.values["notification"] = Rules(wanted.values["notification"], author)
     if wanted.values.get("policy"):
@@ -232,13 +239,13 @@ def wanted_of(setup: BucketSetup, author: Author | None = None) -> Wanted:
 
 
 def _parse(wanted: Wanted, name: str, setting: Setting) -> None:
-    document, omitted = wanted.setup.documents.get(name, b""), list[str]()
+    document, omitted = wanted.setup.documents.get(name, b""), list[Message]()
     try:
         if len(document) > limits.xml_lifecycle_bytes_max:
-            raise S3Error("EntityTooLarge", f"It has more than {limits.xml_lifecycle_bytes_max} bytes.")
+            raise S3Error("EntityTooLarge", Message("imports.document-too-large", most=limits.xml_lifecycle_bytes_max))
         wanted.values[name], omitted = setting.parse(document, wanted.setup) if document.strip() else (None, [])
     except S3Error as error:
-        omitted = [f"{setting.title} is left out. {rules.reason_of(error)}"]
+        omitted = [Message("migration.setting-invalid", subject=setting.title, why=rules.reason_of(error))]
         if name not in ("versioning", "object-lock", "encryption", _BLOCK):  # these protect, so they count as unknown
             wanted.values[name] = None
     wanted.omitted += [(name, text) for text in omitted]
@@ -251,22 +258,20 @@ def _settle_policy(wanted: Wanted, translated: policies.Translated) -> None:
     """
     text = translated.text
     if not wanted.setup.is_minio and any(each.is_public for each in policies.statements_of(text)):
-        why = "settings that an import cannot see may keep the bucket private at the source"
-        then = "If it should be public, set its policy after the last import."
-        wanted.omitted.append(("policy", f"Every Allow of the public bucket policy is left out: {why}. {then}"))
+        wanted.omitted.append(("policy", Message("migration.public-policy-left-out")))
         text = translated.denials
     wanted.values["policy"] = None if text is None else BucketPolicy(text, is_strict=True)
     wanted.denials = translated.denials
 
 
-def _why_left_out(name: str, document: bytes) -> str:
-    """Empty: the document says only what is the default here."""
+def _why_left_out(name: str, document: bytes) -> Message | None:
+    """None: the document says only what is the default here."""
     if name == "acl":
-        return "The bucket's ACL is left out: its grants give no access here." if _grants(document) else ""
+        return Message("migration.acl") if _grants(document) else None
     if name == "ownershipControls" and b"BucketOwnerEnforced" in document:
-        return ""  # no imported object or bucket has grants
-    sign, why = _OTHERS.get(name, (b"", f"The source's {name} setting is left out: it is not imported."))
-    return why if sign in document else ""
+        return None  # no imported object or bucket has grants
+    sign, why = _OTHERS.get(name, (b"", Message("migration.setting-unsupported", name=name)))
+    return why if sign in document else None
 
 
 def _grants(document: bytes) -> bool:

@@ -5,7 +5,6 @@ No page shows the keys of the source again.
 """
 
 import re
-from functools import partial
 from typing import Final
 
 import trio
@@ -18,16 +17,13 @@ from mys3d.admin.calls import ImportFindings, ImportState
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.duties.duty import own_name
 from mys3d.errors import Reason, Rejected
-from mys3d.model.imports import WRONG_KEY, WRONG_SECRET, Phase
+from mys3d.model.imports import Phase
 from mys3d.remote.address import split_url
 from mys3d.web.console import drawing
-from mys3d.web.console.flags import replace_flags, with_labels
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
 
 _SEPARATORS: Final = re.compile(r"[\s,;]+")
-# The field that the reason of a failure points to, by a part of that reason.
-_CAUSES: Final = {WRONG_KEY: "access_key", WRONG_SECRET: "secret_key", "--bucket": "buckets", "--ca-file": "authority"}
 
 
 @page("/imports")
@@ -42,8 +38,6 @@ async def show(visit: Visit) -> Response:
         paused=status.paused_buckets,
         listed=listed,
         is_continued=after > 0,
-        labelled=partial(with_labels, visit),
-        without_flags=partial(replace_flags, visit),
     )
 
 
@@ -68,8 +62,7 @@ async def begin(visit: Visit) -> Response:
             await trio.sleep(limits.console_import_poll_seconds)
             job = (await visit.visitor.ask(calls.ShowImport())).job
     if job is not None and job.phase is Phase.FAILED:
-        field = next((name for sign, name in _CAUSES.items() if sign in job.error), place)
-        raise FieldError(field, with_labels(visit, job.error))
+        raise FieldError(job.error.field or place, drawing.as_sentence(visit.say(job.error)))
     return visit.go("imports")
 
 

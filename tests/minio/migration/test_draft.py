@@ -21,7 +21,7 @@ def test_a_draft_changes_nothing_and_a_plan_and_a_comparison_word_it(world: Worl
 def test_the_origin_of_an_item_follows_who_wrote_it_last(world: World) -> None:
     item, draft = Item(POLICY, "p"), Draft(world.rows, SOURCE, NOW)
     origins = [draft.origin(item)]
-    assert draft.write(draft.step(item, commands.PutPolicy("p", "one"))) == ""
+    assert draft.write(draft.step(item, commands.PutPolicy("p", "one"))) is None
     for command in (draft.commands[0], commands.PutPolicy("p", "two"), commands.PutPolicy("p", "")):
         world.machine.done(command)
         origins.append(Draft(world.rows, SOURCE, NOW).origin(item))

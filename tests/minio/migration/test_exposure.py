@@ -13,7 +13,7 @@ def test_those_who_exist_here_and_can_read_an_imported_bucket_are_named(world: W
     minio.user("imported", "readwrite")
     world.import_users(minio)
     (note,) = world.draft(partial(note_local_readers, bucket="photos")).entries
-    assert note.text.endswith("to: group readers.")
+    assert str(note.text).endswith("to: group readers.")
 
 
 def test_buckets_of_this_cluster_that_imported_users_can_read_are_named(world: World, minio: Minio) -> None:
@@ -24,4 +24,4 @@ def test_buckets_of_this_cluster_that_imported_users_can_read_are_named(world: W
     assert world.draft(note_imported_readers).entries == []
     world.machine.bucket("salaries", ROOT)
     (note,) = world.draft(note_imported_readers).entries
-    assert note.text.endswith("(salaries) to: user ann.")
+    assert str(note.text).endswith("(salaries) to: user ann.")

@@ -24,7 +24,7 @@ def test_a_policy_for_everyone_keeps_its_text() -> None:
 def test_an_allow_for_users_of_the_source_is_left_out_alone(foreign: dict[str, object]) -> None:
     translated = translate(bucket_policy(statement("Allow", **foreign), statement("Allow")), "photos", is_minio=False)
     assert effects(translated.text) == [False]
-    assert translated.omitted[0].startswith("Statement 1 ")
+    assert str(translated.omitted[0]).startswith("Statement 1 ")
 
 
 @pytest.mark.parametrize("foreign", [NAMED, BY_NAME, {"Unknown": 1}])

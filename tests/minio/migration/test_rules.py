@@ -14,7 +14,7 @@ TIER = "<Transition><Days>1</Days><StorageClass>GLACIER</StorageClass></Transiti
 def test_a_tier_of_minio_is_dropped_and_a_class_of_another_store_is_kept() -> None:
     rules, omitted = lifecycle_of(lifecycle(TIER + DAYS), is_minio=True)
     assert rules.rules[0].current == (Action(30),)
-    assert "without a transition to the tier GLACIER" in omitted[0]
+    assert "without a transition to the tier GLACIER" in str(omitted[0])
     rules, omitted = lifecycle_of(lifecycle(TIER + DAYS), is_minio=False)
     assert (len(rules.rules[0].current), omitted) == (2, [])
 
@@ -32,7 +32,7 @@ def test_a_tier_of_minio_is_dropped_and_a_class_of_another_store_is_kept() -> No
 def test_a_rule_that_would_delete_otherwise_is_left_out_and_the_others_stay(rule: str) -> None:
     rules, (why,) = lifecycle_of(lifecycle(f"<ID>odd</ID>{rule}", DAYS), is_minio=True)
     assert [each.id for each in rules.rules] == ["imported-2"]
-    assert "rule odd is left out" in why
+    assert "rule odd is left out" in str(why)
 
 
 def test_an_unknown_condition_is_never_dropped() -> None:

@@ -31,7 +31,7 @@ def test_minios_exclusions_from_versioning_are_named() -> None:
     inside = b"<Status>Enabled</Status><ExcludedPrefixes><Prefix>tmp/</Prefix></ExcludedPrefixes>"
     wanted = wanted_of(photos(versioning=b"<VersioningConfiguration>%s</VersioningConfiguration>" % inside))
     assert wanted.values["versioning"] is Versioning.ENABLED
-    assert "every key keeps its versions" in wanted.omitted[0][1]
+    assert "every key keeps its versions" in str(wanted.omitted[0][1])
 
 
 def test_a_bucket_locks_objects_also_if_its_default_retention_is_refused() -> None:

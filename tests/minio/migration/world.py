@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from mys3d.auth.identities import identified, principal_of
 from mys3d.auth.vault import Vault
+from mys3d.messages.adapter import recognize
 from mys3d.minio.migration import buckets, iam, iam_export
 from mys3d.minio.migration.buckets import Stage
 from mys3d.minio.migration.draft import Draft, Status
@@ -125,6 +126,7 @@ class World:
         assert invariants.violations(self.rows) == []
         differences: dict[str, str] = {}
         for entry in again.entries:
+            assert recognize(str(entry.text)).id == entry.text.id, "the console reads findings from their rows"
             if entry.status in (Status.LEFT_OUT, Status.PENDING):
                 name = f"{entry.kind} {entry.name}".strip()
                 differences[name] = f"{differences.get(name, '')} {entry.text}".strip()

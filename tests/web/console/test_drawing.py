@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from mys3d.messages import Message, verbatim
 from mys3d.web.console import drawing
 
 STATIC = Path(drawing.__file__).parent / "static"
@@ -85,3 +86,21 @@ async def test_icons_come_in_one_stylesheet(stranger: Any) -> None:
     styles = (await stranger.get(drawing.asset("icons.css"))).html
     assert '--icon-menu: url("data:image/svg+xml,<svg' in styles
     assert 'class="icon icon-menu" aria-hidden="true"' in drawing.icon("menu")
+
+
+@pytest.mark.parametrize(
+    ("language", "message", "ending"),
+    [
+        ("en", Message("import_source.endless-buckets"), "Name the buckets with “Buckets”."),
+        ("fr", Message("import_source.endless-buckets"), "dans « Buckets »."),
+        ("en", verbatim("run `mys3d import --bucket a` for a--bucket"), "Run `mys3d import --bucket a` for a--bucket."),
+    ],
+)
+def test_a_flag_becomes_the_label_of_its_field_except_in_a_command(
+    language: str, message: Message, ending: str
+) -> None:
+    assert drawing.as_sentence(drawing.say(language, message)).endswith(ending)
+
+
+def test_no_text_makes_no_sentence() -> None:
+    assert drawing.as_sentence("") == ""

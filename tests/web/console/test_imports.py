@@ -1,5 +1,6 @@
 """Imports in the console."""
 
+from contextlib import nullcontext
 from typing import Any
 
 import pytest
@@ -9,8 +10,10 @@ from mys3d import limits
 from mys3d.admin import calls, imports
 from mys3d.importer.duty import Importing
 from mys3d.importer.source import Unusable
-from mys3d.model.imports import WRONG_SECRET, Phase
+from mys3d.messages import Message
+from mys3d.model.imports import Phase
 from tests.importing import Old
+from tests.messages.nonsense import nonsense
 from tests.web.console.test_trash import sign_in_with
 
 STORE = {"kind": "store", "url": "http://127.0.0.1:1", "access_key": "AK", "secret_key": "hush-hush"}
@@ -102,7 +105,7 @@ async def test_mistakes_are_shown_at_their_fields(root: Any, nursery: trio.Nurse
     assert (await root.post("begin-import", kind="volume", path="data")).field == "path"
 
     async def refuse(*_: Any) -> Old:
-        raise Unusable(WRONG_SECRET)
+        raise Unusable(Message("import_source.wrong-secret"))
 
     nursery.start_soon(Importing(root.parts.services.ports, root.parts.services, refuse).duty.run)
     assert (await root.post("begin-import", **STORE)).field == "secret_key"
@@ -113,3 +116,25 @@ async def test_an_import_needs_the_permission_to_grant_permissions(root: Any, vi
     await sign_in_with(root, visitor, "mys3d:*Import*")
     assert "You need the permission mys3d:ChangeRights" in (await root.get("import-source")).html
     assert "mys3d:ChangeRights" in (await root.post("begin-import", **STORE)).text
+
+
+@pytest.mark.parametrize("wording", [nullcontext, nonsense])
+async def test_a_plan_is_french_whatever_the_english(root: Any, importing: Importing, wording: Any) -> None:
+    await root.post("settings", language="fr", page="imports")
+    with wording():
+        await root.post("begin-import", **STORE)
+        await importing.look()
+        assert "Le bucket est à créer." in (await root.get("imports")).text
+
+
+@pytest.mark.parametrize("wording", [nullcontext, nonsense])
+async def test_a_failure_marks_its_field_whatever_the_english(root: Any, nursery: trio.Nursery, wording: Any) -> None:
+    async def refuse(*_: Any) -> Old:
+        raise Unusable(Message("import_source.untrusted-certificate", why="self-signed"))
+
+    await root.post("settings", language="fr", page="imports")
+    with wording():
+        nursery.start_soon(Importing(root.parts.services.ports, root.parts.services, refuse).duty.run)
+        refused = await root.post("begin-import", **STORE)
+        assert (refused.field, "Le certificat de la source" in refused.text) == ("authority", True)
+        assert "Le certificat de la source" in (await root.get("imports")).text
