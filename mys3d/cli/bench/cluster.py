@@ -16,10 +16,12 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from mys3d.admin import calls
 from mys3d.bench.network import Switch
 from mys3d.bench.transfers import TURN_SECONDS_MAX, Completion, Store
 from mys3d.cli import admin_client
 from mys3d.cli.bench.launch import Launch, is_ok
+from mys3d.cli.client import call_at
 from mys3d.cli.dev.supervisor import is_settled
 from mys3d.cli.failure import Failure
 from mys3d.cli.nodes import RunningNode, running_nodes
@@ -75,7 +77,7 @@ def _start(launch: Launch, node: str, *, is_first: bool) -> None:
 
 def _is_settled(members: Sequence[RunningNode]) -> bool:
     try:
-        return is_settled(admin_client.ask(members[0], "GET", "/status"), len(members))
+        return is_settled(call_at(members[0], calls.Status()), len(members))
     except Failure:
         return False  # a node that is joining may be without a leader for a moment
 
@@ -84,10 +86,10 @@ def copies_on_homes(node: RunningNode, bucket: str, key: str) -> Iterator[tuple[
     """Have every home read its blobs of an object. Yields the name of the home and the state of each copy."""
     start: int | None = 0
     while start is not None:
-        answer = admin_client.ask(node, "POST", "/xray", {"bucket": bucket, "key": key, "start": start})
-        for blob in answer["blobs"]:
-            yield from ((copy["node"], copy["state"]) for copy in blob["copies"] if copy["is_home"])
-        start = answer["next_start"]
+        page = call_at(node, calls.Xray(bucket, key, start=start))
+        for blob in page.blobs:
+            yield from ((copy.node, copy.state) for copy in blob.copies if copy.is_home)
+        start = page.next_start
 
 
 class ClusterCopies:

@@ -13,13 +13,14 @@ from typing import Any, Final
 
 import click
 
+from mys3d.admin import calls
 from mys3d.bench import charts, kill_report
 from mys3d.bench.kill_node import Plan, kill_node
 from mys3d.bench.target import Target
 from mys3d.bench.workload import clean, make_bucket
-from mys3d.cli import admin_client
 from mys3d.cli.bench.options import SECONDS, SIZE, Parsed, parse_concurrency
 from mys3d.cli.bench.targets import fresh_cluster, of_directory
+from mys3d.cli.client import call
 from mys3d.cli.dev.control import ask_supervisor
 from mys3d.cli.dev.supervisor import is_settled
 from mys3d.cli.failure import Exit, Failure, as_failures
@@ -68,7 +69,7 @@ class DevControl:
 
     def _is_reachable(self, name: str) -> bool:
         try:
-            return any(node["name"] == name and node["reachable"] for node in self._status()["nodes"])
+            return any(node.name == name and node.reachable for node in self._status().nodes)
         except Unavailable:
             return False
 
@@ -79,17 +80,16 @@ class DevControl:
             return False
 
     def _role(self, role: str) -> list[str]:
-        names = [str(node["name"]) for node in self._status()["nodes"] if node["role"] == role]
+        names = [node.name for node in self._status().nodes if node.role == role]
         if not names:
             raise Unavailable(f"the cluster has no {role}")
         return names
 
-    def _status(self) -> dict[str, Any]:
+    def _status(self) -> calls.ClusterStatus:
         try:
-            answer: dict[str, Any] = admin_client.ask_any(self.data, "GET", "/status")
+            return call(self.data, calls.Status())
         except Failure as failure:
             raise Unavailable(str(failure)) from failure
-        return answer
 
 
 @click.command("kill-node")

@@ -11,11 +11,13 @@ import signal
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import trio
 
+from mys3d.admin import calls
 from mys3d.cli import admin_client
+from mys3d.cli.client import call
 from mys3d.cli.dev.control import SERVE_SECONDS, serve_control
 from mys3d.cli.dev.plan import HOST, DevNode, DevPlan, ready_facts, write_whole
 from mys3d.cli.dev.process import DevProcess, Wish, is_member
@@ -122,7 +124,7 @@ class Supervisor:
         with trio.move_on_after(SETTLE_SECONDS):
             while True:
                 try:
-                    status = await trio.to_thread.run_sync(admin_client.ask_any, first.data, "GET", "/status")
+                    status = await trio.to_thread.run_sync(call, first.data, calls.Status())
                     if is_settled(status, len(self.plan.nodes)):
                         return True
                 except Failure:
@@ -195,14 +197,14 @@ def member_of(node: DevNode) -> RunningNode:
     return RunningNode(node.name, 0, str(node.s3), str(node.admin), node.data)
 
 
-def is_settled(status: dict[str, Any], count: int) -> bool:
+def is_settled(status: calls.ClusterStatus, count: int) -> bool:
     """True when `count` members are well, and nothing moves or is missing; fewer than three are never healthy."""
     return (
-        len(status["nodes"]) >= count
-        and all(node["reachable"] and node["state"] == "active" for node in status["nodes"])
-        and (status["health"] == "healthy" or count < REDUNDANT_COUNT)
-        and status["copies"]["target"] >= min(replicas_max, count)
-        and not status["layout"]["in_transition"]
-        and not status["copies"]["missing_blobs"]
-        and not any((status.get("coding") or {}).get(name) for name in ("moving_partitions", "shards_missing"))
+        len(status.nodes) >= count
+        and all(node.reachable and node.state == "active" for node in status.nodes)
+        and (status.health == "healthy" or count < REDUNDANT_COUNT)
+        and status.copies.target >= min(replicas_max, count)
+        and not status.layout.in_transition
+        and not status.copies.missing_blobs
+        and not (status.coding and (status.coding.moving_partitions or status.coding.shards_missing))
     )

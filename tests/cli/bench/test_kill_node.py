@@ -8,26 +8,25 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
+from mys3d.admin.calls import CopyCounts
 from mys3d.bench.kill_node import Outcome
+from mys3d.cli import admin_client
 from mys3d.cli.bench import kill_node, targets
 from mys3d.cli.bench.kill_node import DevControl
 from mys3d.cli.bench.targets import FreshCluster
 from mys3d.cli.failure import Exit, Failure
 from mys3d.config import Credentials
 from mys3d.errors import Unavailable
+from mys3d.messages.wire import to_plain
 from tests.bench.test_kill_report import outcome
 from tests.bench.tiny_store import TinyStore, tiny_store
+from tests.cli.departures import status_with
 
-STATUS = {
-    "health": "healthy",
-    "nodes": [
-        {"name": name, "role": role, "reachable": True, "state": "active"}
-        for name, role in (("n1", "follower"), ("n2", "leader"), ("n3", "follower"))
-    ],
-    "copies": {"target": 3, "missing_blobs": 0},
-    "layout": {"in_transition": False},
-}
+(NODE,) = status_with("active").nodes
+ROLES = {"n1": "follower", "n2": "leader", "n3": "follower"}
+STATUS = replace(status_with("active"), nodes=tuple(replace(NODE, name=name, role=ROLES[name]) for name in ROLES))
 
 
 @pytest.fixture
@@ -53,18 +52,18 @@ def admin(monkeypatch: pytest.MonkeyPatch, answer: Any) -> None:
     def ask_any(*_: Any) -> Any:
         if isinstance(answer, Failure):
             raise answer
-        return answer
+        return to_plain(answer)
 
-    monkeypatch.setattr(kill_node.admin_client, "ask_any", ask_any)
+    monkeypatch.setattr(admin_client, "ask_any", ask_any)
 
 
 def test_the_cluster_says_who_leads_and_whether_it_is_well(monkeypatch: pytest.MonkeyPatch) -> None:
     control = DevControl(Path("d"), 3)
     admin(monkeypatch, STATUS)
     assert (control.leader(), control.followers(), control.is_healed()) == ("n2", ["n1", "n3"], True)
-    admin(monkeypatch, STATUS | {"copies": {"target": 3, "missing_blobs": 4}})
+    admin(monkeypatch, replace(STATUS, copies=CopyCounts(3, 4)))
     assert not control.is_healed()
-    admin(monkeypatch, STATUS | {"nodes": []})
+    admin(monkeypatch, replace(STATUS, nodes=()))
     with pytest.raises(Unavailable, match="no leader"):
         control.leader()
     admin(monkeypatch, Failure("nobody answers"))
@@ -100,16 +99,16 @@ def test_a_node_that_starts_for_longer_than_the_supervisor_is_listened_to_is_wai
 
     monkeypatch.setattr(kill_node, "ask_supervisor", ask)
     monkeypatch.setattr(kill_node, "_POLL_SECONDS", 0.0)
-    down = STATUS | {"nodes": [{"name": "n1", "role": "follower", "reachable": False, "state": "active"}]}
+    down = replace(STATUS, nodes=(replace(NODE, name="n1", reachable=False),))
     answers: Any = iter([Failure("nobody answers"), down, STATUS])
 
     def ask_any(*_: Any) -> Any:
         answer = next(answers, down)
         if isinstance(answer, Failure):
             raise answer
-        return answer
+        return to_plain(answer)
 
-    monkeypatch.setattr(kill_node.admin_client, "ask_any", ask_any)
+    monkeypatch.setattr(admin_client, "ask_any", ask_any)
     DevControl(Path("d"), 3).start("n1")
     monkeypatch.setattr(kill_node, "START_SECONDS", 0.0)
     with pytest.raises(Unavailable, match="n1 did not serve within 0 s more"):

@@ -10,12 +10,15 @@ from typing import Any
 
 import pytest
 import trio
+from msgspec.structs import replace
 
+from mys3d.admin.calls import CopyCounts
 from mys3d.cli.dev.control import ask_supervisor
 from mys3d.cli.dev.plan import DevPlan
 from mys3d.cli.dev.supervisor import Supervisor, is_settled
 from mys3d.cli.failure import Failure, failure_of
 from mys3d.cli.nodes import is_alive, read_node
+from tests.cli.departures import status_with
 
 LIMIT_SECONDS = 30
 
@@ -164,20 +167,15 @@ async def test_a_long_log_is_kept_once_and_emptied(plan: DevPlan, monkeypatch: p
 
 
 def test_a_cluster_is_settled_only_when_nothing_moves_or_is_missing() -> None:
-    status: dict[str, Any] = {
-        "nodes": [{"reachable": True, "state": "active"}] * 3,
-        "health": "healthy",
-        "layout": {"in_transition": False},
-        "copies": {"target": 3, "missing_blobs": 0},
-    }
+    status = replace(status_with("active"), nodes=status_with("active").nodes * 3)
     assert is_settled(status, 3)
     assert not is_settled(status, 4)
-    assert not is_settled(status | {"health": "degraded"}, 3)
-    assert not is_settled(status | {"layout": {"in_transition": True}}, 3)
-    assert not is_settled(status | {"copies": {"target": 3, "missing_blobs": 1}}, 3)
-    assert not is_settled(status | {"copies": {"target": 2, "missing_blobs": 0}}, 3)
-    assert not is_settled(status | {"nodes": [{"reachable": True, "state": "joining"}] * 3}, 3)
-    assert is_settled(status | {"health": "degraded"}, 2)
+    assert not is_settled(replace(status, health="degraded"), 3)
+    assert not is_settled(replace(status, layout=replace(status.layout, in_transition=True)), 3)
+    assert not is_settled(replace(status, copies=CopyCounts(3, 1)), 3)
+    assert not is_settled(replace(status, copies=CopyCounts(2, 0)), 3)
+    assert not is_settled(replace(status, nodes=status_with("joining").nodes * 3), 3)
+    assert is_settled(replace(status, health="degraded"), 2)
 
 
 @pytest.mark.slow
