@@ -167,19 +167,17 @@ def sentence_of(reports: Reports, tolerance: Tolerance) -> Message:
     if reports.standstill is not None:
         return Message("status.clauses", clauses=(*first, _standstill(reports)))
     answers = reports.answers
-    hurt = [node for node, answer in answers.items() if any(each.offline for each in answer.disk.directories)]
+    offline = [node for node, answer in answers.items() if any(each.offline for each in answer.disk.directories)]
     unfound_count = len({each.digest for answer in answers.values() for each in answer.unfound})
     single_count = sum(each.blobs_count for each in reports.single_copies)
     machines = machines_survived(reports)
     clauses = {
-        Message("status.can-lose-machines", count=machines)
-        if machines
-        else Message("status.needs-machines"): reports.shared_machines,
-        Message("status.can-lose-zones", count=tolerance.zones)
-        if tolerance.zones
-        else Message("status.needs-zones"): reports.has_zones,
+        Message("status.can-lose-machines", count=machines): reports.shared_machines and machines,
+        Message("status.needs-machines"): reports.shared_machines and not machines,
+        Message("status.can-lose-zones", count=tolerance.zones): reports.has_zones and tolerance.zones,
+        Message("status.needs-zones"): reports.has_zones and not tolerance.zones,
         Message("status.nodes-full", nodes=reports.named(reports.full)): reports.full,
-        Message("status.directory-offline", nodes=reports.named(hurt)): hurt,
+        Message("status.directory-offline", nodes=reports.named(offline)): offline,
         Message("status.blobs-lost", count=unfound_count): unfound_count,
         Message("status.shards-unreadable"): reports.shards.unreadable_count,
         Message("status.single-copies", count=single_count): single_count,
@@ -198,14 +196,14 @@ def _promises(reports: Reports, tolerance: Tolerance) -> list[Message]:
     """With fewer than three machines, disks matter, and so do failures that stop requests but lose nothing."""
     machines = reports.expected.union(reports.answers) - reports.witnesses
     if len(machines) == 1 and machines <= reports.answers.keys():
-        return [_disk_losses(reports, reports.answers[min(machines)], tolerance), *_kept(tolerance)]
+        return [_disk_losses(reports, reports.answers[min(machines)], tolerance), *_durability(tolerance)]
     disks = [Message("status.can-lose-disks", count=tolerance.disks)] if tolerance.disks > tolerance.nodes else []
     if reports.copies_count >= limits.replicas_max:
         return [_node_losses(reports, tolerance), *(disks if reports.shards.nodes else ())]
-    return [_node_losses(reports, tolerance), *disks, *_kept(tolerance)]
+    return [_node_losses(reports, tolerance), *disks, *_durability(tolerance)]
 
 
-def _kept(tolerance: Tolerance) -> list[Message]:
+def _durability(tolerance: Tolerance) -> list[Message]:
     """The largest loss that the data outlasts, where that is more than requests do."""
     if tolerance.nodes_without_loss and tolerance.failures_without_loss > 1:
         return [Message("status.data-survives-node-and-disk")]

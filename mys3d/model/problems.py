@@ -135,7 +135,7 @@ class Problem(msgspec.Struct, frozen=True):
 
     @property
     def remedies(self) -> tuple[Remedy, ...]:
-        """The calls that its remedy names, in its order, apart from those that need more input or another node."""
+        """The calls that its remedy names, in order, but none that needs more input, a prior step or another node."""
         template = TEMPLATES.get(self.template)
         return template.remedies(self.values) if template is not None and template.accepts(self.values) else ()
 

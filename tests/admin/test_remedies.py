@@ -21,6 +21,7 @@ from mys3d.duties.duty import run_duties
 from mys3d.duties.gc import Collector, Epochs
 from mys3d.duties.reclaim import Reclaimer
 from mys3d.health import absent, disks, problems, protection, two_machines
+from mys3d.messages.catalogue import entry_of
 from mys3d.model.digest import digest_of
 from mys3d.model.members import Intent, JoinOptions
 from mys3d.model.problems import Problem, Template
@@ -409,5 +410,5 @@ def test_every_remedy_that_names_a_command_has_a_scenario() -> None:
         each for module in (problems, absent, disks, protection, two_machines) for each in vars(module).values()
     ]
     declared += [*absent._BY_STAGE.values(), *disks.ELSEWHERE.values()]
-    with_commands = {each.name for each in declared if isinstance(each, Template) and "`" in each.remedy}
+    with_commands = {each.name for each in declared if isinstance(each, Template) and "`" in entry_of(each.remedy).en}
     assert with_commands == SCENARIOS.keys() | ON_REAL_PROCESSES.keys()

@@ -14,7 +14,7 @@ from mys3d.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.health.troubles import Trouble
-from mys3d.messages.wire import as_sentence
+from mys3d.messages.wire import as_record, as_sentence, from_either, to_plain
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import digest_of
 from mys3d.model.members import MemberState
@@ -275,3 +275,12 @@ def test_a_cluster_is_summed_up_in_a_sentence(state, sentence) -> None:
         assert say("fr", sentence_of(state, tolerance_of(state))) == translated
     french = translated.split(" ; ")
     assert set(french).isdisjoint(sentence.split("; ")), "each clause has its translation"
+
+
+@pytest.mark.parametrize("hook", [as_record, as_sentence])
+async def test_a_client_decodes_the_whole_status(make_grid: MakeGrid, hook) -> None:
+    grid = await make_grid(2)
+    status = await cluster_status(grid[0].ports, grid[0].missing, grid[0].scrub)
+    decoded = msgspec.json.decode(msgspec.json.encode(status, enc_hook=hook), type=type(status), dec_hook=from_either)
+    assert decoded.problems and decoded.is_assessed
+    assert to_plain(decoded) == to_plain(status)

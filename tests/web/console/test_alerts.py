@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from mys3d.ports import HttpAnswer, HttpRequest
+from tests.messages.nonsense import nonsense
 from tests.web.console.grids import base_grid, make_grid
 
 __all__ = ["base_grid", "make_grid"]
@@ -39,3 +40,21 @@ async def test_a_webhook_is_set_tested_and_removed(root: Any, cluster: Any) -> N
     await root.post("remove-alerts", confirmed="yes")
     assert "No alerts are sent" in (await root.get("alerts")).text
     assert "This no longer exists" in (await root.post("test-alerts")).text
+
+
+async def test_marked_fields_and_french_refusals_do_not_depend_on_the_english_words(root: Any) -> None:
+    mistakes = {"url": "hook.test", "label": "<b>", "token": "é", "authority": "nothing"}
+
+    async def refusals() -> dict[str, str]:
+        replies = [
+            await root.post("set-alerts", **{"url": "https://hook.test/", name: wrong})
+            for name, wrong in mistakes.items()
+        ]
+        return {reply.field: reply.text for reply in replies}
+
+    await root.post("settings", language="fr")
+    expected = await refusals()
+    assert expected.keys() == mistakes.keys()
+    assert "Un jeton est une seule ligne" in expected["token"]
+    with nonsense():
+        assert await refusals() == expected

@@ -8,9 +8,11 @@ from pathlib import Path
 import pytest
 
 import mys3d.web.console.pages  # noqa: F401 (it fills the table of pages)
+from mys3d.messages import Message, verbatim
 from mys3d.web.console import words
+from mys3d.web.console.drawing import say
 from mys3d.web.console.frame import PAGES
-from mys3d.web.console.words import CATALOGUES, language_of, retold, translate
+from mys3d.web.console.words import CATALOGUES, language_of, translate
 
 HERE = CATALOGUES.parent
 _COMMENT = re.compile(r"{#.*?#}", re.DOTALL)
@@ -67,9 +69,10 @@ def test_what_has_no_translation_stays_english(monkeypatch: pytest.MonkeyPatch) 
 
 
 def test_the_state_of_a_cluster_is_told_in_french() -> None:
-    sentence = "can lose 1 node; n1 can take no blobs; something new"
-    assert retold("fr", sentence) == "peut perdre 1 nœud ; n1 n’accepte plus de données ; something new"
-    assert retold("en", sentence) == sentence
+    clauses = Message("status.can-lose-nodes", count=1), Message("status.nodes-full", nodes="n1")
+    sentence = Message("status.clauses", clauses=(*clauses, verbatim("something new")))
+    assert say("fr", sentence) == "peut perdre 1 nœud ; n1 n’accepte plus de données ; something new"
+    assert say("en", sentence) == "can lose 1 node; n1 can take no blobs; something new"
 
 
 def test_every_page_is_found_without_being_listed() -> None:
