@@ -12,6 +12,7 @@ from typing import Final, NamedTuple, assert_never
 from mys3d.auth.decisions import in_slices
 from mys3d.auth.identities import limits_of_credential, named_policy
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.access import bare
 from mys3d.policy.coverage import Access, allows_everything, uncovered, whole_bucket
 from mys3d.policy.facts import Principal
@@ -70,7 +71,7 @@ Granted = ToIdentity | ToAccount | ToBucket | ToRole | Unspecified | None
 
 
 class _Limit(NamedTuple):
-    place: str  # for messages
+    place: Message
     policy: Policy
     boundary: str = ""  # its name, if it is the boundary of the caller itself
     is_inherited: bool = False  # the boundary of the account's head, which holds for all users and roles in it
@@ -80,7 +81,7 @@ class Restrictions(NamedTuple):
     """What makes a credential weaker than its user or role."""
 
     account: str
-    ends: str  # why the credential is temporary; empty: it is not
+    ends: Message | None  # why the credential is temporary; None: it is not
     limits: tuple[_Limit, ...]
 
     @property
@@ -94,37 +95,38 @@ class Restrictions(NamedTuple):
             return
         outlasts = not (isinstance(granted, ToRole) or (isinstance(granted, ToBucket) and granted.is_one_version))
         if self.ends and outlasts:
-            why = f"{self.ends} cannot create access that would outlast it. Use an access key that does not expire."
-            raise S3Error("AccessDenied", why)
+            raise S3Error("AccessDenied", Message("restrictions.outlasts", credential=self.ends))
         for limit in self.limits:
             if why := self._excess(limit, granted):
-                raise S3Error("AccessDenied", f"This credential is limited by {limit.place}, {why}.")
+                raise S3Error("AccessDenied", Message("restrictions.limited", limit=limit.place, consequence=why))
 
-    def _excess(self, limit: _Limit, granted: ToIdentity | ToAccount | ToBucket | ToRole | Unspecified) -> str:
-        """The rest of a sentence that says how `granted` exceeds a limit. Empty: it does not."""
+    def _excess(
+        self, limit: _Limit, granted: ToIdentity | ToAccount | ToBucket | ToRole | Unspecified
+    ) -> Message | None:
+        """The rest of a sentence that says how `granted` exceeds a limit. None: it does not."""
         match granted:
             case ToBucket():
                 found = uncovered(limit.policy, granted.access, whole_bucket(granted.bucket_arn))
-                return "" if found is None else f"so it cannot give others {_words(found)}"
+                return None if found is None else _cannot_give(found)
             case ToIdentity():
                 is_own = granted.is_own_credential and (limit.boundary != "" or limit.is_inherited)
                 if is_own or _is_kept(limit, granted.boundaries, is_in_account=True):
-                    return ""
+                    return None
             case ToRole():
                 is_kept = _is_kept(limit, (granted.boundary,), is_in_account=granted.account == self.account)
                 if is_kept or _names_role(limit.policy, granted.arn):
-                    return ""
-                return "which has to allow sts:AssumeRole by name, without a Condition, and have no Deny"
+                    return None
+                return Message("restrictions.role-not-named")
             case ToAccount():
                 if _is_kept(limit, ("",), is_in_account=True):
-                    return ""
+                    return None
             case Unspecified():
                 pass
             case _:
                 assert_never(granted)
         if limit.boundary:
-            return "so it can give access only to itself, and to users and roles with the same boundary"
-        return "so it cannot create access without that limit. Use a credential that has none"
+            return Message("restrictions.same-boundary-only")
+        return Message("restrictions.unlimited-access")
 
 
 async def restrictions_of(reader: Reader, caller: Principal, budget: Budget) -> Restrictions | None:
@@ -137,21 +139,21 @@ async def restrictions_of(reader: Reader, caller: Principal, budget: Budget) -> 
     return Restrictions(caller.account, ends, tuple(found)) if ends or found else None
 
 
-def _why_temporary(reader: Reader, caller: Principal) -> str:
+def _why_temporary(reader: Reader, caller: Principal) -> Message | None:
     """A role has no other credentials than sessions, and a person in the console none but the cookie."""
     session = caller.via
     name = caller.access_key if session is None else session.key
     key = queries.credential(reader, name) if name else None
     if key is not None and key.expires_at is not None:
-        return "An access key that expires"
+        return Message("restrictions.expiring-key")
     if session is not None and (session.is_derived or not (session.name or session.is_console)):
-        return "A temporary credential of a user"
-    return ""
+        return Message("restrictions.session")
+    return None
 
 
 def _limits(reader: Reader, caller: Principal) -> Iterator[_Limit]:
     for place, policy in limits_of_credential(reader, caller):
-        yield _Limit(str(place.message), policy)
+        yield _Limit(place.message, policy)
     head = queries.rights(reader, of_user(caller.user))
     if head is not None and head.boundary:
         yield _Limit(_called(head.boundary), named_policy(reader, head.boundary), is_inherited=True)
@@ -160,8 +162,8 @@ def _limits(reader: Reader, caller: Principal) -> Iterator[_Limit]:
         yield _Limit(_called(own.boundary), named_policy(reader, own.boundary), own.boundary)
 
 
-def _called(boundary: str) -> str:
-    return f"the permissions boundary {bare(boundary.removeprefix(READY_MADE))}"
+def _called(boundary: str) -> Message:
+    return Message("restrictions.boundary", name=bare(boundary.removeprefix(READY_MADE)))
 
 
 def _is_kept(limit: _Limit, boundaries: tuple[str, ...], *, is_in_account: bool) -> bool:
@@ -182,6 +184,7 @@ def _names_role(policy: Policy, arn: str) -> bool:
     return uncovered(Policy(naming), (Access("sts:assumerole", arn),)) is None
 
 
-def _words(access: Access) -> str:
-    text = f"{SPELLED.get(access.action, access.action)} on {access.resource}"
-    return text.replace(MANY, "*").replace(ONE, "?")
+def _cannot_give(access: Access) -> Message:
+    patterns = (SPELLED.get(access.action, access.action), access.resource)
+    action, resource = (pattern.replace(MANY, "*").replace(ONE, "?") for pattern in patterns)
+    return Message("restrictions.cannot-give", action=action, resource=resource)
