@@ -14,7 +14,7 @@ from mys3d.messages.records import Message, Remedy, Value, placeholders
 
 RECORDS_HEADER: Final = "Mys3d-Messages"
 RECORDS: Final = "records"
-_PACKED_BYTES_MAX: Final = 16 * 1024  # a record repeats the text at each depth, and has to fit a frame
+_PACKED_BYTES_MAX: Final = 7 * 1024  # with its text, it has to fit the smallest frame: the 16 KiB of a join
 
 
 class _Remedy(msgspec.Struct, frozen=True):

@@ -18,9 +18,8 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.errors import Reason, Rejected, Unavailable
-from mys3d.messages import Message
-from mys3d.messages.adapter import recognize
+from mys3d.errors import Reason, Rejected, Unavailable, message_of, record_of
+from mys3d.messages import Message, wire
 from mys3d.model.access import Authority
 from mys3d.model.digest import digest_of
 from mys3d.model.members import PLAIN_JOIN, Addresses, JoinOptions
@@ -181,9 +180,10 @@ def _refusal(refused: Refused, token: Token) -> Exception:
         return Rejected(Reason.TOKEN_INVALID, Message("start.token-spent"))
     if not refused.reason and _NO_WITNESSES in refused.message:
         return Rejected(Reason.STILL_NEEDED, Message("start.no-witnesses", address=token.address))
+    why = wire.unpack(refused.record or b"", refused.message)
     if refused.reason in set(Reason):
-        return Rejected(Reason(refused.reason), refused.message)
-    return Unavailable(Message("start.not-admitted", address=token.address, why=recognize(refused.message)))
+        return Rejected(Reason(refused.reason), why)
+    return Unavailable(Message("start.not-admitted", address=token.address, why=message_of(Unavailable(why))))
 
 
 async def receive(tls: Channel, trust: Trust, clock: Clock) -> Join:
@@ -205,11 +205,12 @@ async def answer(tls: Channel, join: Join, me: Identity, trust: Trust, service: 
         raise
     except Rejected as error:
         log.warning("node not admitted", why=str(error))
-        await handshake.refuse(tls, Refused(error.detail or str(error.reason), str(error.reason)))
+        reason = str(error.reason)
+        await handshake.refuse(tls, Refused(error.detail or reason, reason, record=wire.pack(error.record)))
         return
     except Unavailable as error:
         log.warning("node not admitted yet", why=str(error))
-        await handshake.refuse(tls, Refused(str(error)))
+        await handshake.refuse(tls, Refused(str(error), record=wire.pack(record_of(error))))
         return
     log.info("node admitted", node=join.node, name=join.name)
     await tls.send(frames.encode(Kind.GRANT, 0, messages.encode(grant)))

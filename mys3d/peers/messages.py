@@ -75,6 +75,7 @@ class Refused(msgspec.Struct, frozen=True):
     message: str
     reason: str = ""
     provenance: Provenance | msgspec.UnsetType = msgspec.UNSET  # with NO_SUCH_MEMBER, which an old copy may say too
+    record: bytes | msgspec.UnsetType = msgspec.UNSET  # of a refused join, as in `Failure`
 
 
 class Join(msgspec.Struct, frozen=True):
