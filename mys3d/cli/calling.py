@@ -1,24 +1,22 @@
 """From the table of the admin API to commands: `mys3d admin CALL`.        Floor: top. Called by: root, the commands.
 
 Law: flags, their help and their bounds come from the record of a call, and nothing is changed without confirmation.
-Commands with better output are written by hand in other modules, and call the node through this one.
+Commands with better output are written by hand in other modules.
 """
 
 import json
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from pathlib import Path
 from typing import IO, Any, Final
 
 import click
 import msgspec
 from msgspec import inspect
 
-from mys3d.admin.calls import CALLS, Call, Request, Right
+from mys3d.admin.calls import CALLS, Call, Right
 from mys3d.admin.fields import fields_of, help_of, kind_of, refusal
-from mys3d.cli import admin_client
-from mys3d.cli.client import wire_of
+from mys3d.cli.client import call_for_json
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import ask_yes, echo, echo_result
@@ -30,16 +28,6 @@ data_option = click.option(
     "--data", metavar="DIR", help="The node's directory [MYS3D_DATA, ./mys3d-data, the only one here]."
 )
 _PLANS: Final = "dry_run"  # the field of calls that can return a plan
-
-
-def call_node(data: Path, request: Request[object]) -> Any:
-    """Call a running node of a directory; the next one if the first does not answer. Returns the decoded JSON."""
-    return admin_client.ask_any(data, *wire_of(request))
-
-
-def call_patiently(data: Path, request: Request[object], seconds: float) -> Any:
-    """As `call_node`, for a call that may take this long."""
-    return admin_client.ask_any(data, *wire_of(request), seconds)
 
 
 def policy_text(file: IO[str]) -> str:
@@ -154,7 +142,7 @@ def _run(
     except msgspec.ValidationError as error:
         raise Failure(refusal(call.record, error), f"mys3d admin {call.name} --help", Exit.USAGE) from error
     if getattr(request, _PLANS, False):  # where it is off by default, this request would be carried out
-        _show(call_node(directory, request), as_json and dry_run, is_aside=not dry_run)
+        _show(call_for_json(directory, request), as_json and dry_run, is_aside=not dry_run)
         request = msgspec.structs.replace(request, **{_PLANS: False})
     elif dry_run:
         shown = without_secrets(call.secrets, msgspec.to_builtins(request))
@@ -163,16 +151,16 @@ def _run(
     if dry_run:
         return
     confirm(f"{call.name}: go on?", yes or not call.changes(request))
-    _show(call_node(directory, request), as_json)
+    _show(call_for_json(directory, request), as_json)
 
 
-def _show(answer: Any, as_json: bool, *, is_aside: bool = False) -> None:
+def _show(answer: object, as_json: bool, *, is_aside: bool = False) -> None:
     """Print an answer; `is_aside`: on standard error."""
     for line in [json.dumps(answer)] if as_json else lines_of(answer):
         echo(line, err=is_aside)
 
 
-def lines_of(answer: Any, indent: str = "") -> Iterator[str]:
+def lines_of(answer: object, indent: str = "") -> Iterator[str]:
     """An answer as text: a line for each value, nested lists and records indented."""
     if isinstance(answer, Mapping):
         for name, value in answer.items():

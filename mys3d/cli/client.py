@@ -27,6 +27,11 @@ def call_at(node: RunningNode, request: Request[_Response], seconds: float = _SE
     return _decoded(request, admin_client.ask(node, *wire_of(request), seconds, True))
 
 
+def call_for_json(data: Path, request: Request[object]) -> object:
+    """For `mys3d admin`, which prints a response as it came, also with fields that this release does not know."""
+    return admin_client.ask_any(data, *wire_of(request))
+
+
 def wire_of(request: Request[object]) -> tuple[str, str, object]:
     """Method, path and JSON body."""
     declared = call_of(request)

@@ -77,12 +77,6 @@ WITHOUT_MAJORITY: Final = (
 )
 
 
-def with_advice(detail: str, code: Exit) -> Failure:
-    """A refusal of the form `what is wrong: what to do`."""
-    message, _, hint = detail.partition(": ")
-    return Failure(message, hint, code)
-
-
 def without_ids(message: Message) -> Message:
     """Why a node cannot respond, without the ids of the node and of the operation, which only help in logs."""
     if message.is_a("refusals.at-node") and isinstance(cause := message.values.get("cause"), Message):
@@ -120,8 +114,6 @@ def failure_of(error: BaseException) -> Failure | None:
             return Failure(message, "print a token on a member, and join again: mys3d join - --rejoin", Exit.DENIED)
         case Rejected(reason=Reason.NAME_TAKEN, detail=name) if message_of(error).is_a("reason.name-taken"):
             return Failure(f"another node is called {name}", "choose another name: --name NAME", Exit.REFUSED)
-        case Rejected(reason=Reason.NAME_TAKEN | Reason.STILL_NEEDED, detail=detail, record=None):
-            return with_advice(detail, Exit.REFUSED)
         case Rejected(reason=reason):
             return Failure(message_of(error), code=Exit.REFUSED, reason=reason)
         case Unproven():

@@ -53,9 +53,6 @@ OUTCOMES: Final[dict[str, _Outcome]] = {
 def refused(reason: str, message: Message) -> Failure:
     """The failure for a `Rejected` of a node."""
     code, hint = OUTCOMES.get(message.id) or OUTCOMES.get(reason, _Outcome())
-    if message.is_a("general.verbatim") and reason in (Reason.STILL_NEEDED, Reason.NO_SUCH_MEMBER, Reason.DISKS_UNFIT):
-        sentence, _, hint = str(message).partition(": ")
-        return Failure(sentence, hint, code, reason=reason)
     return Failure(message, hint, code, reason=reason)
 
 

@@ -97,7 +97,7 @@ def test_errors_of_click_are_escaped(mys3d: Callable[..., Result]) -> None:
 
 
 def test_answers_of_a_node_are_escaped(mys3d: Callable[..., Result], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(calling, "call_node", lambda *_: [{"key": HOSTILE}])
+    monkeypatch.setattr(calling, "call_for_json", lambda *_: [{"key": HOSTILE}])
     assert mys3d("admin", "audit").stdout == f"- key: {ESCAPED}\n"
 
 

@@ -15,6 +15,7 @@ from mys3d.cli.configuration import config_of
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.start import BYTES_MAX, _join, read_token
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.node import joining, known_directories
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
@@ -252,10 +253,11 @@ def test_a_machine_joins_with_the_token_that_is_piped_to_it(tmp_path: Path) -> N
         (Rejected(Reason.NO_SUCH_MEMBER, "no member is called n7"), ["--replace", "n7"], 6, "without --replace"),
         (Rejected(Reason.MEMBER_EXISTS, "n3 is still a member"), ["--rejoin"], 7, "mys3d start --data '{}'"),
         (
-            Rejected(Reason.NAME_TAKEN, "n3 does not answer: `mys3d token --replace n3`, `mys3d join - --replace n3`"),
+            Rejected(Reason.NAME_TAKEN, Message("members.name-of-absent", node="n3", word="n3")),
             ["--rejoin"],
             7,
-            "`mys3d token --replace n3`, `mys3d join - --replace n3 --rejoin --data '{}'`",
+            "`mys3d token --replace n3` on a member, and "
+            "`mys3d join - --replace n3 --rejoin --data '{}'` on the new machine",
         ),
         (
             Unavailable("h:1 did not admit this node: no majority of the voters is within reach"),
