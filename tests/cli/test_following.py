@@ -1,11 +1,14 @@
 """Every command that follows a job behaves alike after Ctrl-C, with a blocked job, and while a node restarts."""
 
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import chain, repeat
+from pathlib import Path
 from typing import Any
 
+import click
 import pytest
 from click.testing import Result
 from msgspec.structs import replace
@@ -15,6 +18,7 @@ from mys3d.admin.plans import Stored
 from mys3d.admin.survive import plan_survive, protection_of
 from mys3d.cli import admin_client, following
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.root import root
 from mys3d.duties.restores import BUCKET_QUOTA
 from mys3d.messages import Message, verbatim
 from mys3d.messages.wire import to_plain
@@ -262,3 +266,40 @@ def test_a_node_that_stays_down_ends_the_command(run: Run, case: Case) -> None:
 def test_a_reclaim_that_its_node_has_forgotten_is_not_reported_as_done(run: Run) -> None:
     result = run(next(reclaim_cases()), [DOWN, ReclaimProgress()])
     assert (result.exit_code, "the node that led this run has stopped" in result.stderr) == (Exit.FAILED, True)
+
+
+def commands_below(group: click.Group) -> Iterator[click.Command]:
+    context = click.Context(group)
+    for name in group.list_commands(context):
+        command = group.get_command(context, name)
+        assert command is not None
+        yield command
+        if isinstance(command, click.Group):
+            yield from commands_below(command)
+
+
+def command_of(case: Case) -> click.Command:
+    command: click.Command = root
+    for word in case.command.split():
+        if not isinstance(command, click.Group) or word not in command.list_commands(click.Context(command)):
+            break
+        command = command.get_command(click.Context(command), word) or command
+    return command
+
+
+def test_every_command_that_follows_a_job_has_a_case() -> None:
+    tested = {command_of(case) for case in CASES}
+    flags = {"--wait", "--no-wait"}
+    waiting = {each for each in commands_below(root) if any(flags & {*option.opts} for option in each.params)}
+    assert waiting and waiting - tested == set()
+    modules = {name: module for name, module in sys.modules.items() if name.startswith("mys3d.cli.")}
+    followers = {name for name, module in modules.items() if vars(module).get("follow") is following.follow}
+    assert followers - {following.__name__} == {each.callback.__module__ for each in tested}
+
+
+def test_no_command_has_a_wait_loop_of_its_own() -> None:
+    """The exceptions wait for processes, pods or new requests, and not for a job of the cluster."""
+    folder = Path(following.__file__).parent
+    exceptions = {"bench", "dev", "kubernetes", "scheduled_run.py", "trace.py"}
+    paths = (path for path in folder.rglob("*.py") if exceptions.isdisjoint(path.relative_to(folder).parts))
+    assert [path.name for path in paths if "time.sleep(" in path.read_text()] == ["following.py"]
