@@ -1,7 +1,8 @@
 """The steps that would make this cluster match a source, tried out on a copy of the rows.        Floor: minio.
 
-Law: the plan, the writing and the comparison run the same function on a draft, and the draft runs the registry's own
-rules. So a plan promises only what would be applied, and a comparison names everything that another pass would change.
+Invariant: the plan, the writing and the comparison run the same function on a draft, and the draft runs the registry's
+own rules. So a plan promises only what would be applied, and a comparison names everything that another pass would
+change.
 """
 
 import enum
@@ -12,7 +13,7 @@ from typing import Final, TypeVar
 from mys3d import limits
 from mys3d.admin.policy_sizes import check_sizes
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
-from mys3d.messages import Message, verbatim
+from mys3d.messages import Message
 from mys3d.model.imports import Finding, Verdict
 from mys3d.model.names import Instant, LogIndex
 from mys3d.ports import ObjectPorts
@@ -106,9 +107,7 @@ class Draft:
             return message_of(refusal)
         outcome = command.apply(attempt, Moment(LogIndex(self._index + len(self.commands) + 1), self.now))
         if isinstance(outcome, Rejected):
-            return _SENTENCES.get(outcome.reason) or (
-                message_of(outcome) if outcome.detail else verbatim(outcome.reason)
-            )
+            return _SENTENCES.get(outcome.reason) or message_of(outcome).received_as(outcome.detail or outcome.reason)
         attempt.merge_into(self.rows)
         self.commands.append(command)
         return None

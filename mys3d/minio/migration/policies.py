@@ -8,7 +8,7 @@ import json
 from typing import Final, NamedTuple
 
 from mys3d.errors import message_of
-from mys3d.messages import Message, verbatim
+from mys3d.messages import Message
 from mys3d.model.access import is_minio_policy
 from mys3d.policy import minio
 from mys3d.policy.language import EVERYONE, PolicyFault, Statement, json_of
@@ -66,13 +66,21 @@ def _filtered(text: str, bucket: str) -> Translated:
     return Translated(whole, with_only(denials), tuple(omitted))
 
 
+def _within_statement(fault: Message) -> Message:
+    """Each statement is checked alone, so the index in the path of its fault is always 0, and would mislead."""
+    if not isinstance(path := fault.values.get("place"), str):
+        return fault
+    relative = Message(fault.id, **{**fault.values, "place": path.removeprefix("Statement[0]")})
+    return relative.received_as(relative.render().lstrip(".: "))
+
+
 def _obstacle(text: str, bucket: str) -> Message | None:
     """Why a policy of one statement cannot keep its meaning. None: it can."""
     try:
         policy = minio.parse_policy(text, has_principals=True)
         minio.check_for_bucket(policy, bucket)
     except PolicyFault as fault:
-        return verbatim(str(fault).removeprefix("Statement[0]").lstrip(".: "))
+        return _within_statement(message_of(fault))
     (statement,) = policy.statements
     if statement.principals != frozenset((EVERYONE,)) or statement.is_not_principals:
         return Message("migration.foreign-principals")

@@ -43,3 +43,12 @@ def test_what_is_not_a_policy_leaves_the_bucket_private(document: bytes, is_mini
 def test_the_order_of_actions_does_not_make_another_policy() -> None:
     one, other, third = (json.dumps({"Action": each}) for each in (["a", "b"], ["b", "a"], ["a", "c"]))
     assert (is_same_text(one, other), is_same_text(one, third)) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("wrong", "beginning"), [({"Effect": "Maybe"}, "Effect: expected"), ({"NotAction": "s3:*"}, "expected")]
+)
+def test_a_fault_is_located_within_its_statement(wrong: dict[str, str], beginning: str) -> None:
+    good = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"}
+    (omitted,) = translate(json.dumps({"Statement": [good, good | wrong]}).encode(), "photos", is_minio=False).omitted
+    assert str(omitted).startswith(f"Statement 2 of the bucket policy is left out: {beginning}")
