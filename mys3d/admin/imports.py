@@ -1,7 +1,7 @@
 """Begin, confirm, follow, cancel and finish an import.        Floor: admin. Called by: the table of calls, status.
 
-Law: each call can be repeated after a lost answer. No answer contains the keys of the source. A plan that does not fit
-is confirmed only if the caller insists. Each function raises Rejected with a message, Unavailable or OutcomeUnknown.
+Invariant: each call can be repeated after a lost response. No response contains the keys of the source. A plan that
+does not fit is confirmed only if the caller insists. Each function raises Rejected, Unavailable or OutcomeUnknown.
 """
 
 from pathlib import PurePosixPath

@@ -1,6 +1,6 @@
 """Sets, runs, pauses and removes backup schedules.        Floor: admin. Called by: services.
 
-Law: a destination is stored only after this node has written to it. Its secret key is never shown again.
+Invariant: a destination is stored only after this node has written to it. Its secret key is never shown again.
 """
 
 from msgspec.structs import replace

@@ -1,6 +1,6 @@
 """The plan, the progress and the result of an import, as text.        Floor: top (pure). Called by: imports, status.
 
-Law: names and sentences of the source are never part of a suggested command.
+Invariant: names and sentences of the source are never part of a suggested command.
 """
 
 from collections import defaultdict, deque

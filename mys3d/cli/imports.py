@@ -1,7 +1,7 @@
 """`import`, and the commands that follow, confirm, cancel and finish one.        Floor: top. Called by: root.
 
-Law: nothing is copied before the plan was shown. The import runs in the cluster, and this command only watches it.
-Exit code 0 of a command that watched it to its end means that the comparison found no difference.
+Invariant: nothing is copied before the plan was shown. The import runs in the cluster, and this command only watches
+it. Exit code 0 of a command that watched it to its end means that the comparison found no difference.
 """
 
 import time

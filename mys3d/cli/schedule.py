@@ -1,6 +1,6 @@
 """`backup schedule`: backups that the cluster makes by itself.        Floor: top. Called by: backup.
 
-Law: the keys of a bucket come from the environment, as for `mys3d backup`, and never from an argument.
+Invariant: the keys of a bucket come from the environment, as for `mys3d backup`, and never from an argument.
 """
 
 import time

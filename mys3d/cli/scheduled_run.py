@@ -1,8 +1,8 @@
 """The program of a scheduled backup, which only a node starts.        Floor: top. Called by: node/backup_processes.
 
 It runs the ordinary `mys3d backup` or `mys3d backup verify` with the stored destination, and reports how that ended.
-Law: Ctrl-C and systemd signal all processes of a node at once, and this one ignores that. It ends when its node closes
-the pipe, or stops telling it that the lease was renewed.
+Invariant: Ctrl-C and systemd signal all processes of a node at once, and this one ignores that. It ends when its node
+closes the pipe, or stops telling it that the lease was renewed.
 """
 
 import fcntl

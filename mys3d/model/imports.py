@@ -15,6 +15,15 @@ _TOTAL_MAX: Final = 2**63 - 1  # a source can list any size, and a row cannot ho
 
 
 class Phase(enum.StrEnum):
+    """The states of an import.
+
+    It begins with PLANNING and waits in PLANNED, so that the operator sees what would be deleted or left out before
+    anything changes. After the confirmation, COPYING and COMPARING alternate: clients may still write to the source,
+    so a comparison that finds a change starts another pass, as long as the passes catch up. A comparison that reaches
+    the end leads to DONE. An import that only compares begins with COMPARING. A confirmed import never becomes FAILED:
+    it keeps its phase and is retried. Any import that has not ended can be CANCELLED.
+    """
+
     PLANNING = "planning"  # it reads both sides, and changes nothing
     PLANNED = "planned"  # it waits for the operator's confirmation
     COPYING = "copying"
@@ -111,7 +120,7 @@ class Import(msgspec.Struct, frozen=True, array_like=True):
     last_changes: int = 0  # of the last pass
     may_repeat: bool = False  # a comparison that finds something to copy turns into another pass
     moving_bytes: int = 0  # copied beyond `position`, such as the first part of a large object
-    identity: bytes = b""  # a digest of that of the source that was planned; empty: not known yet
+    identity: bytes = b""  # the hash of the planned source's id; empty: not known yet
 
     def restarted(self, phase: Phase) -> "Import":
         """At the beginning of a walk. A comparison begins without findings."""
@@ -120,10 +129,10 @@ class Import(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Claim(msgspec.Struct, frozen=True, array_like=True):
-    """On what an import bases a change of a key."""
+    """The precondition under which an import changes a key."""
 
     job: int
-    source: bytes  # a digest of the identity of its source
+    source: bytes  # the hash of its source's id
     newest: VersionId  # the newest version or delete marker of the key here, which it has imported; 0: there is none
 
 

@@ -81,14 +81,8 @@ class Volume:
         except Unreadable as error:
             return settings.unknown(name, str(error))
         except ValueError as error:
-            return settings.unknown(
-                name,
-                str(
-                    Message(
-                        "import_volume.file-damaged", path=f"{shown(folder)}/{settings.COMBINED}", why=message_of(error)
-                    )
-                ),
-            )
+            path = f"{shown(folder)}/{settings.COMBINED}"
+            return settings.unknown(name, str(Message("import_volume.file-damaged", path=path, why=message_of(error))))
 
     async def iam(self) -> IamSetup:
         stored: dict[str, dict[str, bytes]] = {folder: {} for folder in users.FOLDERS}
