@@ -13,7 +13,7 @@ import ssl
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
@@ -42,7 +42,7 @@ class _ErrorResponse(msgspec.Struct, frozen=True):
 
 def ask_any(
     data: Path, method: str, path: str, fields: object = None, seconds: float = 15.0, wants_records: bool = False
-) -> Any:
+) -> object:
     """Ask the running nodes of a directory one after the other; return the first answer, or fail as the last did."""
     failure: Failure | None = None
     for node in running_nodes(data):
@@ -58,7 +58,7 @@ def ask_any(
 
 def ask(
     node: RunningNode, method: str, path: str, fields: object = None, seconds: float = 15.0, wants_records: bool = False
-) -> Any:
+) -> object:
     """Send one call, with `fields` as its JSON body; None: without a body. Returns the decoded answer."""
     answer = ask_bytes(node, method, path, fields, seconds, wants_records=wants_records)
     try:

@@ -87,8 +87,10 @@ _SENTENCES: Final[Mapping[Reason, str]] = {
 def of_rejected(error: Rejected) -> S3Error:
     """A refusal by the registry. What is missing here comes of a change at the same time: nothing was applied."""
     code, message = _OF_REASONS.get(error.reason, "ServiceUnavailable"), message_of(error)
-    if error.record is None and (error.reason in _SENTENCES or is_standard(message)):
-        return S3Error(code, _SENTENCES.get(error.reason, "{}").format(_without_account(error.detail)))
+    if is_standard(message):
+        return S3Error(
+            code, _SENTENCES.get(error.reason, "{}").format(_without_account(message.values.get("name", "")))
+        )
     return S3Error(code, Message(message.id, **{name: _without_account(each) for name, each in message.values.items()}))
 
 

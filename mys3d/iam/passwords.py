@@ -21,6 +21,7 @@ from mys3d.iam.actions import IAM, action
 from mys3d.iam.entities import Name
 from mys3d.iam.users import credential_for, owner_of, user_or_caller
 from mys3d.iam.wire import Parameters
+from mys3d.messages import Message
 from mys3d.model.access import Password, User, bare
 from mys3d.model.declarations import Impact
 from mys3d.model.names import AccessKey, Instant, UserId
@@ -200,9 +201,9 @@ async def choose_password(services: Services, login: Login, password: str) -> Lo
     """
     registry = services.ports.registry
     if login.password.must_change and await is_right(password, login.password.digest):
-        raise Rejected(Reason.INVALID_COMMAND, "expected another password than the one that has to be changed")
+        raise Rejected(Reason.INVALID_COMMAND, Message("users.same-password"))
     await put_password(services.ports, login.user.id, password, login.password.digest)
     found = queries.password(registry.view(), login.user.id)
     if found is None:
-        raise Rejected(Reason.RIGHTS_CHANGED, "the password was removed at the same time")
+        raise Rejected(Reason.RIGHTS_CHANGED, Message("users.password-removed-meanwhile"))
     return Login(login.user, found)

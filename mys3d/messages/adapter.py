@@ -37,6 +37,8 @@ REASONS_WITHOUT_SENTENCE: Final = frozenset(
         "gc-epoch-old", "expired", "transition-running", "no-transition", "keys-rotated", "members-changed",
     }
 )  # fmt: skip
+# Names of users, groups and policies may have blanks, so with these a detail that is not a known sentence is a name.
+_REASONS_WITH_NAMES: Final = ("no-such-group", "no-such-policy", "no-such-user", "user-exists", "user-owns-buckets")
 
 
 class _Pattern(NamedTuple):
@@ -62,9 +64,10 @@ def recognize_refusal(reason: str, detail: str) -> Message:
     """The record of a refusal whose detail is a sentence, a name, or empty. A newer node may give an unknown reason."""
     if " " in detail and reason not in REASONS_WITHOUT_SENTENCE:
         message = recognize(detail)
-        return (
-            Message("refusals.invalid-field", fault=message) if message.id.startswith("registry_faults.") else message
-        )
+        if message.id.startswith("registry_faults."):
+            return Message("refusals.invalid-field", fault=message)
+        if reason not in _REASONS_WITH_NAMES or not message.is_a("general.verbatim"):
+            return message
     message_id = f"reason.{reason}"
     if entry_of(message_id) is None:
         return Message("refusals.unknown-reason", reason=f"{reason.replace('-', ' ')} {detail}".strip())

@@ -64,8 +64,8 @@ def of_rejected(error: Rejected) -> S3Error:
     if found is None:  # something else changed at the same time, or the cluster's own keys did
         return S3Error("ServiceUnavailable", f"Nothing was changed: {error}. Please try again.")
     code, sentence = found
-    is_name = error.record is None and is_standard(message)
-    return S3Error(code, sentence.format(bare(error.detail)) if is_name else error.detail)
+    name = bare(str(message.values.get("name", "")))
+    return S3Error(code, sentence.format(name) if is_standard(message) else error.detail)
 
 
 def of_s3(error: S3Error) -> S3Error:

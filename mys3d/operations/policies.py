@@ -13,7 +13,7 @@ from mys3d import limits
 from mys3d.api.restrictions import Granted
 from mys3d.auth.decisions import in_slices, policy_of
 from mys3d.auth.principals import EXPECTED, named_in, unknown_among
-from mys3d.errors import S3Error
+from mys3d.errors import S3Error, message_of
 from mys3d.messages import Message
 from mys3d.model.acl import is_public
 from mys3d.model.buckets import Bucket
@@ -43,7 +43,7 @@ async def _read(call: Call, bucket: Bucket, text: str) -> Policy:
         policy = await in_slices(minio.parsing_new(text, has_principals=True), call.event.budget)
         minio.check_for_bucket(policy, bucket.name)
     except PolicyFault as fault:
-        raise S3Error("MalformedPolicy", str(fault)) from fault
+        raise S3Error("MalformedPolicy", message_of(fault)) from fault
     return policy
 
 
@@ -87,7 +87,7 @@ async def _check_principals(call: Call, policy: Policy) -> None:
     await call.services.ports.registry.barrier()
     missing = await call.services.ports.registry.scan(lambda reader: unknown_among(reader, named))
     if missing:
-        raise S3Error("MalformedPolicy", f"Invalid principal in policy: {EXPECTED}, found '{missing[0]}'")
+        raise S3Error("MalformedPolicy", Message("s3_settings.unknown-principal", expected=EXPECTED, name=missing[0]))
 
 
 class GetBucketPolicy(msgspec.Struct, frozen=True):

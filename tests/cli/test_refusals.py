@@ -21,6 +21,7 @@ def test_every_reason_has_a_sentence_without_its_internal_name() -> None:
     ("reason", "detail", "sentence"),
     [
         (Reason.USER_OWNS_BUCKETS, "ann", "the user ann still owns buckets"),
+        (Reason.NO_SUCH_GROUP, "night shift", "there is no group night shift"),
         (Reason.NO_SUCH_BUCKET, "", "there is no such bucket"),
         (Reason.NO_SUCH_KEY, "my {file}.txt", "there is no object my {file}.txt"),
         (Reason.TOO_LARGE, "a user has at most 9 access keys", "a user has at most 9 access keys"),

@@ -17,6 +17,8 @@ def test_every_refusal_has_a_code_and_a_sentence(reason: Reason) -> None:
 
 def test_a_name_gets_a_sentence_around_it_and_a_sentence_stays() -> None:
     assert errors.of_rejected(Rejected(Reason.NO_SUCH_USER, "123456789012/ann")).message == "there is no user ann"
+    record = Message("reason.no-such-user", name="ann lee").received_as("ann lee")
+    assert errors.of_rejected(Rejected(Reason.NO_SUCH_USER, record)).message == "there is no user ann lee"
     assert errors.of_rejected(Rejected(Reason.TOO_LARGE, "there are too many")).message == "there are too many"
 
 

@@ -68,7 +68,7 @@ def _templates() -> Environment:
     found.filters["typed"] = lambda text: Markup(_TYPED.sub(r"<code>\1</code>", str(escape(text))))
     found.filters["query"] = lambda fields: urlencode({name: text for name, text in fields.items() if text})
     found.tests["of_this_machine"] = is_of_this_machine
-    found.globals.update(asset=asset, calls=calls, languages=words.NAMES, retold=words.retold, limits=limits)
+    found.globals.update(asset=asset, calls=calls, languages=words.NAMES, limits=limits)
     found.globals.update(icon=icon, exact_size=exact_size, new_id=lambda: f"e{secrets.token_hex(5)}")
     return found
 

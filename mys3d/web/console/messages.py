@@ -1,6 +1,6 @@
 """Turn an error into a sentence for the reader of a page.        Floor: web. Called by: frame.
 
-No sentence contains an S3 error code, a complaint about XML or the text of an unexpected exception.
+Invariant: no sentence contains an S3 error code, a complaint about XML or the text of an unexpected exception.
 """
 
 from http import HTTPStatus
@@ -13,7 +13,7 @@ from mys3d.errors import OutcomeUnknown, Rejected, S3Error, Unavailable, message
 from mys3d.messages import Message, verbatim
 from mys3d.messages.catalogue import entry_of
 from mys3d.s3 import errors
-from mys3d.web.console import drawing, words
+from mys3d.web.console import drawing
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.replies import Refusal
 
@@ -66,10 +66,6 @@ def explain(error: Exception, language: str, page: str) -> tuple[int, str]:
     if isinstance(error, FieldError):
         return error.status, error.message
     status, message = _status_and_message(error, page)
-    if untranslated := message.find("general.verbatim"):
-        text = words.retold(language, words.translate(language, str(untranslated), {}))
-        if text != str(untranslated) and str(untranslated) == str(message):
-            return status, text
     return status, drawing.say(language, message)
 
 
