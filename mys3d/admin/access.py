@@ -18,7 +18,7 @@ from msgspec.structs import asdict
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
-from mys3d.admin.rights import NONE, checked_buckets, checked_policy, find_user, name_of, names_of
+from mys3d.admin.rights import NONE, checked_buckets, checked_policy, find_user, name_of, names_of, not_found
 from mys3d.auth.data_keys import RING_PREFIX
 from mys3d.auth.decisions import decide_at_once
 from mys3d.auth.identities import acting_as
@@ -146,8 +146,7 @@ async def create_key(ports: ObjectPorts, vault: Vault, request: calls.CreateKey)
 def check_key(request: calls.CreateKey) -> None:
     """Raise Rejected INVALID_COMMAND when no client could sign with such a key."""
     if request.access_key and not (request.access_key.isprintable() and _ACCESS_KEY.fullmatch(request.access_key)):
-        expected = Message("keys.invalid-name")
-        raise Rejected(Reason.INVALID_COMMAND, expected)
+        raise Rejected(Reason.INVALID_COMMAND, Message("keys.invalid-name"))
     if request.access_key.startswith(RING_PREFIX):
         raise Rejected(Reason.INVALID_COMMAND, Message("keys.reserved-prefix", prefix=RING_PREFIX))
     if request.secret_key and not (
@@ -168,8 +167,7 @@ def _policy_of(request: calls.CreateKey | calls.ChangeKey, before: str = "") -> 
         return checked_policy(request.policy) if request.policy else before
     origin = origin_of(before) if before else (ReadyMade.ADMINISTRATOR, ())
     if origin is None:
-        expected = Message("keys.has-custom-policy")
-        raise Rejected(Reason.INVALID_COMMAND, expected)
+        raise Rejected(Reason.INVALID_COMMAND, Message("keys.has-custom-policy"))
     return text_of(request.only or origin[0], checked_buckets(request.buckets) or origin[1])
 
 
@@ -230,7 +228,7 @@ async def change_key(ports: Ports, request: calls.ChangeKey) -> calls.ChangedKey
     await ports.registry.barrier()
     before = _key_of_user(ports.registry.view(), request.access_key)
     if before is None:
-        raise Rejected(Reason.NO_SUCH_ACCESS_KEY, request.access_key)
+        raise not_found(Reason.NO_SUCH_ACCESS_KEY, request.access_key)
     is_disabled = None if request.state is None else request.state is calls.KeyState.DISABLED
     seconds = request.expires_seconds
     expires_at = Instant(ports.clock.now() + 1000 * seconds if seconds else 0) if seconds is not None else None
@@ -243,7 +241,7 @@ async def change_key(ports: Ports, request: calls.ChangeKey) -> calls.ChangedKey
     found = _key_of_user(ports.registry.view(), request.access_key)
     user = queries.user(ports.registry.view(), UserId(before.user))
     if found is None or user is None:  # it was deleted a moment later
-        raise Rejected(Reason.NO_SUCH_ACCESS_KEY, request.access_key)
+        raise not_found(Reason.NO_SUCH_ACCESS_KEY, request.access_key)
     return calls.ChangedKey(**asdict(_shown_key(found)), user=user.name, allows=_allowed(ports, user, found))
 
 
@@ -274,8 +272,7 @@ def check_user(request: calls.CreateUser) -> None:
     if not request.name.isprintable():
         raise Rejected(Reason.INVALID_COMMAND, Message("users.unprintable-name"))
     if is_scoped(request.name):
-        expected = Message("users.name-of-account")
-        raise Rejected(Reason.INVALID_COMMAND, expected)
+        raise Rejected(Reason.INVALID_COMMAND, Message("users.name-of-account"))
     if request.email and not _EMAIL.fullmatch(request.email):
         raise Rejected(Reason.INVALID_COMMAND, Message("users.invalid-email", email=request.email))
 
@@ -351,7 +348,7 @@ async def change_secret(ports: Ports, vault: Vault, access_key: AccessKey, secre
     check_key(calls.CreateKey("", secret_key=secret))
     await _check_keyring(ports)
     if _key_of_user(ports.registry.view(), access_key) is None:
-        raise Rejected(Reason.NO_SUCH_ACCESS_KEY, access_key)
+        raise not_found(Reason.NO_SUCH_ACCESS_KEY, access_key)
     sealed = vault.seal(access_key, secret, ports.entropy.token(NONCE_BYTES))
     await ports.registry.propose(ReplaceSecrets(vault.generation, (Replacement(access_key, b"", sealed),)))
 
@@ -411,6 +408,6 @@ async def _credentials(ports: Ports, request: calls.RotateSecrets) -> list[Crede
     for access_key in dict.fromkeys(request.access_keys):
         credential = queries.credential(ports.registry.view(), AccessKey(access_key))
         if credential is None:
-            raise Rejected(Reason.NO_SUCH_ACCESS_KEY, access_key)
+            raise not_found(Reason.NO_SUCH_ACCESS_KEY, access_key)
         found.append(credential)
     return found

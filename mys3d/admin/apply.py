@@ -193,11 +193,9 @@ def _is_of(thing: Thing, users: set[str]) -> bool:
 def _faults_of(reader: Reader, thing: Thing, state: State, *, is_there: bool) -> list[DeclaredFault]:
     """What a thing needs and does not find, neither in the document nor in the cluster."""
     if isinstance(thing, Key):
-        return (
-            [DeclaredFault(thing.path, Message("declared.no-secret", access_key=thing.name, cause=thing.lack))]
-            if thing.lack and not is_there
-            else []
-        )
+        if thing.lack is None or is_there:
+            return []
+        return [DeclaredFault(thing.path, Message("declared.no-secret", access_key=thing.name, cause=thing.lack))]
     if isinstance(thing, Bucket) and thing.policy:
         return _unknown_principals(reader, thing.name, thing.policy, state)
     if not isinstance(thing, Group | User):

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
-from mys3d.admin.rights import no_such_user
+from mys3d.admin.rights import not_found
 from mys3d.auth import needs
 from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import acting_as, principal_of
@@ -159,14 +159,14 @@ def _principal(reader: Reader, words: str) -> Principal:
         head = next((each for each in heads if account_number(each) == role[1]), None)
         holder = "" if head is None else of_role(scoped(head, role[2]))
         if head is None or queries.rights(reader, holder) is None:
-            raise no_such_user(words)
+            raise not_found(Reason.NO_SUCH_USER, words)
         return Principal(AccessKey(""), head, is_root=False, member=holder, session="simulated")
     found = queries.find_user(reader, words)
     if found is not None:
         return acting_as(reader, found.id)
     credential = queries.credential(reader, AccessKey(words))
     if credential is None:
-        raise no_such_user(words)
+        raise not_found(Reason.NO_SUCH_USER, words)
     return principal_of(reader, credential)
 
 

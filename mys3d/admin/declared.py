@@ -164,13 +164,11 @@ def _add_key(name: str, user: str, path: tuple[str, ...], found: dict[str, Any],
             DeclaredFault((*path, sources[1]), Message("declared.several-secrets", sources=tuple(sources)))
         )
     file, variable = found.pop("secret_file", ""), found.pop("secret_env", "")
-    lack = (
-        Message("declared.secret-file", file=file)
-        if file
-        else Message("declared.secret-variable", variable=variable)
-        if variable
-        else None
-    )
+    lack = None
+    if file:
+        lack = Message("declared.secret-file", file=file)
+    elif variable:
+        lack = Message("declared.secret-variable", variable=variable)
     try:
         check_key(calls.CreateKey(user, access_key=name, secret_key=found.get("secret", "")))
     except Rejected as refusal:

@@ -40,11 +40,7 @@ def _weak(reader: Reader) -> Iterator[tuple[Message, Message, Message]]:
             continue
         if gap := weaker_deny(policy, is_of_bucket=policy.kind is Kind.BUCKET):
             command = Message("policy_warnings.store-as-minio", name=name)
-            yield (
-                place,
-                gap,
-                command if name else Message("policy_warnings.extend-deny"),
-            )
+            yield (place, gap, command if name else Message("policy_warnings.extend-deny"))
     after = ""
     while credentials := keyring.credentials(reader, after, limits.keys_per_user_max):
         for each in credentials:

@@ -5,7 +5,7 @@ Invariant: another password ends the sessions that the one before began, on ever
 
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
-from mys3d.admin.rights import no_such_user
+from mys3d.admin.rights import not_found
 from mys3d.auth.passwords import SALT_BYTES, digest_of
 from mys3d.errors import Reason, Rejected
 from mys3d.messages import Message
@@ -25,7 +25,7 @@ async def change_password(ports: Ports, request: calls.ChangePassword) -> calls.
     if user is None and request.user == "root":
         raise Rejected(Reason.NO_SUCH_USER, Message("users.root-has-no-password"))
     if user is None:
-        raise no_such_user(request.user)
+        raise not_found(Reason.NO_SUCH_USER, request.user)
     before = queries.password(ports.registry.view(), user.id)
     await put_password(ports, user.id, request.secret_password, must_change=request.must_change)
     return calls.ChangedPassword(user=user.name, had_password=before is not None, has_password=not request.remove)

@@ -46,7 +46,7 @@ def _changed(reader: Reader, holder: str, request: calls.ChangeRights) -> SetRig
     """The rights that a request wants. Raises Rejected (NO_SUCH_GROUP, NO_SUCH_POLICY, INVALID_COMMAND)."""
     found = queries.rights(reader, holder)
     if found is None and request.group:
-        raise Rejected(Reason.NO_SUCH_GROUP, request.group)
+        raise not_found(Reason.NO_SUCH_GROUP, request.group)
     before = found or NONE
     policies, inline, groups = list(before.policies), dict(before.inline), list(before.groups)
     for name in _within(request.detach, request.buckets) if request.buckets else request.detach:
@@ -107,7 +107,7 @@ def _shown(reader: Reader, holder: str) -> calls.RightsInfo:
     """Raises Rejected NO_SUCH_GROUP."""
     found, is_group = queries.rights(reader, holder), holder == of_group(holder[1:])
     if found is None and is_group:
-        raise Rejected(Reason.NO_SUCH_GROUP, holder[1:])
+        raise not_found(Reason.NO_SUCH_GROUP, holder[1:])
     rights = found or NONE
     members = queries.members_of(reader, holder[1:]) if is_group else []
     name = rights.name if is_group else name_of(reader, UserId(holder[1:]))
@@ -205,13 +205,13 @@ def find_user(reader: Reader, words: str) -> User:
     """Raises Rejected NO_SUCH_USER."""
     found = queries.find_user(reader, words)
     if found is None:
-        raise no_such_user(words)
+        raise not_found(Reason.NO_SUCH_USER, words)
     return found
 
 
-def no_such_user(name: str) -> Rejected:
-    """The detail is the name. Without the record, a name with a space would be taken for a sentence."""
-    return Rejected(Reason.NO_SUCH_USER, name and Message("reason.no-such-user", name=name).received_as(name))
+def not_found(reason: Reason, name: str) -> Rejected:
+    """A refusal whose detail is a name. Without the record, a name with a space would be taken for a sentence."""
+    return Rejected(reason, name and Message(f"reason.{reason}", name=name).received_as(name))
 
 
 def checked_policy(text: str) -> str:

@@ -185,7 +185,8 @@ class SharedLogins(Logins):
                     return False
                 if not self._is_store_failing:  # probably an election, which all nodes run into at once
                     self._is_store_failing = True
-                    raise NoMajority(Message("kms.login-not-recorded", error=str(error))) from error
+                    cause = message_of(error).received_as(str(error))
+                    raise NoMajority(Message("kms.login-not-recorded", cause=cause)) from error
                 # A cluster that cannot write still has to read its encrypted objects.
                 log.warning("key_server.login_not_recorded", why=str(error))
                 await self._run(login, attempt, limits.wrong_login_pause_seconds)

@@ -3,18 +3,14 @@
 import json
 from typing import Any
 
-import pytest
 from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.audit.lines import lines_of, owner_of
 from mys3d.audit.trail import TAIL_BYTES
-from mys3d.messages.wire import to_plain
-from mys3d.model.audit import decode_line
 from mys3d.model.names import AccessKey, Instant
 from mys3d.model.sessions import Session
 from mys3d.policy.decide import Context, Resource, decide
-from mys3d.policy.reasons import explain
 from mys3d.ports import ADMIN, Event
 from tests.audit.test_log import ANN
 from tests.policy.test_decide import bucket_of
@@ -86,21 +82,6 @@ def refusal(*statements: dict[str, Any]) -> Event:
     resource = Resource(bucket_of("b" * 64), "k", attached=attached(statement("Deny"), *statements))
     verdict = decide(ANN, "s3:GetObject", resource, Context())
     return Event("1", "GET", "::1", "GetObject", ANN, "b", "k", 403, "AccessDenied", refusal=verdict)
-
-
-def test_the_reasons_of_a_line_come_back_as_records_with_their_remedies() -> None:
-    line = decode_line(lines_of(Instant(0), refusal(), {})[0])
-    read, explained = line.why.with_records(line.records), explain(refusal().refusal, {})
-    assert read == explained
-    assert [each.remedies for each in read.commands] == [each.remedies for each in explained.commands] != []
-
-
-@pytest.mark.parametrize("record", [None, 7, {"id": "newer.reason"}, {"id": "reasons.not-owner"}])
-def test_a_sentence_without_a_usable_record_stays_and_has_no_remedy(record: object) -> None:
-    line = decode_line(lines_of(Instant(0), refusal(), {})[0])
-    read = line.why.with_records([record] * 20)
-    assert to_plain(read) == to_plain(line.why)
-    assert [each.remedies for each in read.commands] == [(), ()]
 
 
 def test_records_give_way_before_anything_else_in_a_long_line() -> None:

@@ -7,7 +7,8 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import ChangeRights, CreateGroup, DeleteGroup, ListGroups, RightsInfo
-from mys3d.errors import Reason, Rejected
+from mys3d.admin.rights import not_found
+from mys3d.errors import Reason
 from mys3d.web.console.access import asked, bucket_names, policies_by_name, user_names
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page
@@ -90,7 +91,7 @@ async def _group(visit: Visit, name: str) -> RightsInfo:
     for group in await visit.visitor.ask(ListGroups()):
         if group.name.lower() == name.lower():
             return group
-    raise Rejected(Reason.NO_SUCH_GROUP, name)
+    raise not_found(Reason.NO_SUCH_GROUP, name)
 
 
 async def _leaving(visit: Visit, user: str, group: str) -> ChangeRights:

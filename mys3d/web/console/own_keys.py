@@ -14,10 +14,11 @@ from msgspec.structs import replace
 
 from mys3d.admin.calls import ChangeKey, CreateKey, DeleteKey, ListUsers, Request
 from mys3d.admin.exchange import AdminExchange
+from mys3d.admin.rights import not_found
 from mys3d.api.restrictions import Granted, ToIdentity
 from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import without_policies
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason
 from mys3d.messages import Message
 from mys3d.minio.calls import PLACE
 from mys3d.model.access import ROOT_ACCOUNT, ROOTS, User, bare
@@ -117,6 +118,6 @@ class OwnKeyExchange(AdminExchange[Answer]):
             return
         assert isinstance(request, ChangeKey | DeleteKey), "no other call is about keys"
         if not has_access_key(self._view(), owner.id, AccessKey(request.access_key)):
-            raise Rejected(Reason.NO_SUCH_ACCESS_KEY, request.access_key)
+            raise not_found(Reason.NO_SUCH_ACCESS_KEY, request.access_key)
         if request.access_key == owner.name:  # `mc admin user add` made it: without it the user could not sign in
             raise self._refusal(Message("keys.is-sign-in"))

@@ -12,7 +12,8 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import ChangeRights, DeletePolicy, ListGroups, ListPolicies, ListUsers, PutPolicy
-from mys3d.errors import Reason, Rejected, message_of
+from mys3d.admin.rights import not_found
+from mys3d.errors import Reason, message_of
 from mys3d.model.access import Rights
 from mys3d.model.names import UserId
 from mys3d.policy.language import Policy, PolicyFault
@@ -59,7 +60,7 @@ async def show_policy(visit: Visit) -> Response:
         return await _drawn(visit, rows=[Clicks()])
     found = next((each for each in await visit.visitor.ask(ListPolicies()) if each.name == name), None)
     if found is None:
-        raise Rejected(Reason.NO_SUCH_POLICY, name)
+        raise not_found(Reason.NO_SUCH_POLICY, name)
     if found.is_ready_made:
         return visit.show("access_built_in.html", name=name, text=json.dumps(json.loads(found.text), indent=2))
     return await _drawn(visit, name=name, before=name, text=found.text, rows=_rows_of(found.text))

@@ -14,6 +14,8 @@ CASES = [
     ("create-user", {"name": "bob", "email": "a@b.c"}, "email", "adresse e-mail"),
     ("create-group", {"group": "Team"}, "group", "le groupe team existe déjà"),
     ("change-members", {"group": "team", "user": "Bob B"}, "user", "utilisateur Bob B"),
+    ("delete-group", {"group": "no one"}, "", "groupe no one"),
+    ("change-key", {"access_key": "a key", "state": "enabled"}, "", "clé d’accès a key"),
     ("change-rights", {"user": "ann", "leave": "team"}, "attach", "ne fait pas partie de team"),
     ("policy", {"name": "new", "text": STATEMENT}, "text", "il faut true ou false, et non x"),
     ("change-password", {"user": "root", "password": "long enough for it"}, "password", "n’a pas de mot de passe"),
