@@ -102,4 +102,4 @@ def of_s3(error: S3Error) -> S3Error:
     """An error that S3 has too, such as one of the signature."""
     code = error.code if error.code in CATALOGUE else _OF_S3.get(error.code, "ValidationError")
     known = errors.CATALOGUE.get(error.code)
-    return S3Error(code, error.message or ("" if known is None else known.message))
+    return S3Error(code, error.record or error.message or ("" if known is None else known.message))

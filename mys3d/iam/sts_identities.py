@@ -18,6 +18,7 @@ from mys3d.iam.attached import stored_policy
 from mys3d.iam.sts_roles import OfSession, SessionName, issue_for
 from mys3d.iam.sts_tags import Marks
 from mys3d.iam.sts_trust import Role, account_of, check_federated, find_role, refused
+from mys3d.messages import Message
 from mys3d.model.access import IdentityProvider
 from mys3d.model.declarations import Impact
 from mys3d.operations.call import Call
@@ -48,7 +49,7 @@ async def assume_role_with_web_identity(call: Call, request: AssumeRoleWithWebId
     name = issuer.partition("://")[2]
     provider = PROVIDERS.of(call.services.ports.registry.view(), account, name) if name else None
     if provider is None or provider.url != issuer:
-        raise invalid(f"no OpenID Connect provider {issuer[:200]} is registered in the account {account}")
+        raise invalid(Message("sts.no-provider", issuer=issuer[:200], account=account))
     claims = await call.services.issuers.claims(issuer, token)
     claims = {**(call.user_info or {}), **claims}
     _check_names(claims)
@@ -74,7 +75,7 @@ def _check_names(claims: Mapping[str, object]) -> None:
     seen: dict[str, str] = {}
     for name in claims:
         if seen.setdefault(name.lower(), name) != name:
-            raise invalid(f"the claims {seen[name.lower()][:100]} and {name[:100]} differ only in letter case")
+            raise invalid(Message("sts.similar-claims", one=seen[name.lower()][:100], other=name[:100]))
 
 
 def _audience(provider: IdentityProvider, claims: Claims, *, is_mapped: bool) -> str:
@@ -87,9 +88,10 @@ def _audience(provider: IdentityProvider, claims: Claims, *, is_mapped: bool) ->
     named = parties if is_replaced else (*audiences, *parties)
     found = next((each for each in named if each in provider.clients), None)
     if found is None:
-        expected = ", ".join(provider.clients) or "one that is registered with the provider"
-        where = " in the claim azp, which takes the place of aud" if is_replaced else ""
-        raise invalid(f"expected the audience {expected}, found {', '.join(named) or 'none'}{where}")
+        expected = ", ".join(provider.clients) or Message("sts.any-audience")
+        given = ", ".join(named) or Message("sts.no-audience")
+        message_id = "sts.other-party" if is_replaced else "sts.other-audience"
+        raise invalid(Message(message_id, expected=expected, found=given))
     return found
 
 
@@ -109,7 +111,7 @@ def _marks(claims: Claims) -> Marks:
     found: Any = claims.get(_TAGS, {})
     tags = found.get("principal_tags", {}) if isinstance(found, Mapping) else None
     if not isinstance(tags, Mapping):
-        raise invalid(f'the claim {_TAGS}: expected an object such as {{"principal_tags": {{"team": ["red"]}}}}')
+        raise invalid(Message("sts.tags-claim", name=_TAGS))
     _check_names(tags)
     pairs = tuple((name, text) for name, value in tags.items() for text in _texts(value))
     return Marks(pairs, _texts(found.get("transitive_tag_keys")), "".join(_texts(claims.get(_SOURCE))))

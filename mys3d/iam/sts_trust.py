@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from mys3d.auth.decisions import in_slices, is_name_foreign
 from mys3d.auth.identities import without_policies
 from mys3d.errors import S3Error
+from mys3d.messages import Message
 from mys3d.model.access import ROOT_ACCOUNT, Rights, account_number, bare, scoped
 from mys3d.model.names import AccessKey, UserId
 from mys3d.operations.answers import owner_element
@@ -60,7 +61,7 @@ def account_of(role_arn: str) -> str:
     """The number of a role's account. Without one it is root's. Raises S3Error ValidationError."""
     found = _ARN.fullmatch(role_arn)
     if found is None:
-        raise S3Error("ValidationError", f"RoleArn: expected arn:aws:iam::ACCOUNT:role/NAME, found {role_arn[:200]}")
+        raise S3Error("ValidationError", Message("sts.role-arn", found=role_arn[:200]))
     return found[1] or ROOT_ACCOUNT
 
 
@@ -164,4 +165,4 @@ async def _is_allowed(call: Call, role: Role, action: str, names: frozenset[str]
 def refused(call: Call, role_arn: str, why: str) -> S3Error:
     """The refusal of a role. Strangers are not told whether it exists: the reason is for the audit log."""
     call.event.fields = {**call.event.fields, "why": why}
-    return S3Error("AccessDenied", f"Not authorized to perform {call.action} on {role_arn}")
+    return S3Error("AccessDenied", Message("sts.role-refused", action=call.action, role=role_arn))

@@ -2,6 +2,7 @@
 
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.iam.errors import CATALOGUE, of_rejected, of_s3
+from mys3d.messages import Message
 
 
 def test_every_refusal_has_a_status() -> None:
@@ -19,3 +20,8 @@ def test_a_name_is_told_as_its_owner_wrote_it() -> None:
     assert (refusal.code, refusal.message) == ("EntityAlreadyExists", "User with name carol already exists.")
     refusal = of_rejected(Rejected(Reason.STILL_NEEDED, "the group 123456789012/team has members"))
     assert (refusal.code, refusal.message) == ("DeleteConflict", "the group team has members")
+
+
+def test_an_error_keeps_its_record_for_the_console() -> None:
+    record = Message("sts.role-refused", action="sts:AssumeRole", role="reader")
+    assert of_s3(S3Error("AccessDenied", record)).record == record
