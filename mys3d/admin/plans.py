@@ -318,7 +318,7 @@ def _work(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
 
 def _blockers(reports: Reports, name: str, answer: NodeStatus) -> Iterator[Message]:
     if answer.copies.is_stuck:
-        yield Message("plans.copying-blocked", node=name, cause=answer.copies.cause)
+        yield Message("status.on-node", node=name, cause=answer.copies.cause)
     if _lacks_disks(reports, answer):
         count = len(rooms_of(answer.disk))
         yield Message("plans.lacks-disks", node=name, needed=reports.disk_copies_count, count=count)

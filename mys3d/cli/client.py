@@ -17,18 +17,24 @@ _Response = TypeVar("_Response")
 
 def call(data: Path, request: Request[_Response], seconds: float = _SECONDS) -> _Response:
     """Call the running nodes of a directory in turn. Return the first response, or fail as the last node did."""
-    return _decoded(request, admin_client.ask_any(data, *wire_of(request), seconds, True))
+    return decode_response(request, admin_client.ask_any(data, *wire_of(request), seconds, True))
 
 
 def call_at(node: RunningNode, request: Request[_Response], seconds: float = _SECONDS) -> _Response:
     """Call one node. Raises Failure."""
     if call_of(request).has_bytes:
-        return _decoded(request, admin_client.ask_bytes(node, *wire_of(request), seconds, wants_records=True))
-    return _decoded(request, admin_client.ask(node, *wire_of(request), seconds, True))
+        return decode_response(request, admin_client.ask_bytes(node, *wire_of(request), seconds, wants_records=True))
+    return decode_response(request, admin_client.ask(node, *wire_of(request), seconds, True))
+
+
+def call_with_fields(data: Path, request: Request[_Response], fields: dict[str, object]) -> _Response:
+    """As `call`, with fields in place of those of the request. They may be unknown to this release."""
+    method, path, _ = wire_of(request)
+    return decode_response(request, admin_client.ask_any(data, method, path, fields, _SECONDS, True))
 
 
 def call_for_json(data: Path, request: Request[object]) -> object:
-    """For `mys3d admin`, which prints a response as it came, also with fields that this release does not know."""
+    """For a command that prints a response as it came, also with fields that this release does not know."""
     return admin_client.ask_any(data, *wire_of(request))
 
 
@@ -38,7 +44,7 @@ def wire_of(request: Request[object]) -> tuple[str, str, object]:
     return declared.method, f"/{declared.name}", None if declared.method == "GET" else msgspec.to_builtins(request)
 
 
-def _decoded(request: Request[_Response], response: object) -> _Response:
+def decode_response(request: Request[_Response], response: object) -> _Response:
     try:
         return msgspec.convert(response, response_type(request), dec_hook=from_either, str_keys=True)
     except msgspec.ValidationError as error:

@@ -2,15 +2,13 @@
 
 import shlex
 import sys
-from itertools import takewhile
 
 import click
-import msgspec
 
 from mys3d.admin import calls
 from mys3d.cli import admin_client
 from mys3d.cli.calling import data_option
-from mys3d.cli.client import call
+from mys3d.cli.client import call, call_for_json, call_with_fields, decode_response
 from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
@@ -46,10 +44,12 @@ def token(data: str | None, as_json: bool, replace: str) -> None:
 @click.pass_context
 def status(context: click.Context, data: str | None, as_json: bool, verbose: bool) -> None:
     """Show health, space, problems and what may fail. Exit code 8: not healthy."""
-    answer = call(data_directory(data), calls.Status())
     if as_json:
-        echo(json_of(answer if answer.is_assessed else _as_reported(answer)))
+        reported = call_for_json(data_directory(data), calls.Status())  # defaults would read as "no problems"
+        answer = decode_response(calls.Status(), reported)
+        echo(json_of(reported))
     else:
+        answer = call(data_directory(data), calls.Status())
         _print_status(answer, verbose)
     context.exit(Exit.OK if answer.health == "healthy" else Exit.DEGRADED)
 
@@ -61,15 +61,6 @@ def console(data: str | None, as_json: bool) -> None:
     """Print a link that signs in to the console, as root. It works once, within a day."""
     made = call(data_directory(data), calls.NewConsoleLink())
     echo_result(made, as_json, made.link)
-
-
-def _as_reported(status: calls.ClusterStatus) -> dict[str, object]:
-    """Leave out what releases up to 0.2 do not report, because the defaults would read as "no problems"."""
-
-    def fields_before(name: str, record: msgspec.Struct) -> dict[str, object]:
-        return dict(takewhile(lambda field: field[0] != name, msgspec.structs.asdict(record).items()))
-
-    return fields_before("tolerance", status) | {"nodes": [fields_before("serving", node) for node in status.nodes]}
 
 
 def _print_status(answer: calls.ClusterStatus, is_verbose: bool) -> None:
@@ -107,10 +98,12 @@ def settings(data: str | None, as_json: bool, changes: tuple[str, ...]) -> None:
             raise Failure(f"a change is NAME=VALUE, found {change}", "mys3d help settings", Exit.USAGE)
         is_text = name in CLUSTER_SETTINGS and CLUSTER_SETTINGS[name].kind is str
         changed[name] = int(value) if value.isdecimal() and not is_text else value
-    directory = data_directory(data)
-    if unknown := [name for name in changed if name not in CLUSTER_SETTINGS]:
-        raise Failure(f"there is no setting {unknown[0]}", f"there are: {', '.join(CLUSTER_SETTINGS)}")
-    values = call(directory, calls.Settings(**changed))  # the node checks them, by the bounds of its release
+    try:  # the node checks names and values, because each release has other settings
+        values = call_with_fields(data_directory(data), calls.Settings(), changed)
+    except admin_client.NotKnown as error:
+        if unknown := [name for name in changed if name not in CLUSTER_SETTINGS]:
+            raise Failure(f"there is no setting {unknown[0]}", f"there are: {', '.join(CLUSTER_SETTINGS)}") from error
+        raise
     echo_result(values, as_json, *(f"{name}={value}" for name, value in values.items()))
 
 

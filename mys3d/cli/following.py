@@ -104,7 +104,8 @@ def leaving_it_running(job: Job) -> Iterator[None]:
         if failure.code not in job.transient:
             raise
         outlook = "continues when the cluster does" if job.survives_restarts else "may have stopped"
-        raise Failure(f"{failure.message}; {job.name} {outlook}", job.hint, failure.code) from failure
+        hint = f"{failure.hint}; then, {job.hint}" if failure.hint not in ("", job.hint) else job.hint
+        raise Failure(f"{failure.message}; {job.name} {outlook}", hint, failure.code) from failure
 
 
 class _Blockage:

@@ -168,12 +168,12 @@ def coding_state(
     names = {member.id: member.name for member in members}
     idle = _idle(settings.survive, plan, members, answers, planning_obstacle) if is_on else ""
     reports = {node: answer.coding for node, answer in answers.items()}
-    causes = sorted(
-        (names.get(node, node), cause)
+    causes = (
+        Message("status.on-node", node=names.get(node, node), cause=recognize(cause))
         for node, each in reports.items()
         for cause in filter(None, (each.planning_obstacle, each.repair_obstacle, each.conversion_obstacle))
     )
-    obstacles = tuple(Message("status.on-node", node=name, cause=recognize(cause)) for name, cause in causes)
+    obstacles = tuple(sorted(causes, key=str))
     if plan is None:
         return CodingState(is_on, idle=idle, planning_obstacle=recognize(planning_obstacle), obstacles=obstacles)
     to_convert = 0 if plan.goal is Goal.NONE else sum(each.bytes_to_convert for each in reports.values())

@@ -32,7 +32,7 @@ from tests.import_jobs import import_state
 from tests.reports import machine, reports
 
 POLLS_MAX = 5000  # a command that polls more often than this would never end
-DOWN = Failure("no node runs", code=Exit.UNREACHABLE)
+DOWN = Failure("no node runs", "start it", Exit.UNREACHABLE)
 SLOW = Failure("it did not answer in time", code=Exit.TIMEOUT)
 
 
@@ -260,7 +260,7 @@ def test_a_job_is_followed_through_restarts_of_its_node(run: Run, case: Case) ->
 def test_a_node_that_stays_down_ends_the_command(run: Run, case: Case) -> None:
     result = run(case, chain([case.running], repeat(DOWN)))
     assert result.exit_code == Exit.UNREACHABLE, result.output
-    assert DOWN.message in result.stderr and case.hint in result.stderr
+    assert DOWN.message in result.stderr and DOWN.hint in result.stderr and case.hint in result.stderr
 
 
 def test_a_reclaim_that_its_node_has_forgotten_is_not_reported_as_done(run: Run) -> None:

@@ -11,6 +11,7 @@ from mys3d.admin.calls.schedules import BackupState
 from mys3d.admin.calls.table import Request, Right, call
 from mys3d.health.states import CodingState, DiskState, MoveProgress, NodeCoding, Space, Tolerance
 from mys3d.messages import Message
+from mys3d.messages.adapter import recognize_error
 from mys3d.meters import Traffic, Work
 from mys3d.model.directories import DirectoryUsage, DiskCopies
 from mys3d.model.members import SingleCopies
@@ -80,6 +81,11 @@ class NodeState(msgspec.Struct, frozen=True):
     is_witness: bool = False
     machine: str = ""  # empty: it was not named
     coding: NodeCoding | None = None  # None: it did not answer, or there is no plan for shards
+
+    @property
+    def duty_troubles(self) -> list[Message]:
+        """Why its background work fails, each cause once."""
+        return list(dict.fromkeys(recognize_error(work.trouble) for work in self.duties.values() if work.trouble))
 
 
 class ClusterStatus(msgspec.Struct, frozen=True):
