@@ -39,6 +39,20 @@ from mys3d.registry.snapshot_rows import SnapshotView
 from mys3d.registry.transaction import Reader
 from mys3d.s3.table import TABLE
 
+# An S3 error may quote its request, which must not pass for a message about disks or members.
+_S3_SUBJECTS: Final = (
+    "s3",
+    "s3_settings",
+    "authors",
+    "keys",
+    "kms",
+    "openid",
+    "policy",
+    "restrictions",
+    "sts",
+    "registry",
+)
+
 
 @handles(calls.Why)
 async def why(ports: Ports, request: calls.Why) -> calls.AuditLines:
@@ -83,7 +97,7 @@ async def _search(ports: Ports, question: Question) -> calls.AuditLines:
 def _restore_records(line: Line, *, has_reasons: bool) -> None:
     """`has_reasons`: False for a list, which does not show them and may have thousands."""
     if line.message is not None:
-        line.message = recognize(str(line.message))
+        line.message = recognize(str(line.message), _S3_SUBJECTS if line.code else ())
     if line.why is not None and has_reasons:
         line.why = line.why.with_records(line.records)
     line.records = ()

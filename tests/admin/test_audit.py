@@ -12,7 +12,9 @@ from mys3d.admin import audit, calls
 from mys3d.audit.log import AuditLog
 from mys3d.duties.service import Service
 from mys3d.errors import Rejected
+from mys3d.messages import verbatim
 from mys3d.model.access import account_number, scoped
+from mys3d.model.audit import Line
 from mys3d.model.names import AccessKey, UserId
 from mys3d.policy.decide import Context, Resource, decide
 from mys3d.policy.facts import Principal
@@ -112,3 +114,10 @@ async def test_a_decision_is_tried_for_a_key_with_limits_and_for_a_role(grid: An
     assert "another account" in str((await tried(role, "s3:PutObject")).sources[3].reason)
     with pytest.raises(Rejected):
         await tried(f"{role}s", "s3:GetObject")
+
+
+def test_the_text_of_a_client_does_not_pass_for_a_message_about_disks() -> None:
+    text = "x cannot be used: expected an absolute path on the node's machine, found 'a'"
+    line = Line(code="InvalidArgument", message=verbatim(text))
+    audit._restore_records(line, has_reasons=False)
+    assert line.message == verbatim(text)
