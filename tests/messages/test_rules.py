@@ -1,0 +1,128 @@
+"""No code depends on the words of a message, and only front ends and the catalogue name commands."""
+
+import ast
+import re
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+import mys3d
+from mys3d.cli.root import COMMANDS
+
+PACKAGE = Path(mys3d.__file__).parent
+FRONT_ENDS = ("cli/", "console/", "web/", "bench/", "testing")
+COMMAND = re.compile(rf"(?<![\w/.-])mys3d (?:{'|'.join(COMMANDS)})\b|(?<![\w-])--[a-z][a-z-]+")
+# The exceptions, with what names a command there.
+NOT_ADVICE = {
+    "admin/alerts.py": "the help of a metric",
+    "duties/events.py": "the help of a metric",
+    "registry/snapshots.py": "a refusal that released nodes store in a row",
+    "config/cluster_settings.py": "the help of each setting, for the reference",
+    "config/settings.py": "the default of a setting, for the reference",
+    "model/admin_calls.py": "contexts of a key derivation",
+    "model/names.py": "suffixes that S3 reserves",
+    "admin/snippets.py": "examples for other programs",
+}
+# Functions that read the text of an error, with whose text that is, or why nothing is decided by it.
+FOREIGN_TEXT = {
+    "admin/fields.py refusal": "msgspec's",
+    "auth/issuers.py _ask": "only puts it on one line",
+    "cli/start.py _refusal_of": "only completes the commands in a hint",
+    "config/toml_text.py syntax_problem": "tomllib's",
+    "iam/wire.py bind": "msgspec's",
+    "importer/live_details.py _document": "another store's",
+    "importer/live_opening.py _why_refused": "another store's",
+    "importer/live_requests.py authentication_failure": "another store's",
+    "importer/live_versions.py _why_refused": "another store's",
+    "node/offline.py _linked": "only replaces a temporary path",
+    "operations/dispatch.py explained": "only avoids naming a header twice",
+    "peers/join.py _refusal": "msgspec's, on a node of 0.1 or 0.2",
+    "filesystem/rocksdb_errors.py cause_of": "RocksDB's",
+    "web/console/connections.py _diagnosis": "only keeps the case of a host name",
+}
+
+_ERRORS = re.compile(r"error|refusal|failure|message|note|problem|trouble|obstacle|fault|warning")
+_TEXTS = {"detail", "message", "hint", "original", "risk", "remedy", "trouble", "obstacle", "sentence", "why"}
+_RENDERERS = {"render", "say", "sentence_and_hint"}
+_TESTS = {"startswith", "endswith", "partition", "rpartition", "split", "rsplit", "removeprefix", "index", "replace"}
+_SEARCHES = {"match", "fullmatch", "search", "findall", "finditer", "sub"}
+
+
+@cache
+def trees() -> dict[str, ast.Module]:
+    return {str(path.relative_to(PACKAGE)): ast.parse(path.read_text()) for path in sorted(PACKAGE.rglob("*.py"))}
+
+
+def is_sentence(node: ast.AST, names: set[str]) -> bool:
+    """`names`: the variables that hold one."""
+    match node:
+        case ast.Name(id=name):
+            return name in names
+        case ast.Attribute(attr=name):
+            return name in _TEXTS
+        case ast.Subscript(value=inner) | ast.Call(func=ast.Attribute(value=inner, attr="lower" | "strip")):
+            return is_sentence(inner, names)
+        case ast.Call(func=ast.Name(id="str"), args=[inner]):
+            return is_sentence(inner, names) or bool(_ERRORS.search(ast.unparse(inner)))
+        case ast.Call(func=ast.Attribute(attr=name) | ast.Name(id=name)):
+            return name in _RENDERERS
+    return False
+
+
+def examined_by(node: ast.AST) -> list[ast.expr]:
+    match node:
+        case ast.Compare(ops=[ast.In() | ast.NotIn()], comparators=texts):
+            return texts
+        case ast.Compare(left=text, comparators=[ast.Constant(value=str(words))]) if words:
+            return [text]
+        case ast.Call(func=ast.Attribute(value=text, attr=name)) if name in _TESTS:
+            return [text]
+        case ast.Call(func=ast.Attribute(attr=name), args=texts) if name in _SEARCHES:
+            return texts
+    return []
+
+
+def functions_that_match_text(tree: ast.Module) -> Iterator[str]:
+    for function in ast.walk(tree):
+        if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
+            nodes, names = list(ast.walk(function)), {"detail", "sentence"}
+            for node in nodes:
+                if isinstance(node, ast.Assign) and is_sentence(node.value, names):
+                    names |= {
+                        each.id for each in getattr(node.targets[0], "elts", node.targets) if isinstance(each, ast.Name)
+                    }
+            if any(is_sentence(text, names) for node in nodes for text in examined_by(node)):
+                yield function.name
+
+
+def test_only_the_adapter_reads_the_text_of_our_errors() -> None:
+    others = {path: tree for path, tree in trees().items() if path != "messages/adapter.py"}
+    matching = {f"{path} {name}" for path, tree in others.items() for name in functions_that_match_text(tree)}
+    assert matching == FOREIGN_TEXT.keys(), "decide by the id of the message, or by the type of the error"
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        'return "snapshot" in error.detail',
+        'return str(error).startswith("no majority")',
+        "text = str(refusal); return PATTERN.match(text.lower())",
+        'return visit.say(note) == "It stays."',
+    ],
+)
+def test_matching_is_noticed(line: str) -> None:
+    assert list(functions_that_match_text(ast.parse(f"def choose(): {line}"))) == ["choose"]
+
+
+def names_a_command(tree: ast.Module) -> bool:
+    nodes = list(ast.walk(tree))
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    constants = (node.value for node in nodes if isinstance(node, ast.Constant) and node not in docstrings)
+    return any(isinstance(text, str) and COMMAND.search(text) for text in constants)
+
+
+def test_layers_below_the_front_ends_name_no_command_or_flag() -> None:
+    naming = {path for path, tree in trees().items() if not path.startswith(FRONT_ENDS) and names_a_command(tree)}
+    assert naming == NOT_ADVICE.keys(), "put the sentence into mys3d/messages/texts"
