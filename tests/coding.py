@@ -6,7 +6,7 @@ from random import Random
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.duties.conversion import Conversion
 from mys3d.duties.duty import run_duties
 from mys3d.engine.shard_holders import put_shards

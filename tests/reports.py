@@ -5,11 +5,11 @@ from functools import cache
 
 from msgspec import structs
 
-from mys3d.cluster_settings import ClusterSettings, ErasureCoding, SingleMachineWrites
+from mys3d.config.cluster_settings import ClusterSettings, ErasureCoding, SingleMachineWrites
 from mys3d.health.reports import Reports
 from mys3d.model.members import Addresses, Layout, Member, MemberState, SingleCopies
 from mys3d.model.shards import CodedTotals, CodingPlan, Goal, ShardPlace
-from mys3d.placement import next_layout
+from mys3d.placement.copies import next_layout
 from mys3d.ports import DirectoryUsage, DiskCopies, DiskUsage, Mirror, Mirrors, NodeStatus, RaftStatus
 from mys3d.ports.shards import CodingStatus
 from mys3d.registry.levels import LEVEL

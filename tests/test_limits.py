@@ -1,7 +1,7 @@
 """How bounds relate: a change of one that breaks another is seen here."""
 
 from mys3d import limits
-from mys3d.cluster_settings import ClusterSettings
+from mys3d.config.cluster_settings import ClusterSettings
 
 
 def numbers() -> dict[str, float]:

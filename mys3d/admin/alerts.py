@@ -26,7 +26,6 @@ from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.health.states import CodingState, Tolerance
 from mys3d.messages import Message, verbatim
-from mys3d.meters import Gauge
 from mys3d.model.problems import TEMPLATES, Kind, Severity, Template
 from mys3d.model.targets import ALERTS, Target, mistake
 from mys3d.model.targets import Kind as TargetKind
@@ -34,6 +33,7 @@ from mys3d.model.webhooks import LABEL, format_of, message_of
 from mys3d.ports import Ports
 from mys3d.registry import members, queries, targets
 from mys3d.registry.commands import PutTarget, RemoveTarget
+from mys3d.runtime.meters import Gauge
 
 PROBLEMS: Final = Gauge(
     "mys3d_problems",

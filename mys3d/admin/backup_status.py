@@ -12,13 +12,13 @@ from mys3d.admin.calls import ActiveRun, BackupState, EndedRun, ScheduleConditio
 from mys3d.duties.warnings import time_of
 from mys3d.messages import Remedy
 from mys3d.messages.adapter import recognize
-from mys3d.meters import Gauge
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
 from mys3d.model.schedules import MANUAL, Attempt, Result, Runs, Schedule, is_alive, is_overdue, next_backup_at
 from mys3d.ports import Ports
 from mys3d.registry import queries, schedules
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.meters import Gauge
 
 SUCCEEDED_AT: Final = Gauge(
     "mys3d_backup_last_success_timestamp_seconds", "When the last complete backup began; 0: there is none.", "schedule"

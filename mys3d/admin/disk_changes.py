@@ -17,7 +17,7 @@ from typing import NamedTuple
 import msgspec
 import trio
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import DiskList, NodeDisks, StoragePlan
 from mys3d.admin.capacity import Configured, announce_capacity, capacity_of, layout_for
@@ -37,6 +37,7 @@ from mys3d.duties.layouts import gains_of
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
+from mys3d.filesystem import devices
 from mys3d.health.disks import disk_states
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports, collect_reports, tolerance_of

@@ -11,7 +11,7 @@ from pathlib import PurePath
 
 from mys3d import limits
 from mys3d.admin.growth import joining_notes
-from mys3d.cluster_settings import ClusterSettings, ErasureCoding, WriteQuorum
+from mys3d.config.cluster_settings import ClusterSettings, ErasureCoding, WriteQuorum
 from mys3d.duties.duty import is_witness
 from mys3d.duties.layouts import nodes_of
 from mys3d.duties.shard_planning import places_of_node
@@ -22,10 +22,10 @@ from mys3d.messages import Message
 from mys3d.messages.units import size
 from mys3d.model.members import Member
 from mys3d.model.shards import Goal, ShardTable, Slots
-from mys3d.placement import copies_per_node, default_survive
+from mys3d.placement.copies import copies_per_node, default_survive
+from mys3d.placement.shards import Shape, best_shape, goal_of
 from mys3d.ports import DiskUsage, Mirrors, Ports
 from mys3d.registry import queries, single_machine
-from mys3d.shard_placement import Shape, best_shape, goal_of
 
 
 def greeting(ports: Ports) -> tuple[str, ...]:

@@ -12,7 +12,7 @@ from mys3d import limits
 from mys3d.admin.plans import Stored, describe_tolerance, lowered, setup_of
 from mys3d.admin.replanning import notes_on_shards, replanned, shrinking_refusal, written_bytes
 from mys3d.admin.survive import advice_on_disks, how_to_add
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.errors import Reason, Rejected
 from mys3d.health.reports import Reports
 from mys3d.messages import Message

@@ -42,7 +42,7 @@ from mys3d.model.access import Authority
 from mys3d.model.members import Intent, Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import NodeId
 from mys3d.model.shards import CodingPlan
-from mys3d.placement import replicas_count, write_quorum
+from mys3d.placement.copies import replicas_count, write_quorum
 from mys3d.ports import Ports
 from mys3d.ports.asking import is_within_reach
 from mys3d.registry import queries

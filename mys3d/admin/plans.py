@@ -14,7 +14,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.admin.calls import StoragePlan, StorageProgress
-from mys3d.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
+from mys3d.config.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
 from mys3d.duties.layouts import nodes_of
 from mys3d.errors import Rejected, message_of
 from mys3d.health.coding_progress import coding_obstacles, coding_work, shard_bytes_left
@@ -27,7 +27,7 @@ from mys3d.health.tolerance import planned_tolerance
 from mys3d.messages import Message
 from mys3d.model.names import NodeId
 from mys3d.model.shards import FailureDomains, Goal, ShardTable
-from mys3d.placement import copies_per_node, replicas_count
+from mys3d.placement.copies import copies_per_node, replicas_count
 from mys3d.ports import Mirror, NodeStatus
 
 

@@ -16,12 +16,12 @@ from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message
 from mys3d.model.access import Rights, is_minio_policy
 from mys3d.model.names import UserId
-from mys3d.per_run import per_run
 from mys3d.ports import ObjectPorts
 from mys3d.registry import members, queries
 from mys3d.registry.commands import PutPolicy, SetRights
 from mys3d.registry.rights import holders_of, of_group, of_user
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.per_run import per_run
 
 _CLAIM: Final = re.compile(r'("|\$\{ *)jwt:', re.IGNORECASE)
 _turn: Final = per_run(trio.Lock)

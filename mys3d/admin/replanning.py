@@ -13,16 +13,16 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.plans import Coded, Setup, Stored, setup_of, stored_of
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.duties.shard_planning import holders_of, places_of_members
 from mys3d.health.reports import Reports, tolerance_of
 from mys3d.messages import Message
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
 from mys3d.model.shards import FailureDomains, Goal, ShardPlace, places_of
+from mys3d.placement.shards import Shape, best_shape, goal_of, next_table, traffic_between
 from mys3d.ports import DiskUsage, Ports
 from mys3d.registry import queries
-from mys3d.shard_placement import Shape, best_shape, goal_of, next_table, traffic_between
 
 T = TypeVar("T")
 

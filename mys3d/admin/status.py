@@ -39,11 +39,11 @@ from mys3d.health.space import space_of
 from mys3d.health.states import Tolerance
 from mys3d.health.troubles import Trouble
 from mys3d.messages import Message
-from mys3d.meters import Traffic
 from mys3d.model.members import Intent, Member, MemberState
 from mys3d.model.problems import by_urgency
 from mys3d.ports import DiskUsage, NodeStatus, Ports
 from mys3d.registry import imports, levels, queries, usage
+from mys3d.runtime.meters import Traffic
 
 FORMAT: Final = 1
 

@@ -17,7 +17,7 @@ from mys3d.admin.coding_choice import coding_notes, coding_refusal, comparison, 
 from mys3d.admin.handlers import handles
 from mys3d.admin.plans import Setup, Stored, describe_tolerance, plan_of, progress_of, refusals_about, setup_of
 from mys3d.admin.replanning import computed, has_coding, replanned, stored_now, written_bytes
-from mys3d.cluster_settings import ErasureCoding, WriteQuorum
+from mys3d.config.cluster_settings import ErasureCoding, WriteQuorum
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.errors import Reason, Rejected
@@ -25,7 +25,7 @@ from mys3d.health.reports import Reports, collect_reports, tolerance_of
 from mys3d.health.space import staying_of, usable_bytes, usable_for_copies
 from mys3d.messages import Message, Remedy
 from mys3d.model.names import NodeId
-from mys3d.placement import default_survive
+from mys3d.placement.copies import default_survive
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings

@@ -20,9 +20,9 @@ from mys3d.messages.wire import as_sentence
 from mys3d.model.audit import Key, Line, decode_line
 from mys3d.model.names import Instant
 from mys3d.model.redaction import claimed_key, hide_secrets
-from mys3d.places import origin_of
 from mys3d.policy.reasons import explain
 from mys3d.ports import ADMIN, Event
+from mys3d.runtime.connection_slots import origin_of
 
 log = structlog.get_logger("mys3d.audit")
 

@@ -20,7 +20,7 @@ from mys3d import limits
 from mys3d.audit.lines import READS, REFUSALS, UNSIGNED, Owner, is_refused, left_out_line, lines_of, owner_of
 from mys3d.audit.search import search, verify
 from mys3d.audit.series import Bounds, Series
-from mys3d.cluster_settings import AuditReads
+from mys3d.config.cluster_settings import AuditReads
 from mys3d.errors import Unavailable
 from mys3d.model.audit import REFUSED_KEY, Answer, Question
 from mys3d.model.names import Instant, UserId

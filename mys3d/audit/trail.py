@@ -15,7 +15,8 @@ from typing import Final
 
 from blake3 import blake3
 
-from mys3d import durable, limits
+from mys3d import limits
+from mys3d.filesystem import durable
 
 START: Final = b"0" * 32  # what the first line of a trail is chained to
 _MARK: Final = b',"digest":"'

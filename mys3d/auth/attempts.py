@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 from blake3 import blake3
 
 from mys3d import limits
-from mys3d.places import origin_of
+from mys3d.runtime.connection_slots import origin_of
 
 _NAME_BYTES: Final = 16
 _MANY: Final = 10

@@ -16,7 +16,6 @@ from mys3d.auth.identities import identified_briefly, identifying
 from mys3d.model.access import ROOT_ACCOUNT, account_number, scoped
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import UserId
-from mys3d.per_run import per_run
 from mys3d.policy.decide import ANONYMOUS, Attached, Resource, Verdict, decide, deciding, is_abroad
 from mys3d.policy.facts import Context, Principal, names_of
 from mys3d.policy.language import EVERYONE, Policy
@@ -27,6 +26,7 @@ from mys3d.registry import users
 from mys3d.registry.documents import POLICY
 from mys3d.registry.owners import owner_element
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.per_run import per_run
 
 T = TypeVar("T")
 _turn: Final = per_run(trio.Lock)

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
 from mys3d import limits
 from mys3d.errors import Reason, Rejected
 from mys3d.messages import Message
-from mys3d.threads import in_turn
+from mys3d.runtime.threads import in_turn
 
 SALT_BYTES: Final = 16
 _DIGEST_BYTES: Final = 32

@@ -22,9 +22,9 @@ from mys3d.auth.logins import AddressRefused, LoginRefused, Logins, RoleLocked
 from mys3d.config.record import Kms
 from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
-from mys3d.meters import Counter
 from mys3d.model.encryption import OWN_KEY, USUAL_KEY
 from mys3d.ports import Http, HttpAnswer, HttpRequest, WrappingKey
+from mys3d.runtime.meters import Counter
 
 REQUESTS: Final = Counter(
     "mys3d_key_server_requests_total", "Requests to the key server: ok, refused or failed.", "result"

@@ -7,9 +7,9 @@ of the node.
 from collections.abc import Iterable
 from pathlib import Path
 
-from mys3d import devices
 from mys3d.backup.format import BACKUPS, HEAD
 from mys3d.errors import Unavailable
+from mys3d.filesystem import devices
 from mys3d.messages import Message
 
 

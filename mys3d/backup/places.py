@@ -17,9 +17,9 @@ from typing import Any, Final, NamedTuple, Protocol, TypeVar
 from mys3d import limits
 from mys3d.backup.format import HEAD, LOCKS
 from mys3d.backup.loop_thread import LoopThread
-from mys3d.durable import sync_folder, write_aside
 from mys3d.engine.hashing import off_loop
 from mys3d.errors import Unavailable, message_of
+from mys3d.filesystem.durable import sync_folder, write_aside
 from mys3d.messages import Message
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.remote.client import S3Client, etag_of

@@ -15,8 +15,8 @@ from mys3d.backup.catalog import Catalog
 from mys3d.backup.contents import Contents
 from mys3d.backup.files import Progress
 from mys3d.backup.format import Row
-from mys3d.cluster_settings import ClusterSettings
 from mys3d.config import Credentials, NodeConfig, write_credentials
+from mys3d.config.cluster_settings import ClusterSettings
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.model.access import Credential
 from mys3d.model.body import BlobRef

@@ -18,7 +18,7 @@ from mys3d import limits
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.record import Key
 from mys3d.errors import Unavailable
-from mys3d.threads import avoid_preempting
+from mys3d.runtime.threads import avoid_preempting
 
 
 @dataclass(slots=True, eq=False)

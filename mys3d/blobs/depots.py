@@ -15,7 +15,7 @@ from typing import Final, Protocol
 import structlog
 import trio
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.blobs import drives
 from mys3d.blobs.depot import Depot, World
 from mys3d.blobs.directory import Directory
@@ -28,8 +28,9 @@ from mys3d.blobs.roster import Absent, Roster
 from mys3d.blobs.space import Space
 from mys3d.blobs.volume import SCARCE, DiskCalls
 from mys3d.config import BlobsFolder
-from mys3d.durable import Files
 from mys3d.errors import Unavailable, message_of
+from mys3d.filesystem import devices
+from mys3d.filesystem.durable import Files
 from mys3d.messages import Message
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch, Partition

@@ -31,8 +31,8 @@ from mys3d.blobs.scan import all_keys
 from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.space import Space, volume_bytes
 from mys3d.blobs.volume import UNSUPPORTED, DiskCalls, Volume
-from mys3d.durable import sync_folder
 from mys3d.errors import Unavailable, message_of
+from mys3d.filesystem.durable import sync_folder
 from mys3d.messages import Message
 from mys3d.model.digest import Digest, piece_digests
 from mys3d.ports import Buffer

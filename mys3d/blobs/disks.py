@@ -27,7 +27,7 @@ from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch, Partition
-from mys3d.placement import usable_bytes
+from mys3d.placement.copies import usable_bytes
 from mys3d.ports import Misplaced, NewDisk
 from mys3d.ports.disks import Suspicion, refusal_for
 

@@ -9,9 +9,9 @@ Source: docs/decisions/0102-drives-are-known-or-declared.md.
 from pathlib import Path
 from typing import Final
 
-from mys3d import devices
 from mys3d.blobs import identity
-from mys3d.durable import write_aside
+from mys3d.filesystem import devices
+from mys3d.filesystem.durable import write_aside
 
 MARKER: Final = ".whole-drive"
 

@@ -17,8 +17,8 @@ from typing import Final
 import msgspec
 
 from mys3d.blobs.volume import list_volumes
-from mys3d.durable import sync_data, write_aside
 from mys3d.errors import Unavailable, message_of
+from mys3d.filesystem.durable import sync_data, write_aside
 from mys3d.messages import Message
 
 FORMAT: Final = 1

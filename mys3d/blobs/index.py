@@ -19,10 +19,10 @@ from rocksdict import BlockBasedOptions, Cache, Options, Rdict, WriteBatch, Writ
 from mys3d import limits
 from mys3d.blobs.record import Key, is_shard, record_bytes, shard_key
 from mys3d.errors import Unavailable
+from mys3d.filesystem.rocksdb_errors import Cause, cause_of
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
 from mys3d.model.names import Partition
-from mys3d.rocksdb_errors import Cause, cause_of
 
 FORMAT: Final = 2
 QUARANTINED: Final = 1  # flag of a row: the record is damaged, so the blob is not held; a later put rewrites it

@@ -18,9 +18,9 @@ from mys3d.blobs import record
 from mys3d.blobs.index import Place
 from mys3d.blobs.record import Key, RecordHeader, digest_in
 from mys3d.blobs.volume import Volume
-from mys3d.buffers import Buffers
 from mys3d.errors import Damaged
 from mys3d.ports import Bytes
+from mys3d.runtime.buffers import Buffers
 
 _NOWAIT: Final = getattr(os, "RWF_NOWAIT", 0)  # 0: this system has no such flag, and every read takes a thread
 _STRETCH: Final = limits.sub_digest_bytes

@@ -16,7 +16,7 @@ from blake3 import blake3
 
 from mys3d.model.digest import DIGEST_BYTES, Digest
 from mys3d.model.names import Partition
-from mys3d.placement import usable_bytes
+from mys3d.placement.copies import usable_bytes
 
 _SPAN: Final = 2.0**64
 _UNIT: Final = 1e12  # weights are whole numbers

@@ -13,12 +13,13 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.blobs import identity
 from mys3d.blobs.volume import list_volumes
 from mys3d.config import BlobsFolder
-from mys3d.durable import Files
 from mys3d.errors import Unavailable
+from mys3d.filesystem import devices
+from mys3d.filesystem.durable import Files
 from mys3d.messages import Message
 
 NAME: Final = "directories.json"

@@ -14,7 +14,7 @@ from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.record import Key, Malformed, RecordHeader
 from mys3d.blobs.volume import Volume
-from mys3d.durable import sync_data
+from mys3d.filesystem.durable import sync_data
 
 _WINDOW: Final = limits.MIB  # bytes searched at a time for the next record
 _HEADERS_BYTES: Final = 64 * limits.KIB  # read at a time while records are small

@@ -11,7 +11,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
-from mys3d import devices, limits
+from mys3d import limits
+from mys3d.filesystem import devices
 
 
 @dataclass(frozen=True, slots=True)

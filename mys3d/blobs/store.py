@@ -15,7 +15,7 @@ from typing import Self
 
 import trio
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.blobs import compaction
 from mys3d.blobs.depot import Depot
 from mys3d.blobs.depots import Depots, Hardware, Owner
@@ -31,8 +31,9 @@ from mys3d.blobs.verify import cursor_of, damaged_of, parse_cursor
 from mys3d.blobs.volume import DiskCalls
 from mys3d.blobs.writer import Job, Writer
 from mys3d.config import BlobsFolder
-from mys3d.durable import Files
 from mys3d.errors import Damaged, Unavailable
+from mys3d.filesystem import devices
+from mys3d.filesystem.durable import Files
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy, CopyState

@@ -8,13 +8,14 @@ import os
 from pathlib import Path
 from typing import Final
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.blobs import identity
 from mys3d.blobs.depots import Depots
 from mys3d.blobs.record import record_bytes
 from mys3d.blobs.roster import BLOBS, is_same_place
 from mys3d.blobs.volume import list_volumes
 from mys3d.errors import Reason, Rejected
+from mys3d.filesystem import devices
 from mys3d.messages import Message, Remedy
 from mys3d.ports import NewDisk
 

@@ -22,7 +22,7 @@ from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.file_systems import Holes, direct_block_bytes_at, holes_at
 from mys3d.blobs.record import VolumeHeader
-from mys3d.durable import reserve, sync_data, sync_folder
+from mys3d.filesystem.durable import reserve, sync_data, sync_folder
 
 if TYPE_CHECKING:  # every command loads this module to find its node, and the ports import Trio
     from mys3d.ports import Buffer

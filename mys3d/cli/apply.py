@@ -20,7 +20,7 @@ from mys3d.cli.client import call
 from mys3d.cli.configuration import checked_declaration, data_directory, declaration_failure
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo, json_of
-from mys3d.durable import write_aside
+from mys3d.filesystem.durable import write_aside
 
 _SECONDS: Final = 600.0  # the longest file has some 700 buckets, and a slow disk needs a tenth of a second for each
 

@@ -13,7 +13,7 @@ from mys3d.cli.configuration import data_directory
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import running_nodes
 from mys3d.cli.output import echo, echo_result, json_of, json_option, rich_console
-from mys3d.cluster_settings import CLUSTER_SETTINGS
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS
 
 
 @click.command()

@@ -10,7 +10,7 @@ from pathlib import Path
 import click
 from msgspec import structs
 
-from mys3d import limits, modes
+from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import LostObject, LostReport
 from mys3d.cli.calling import data_option
@@ -23,6 +23,7 @@ from mys3d.cli.output import ask_yes, echo, json_of
 from mys3d.cli.suggestions import with_data
 from mys3d.cli.times import local_time
 from mys3d.errors import Unavailable
+from mys3d.filesystem import modes
 from mys3d.messages.units import counted, size
 from mys3d.model.names import VersionId
 from mys3d.model.snapshots import where_held

@@ -23,7 +23,7 @@ from mys3d.cli.failure import Exit
 from mys3d.cli.following import Job, Running, follow
 from mys3d.cli.output import echo, json_of, rich_console
 from mys3d.cli.suggestions import with_data
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.config.minio_server import expanded
 from mys3d.messages.units import counted, size, span
 

@@ -22,7 +22,7 @@ import click
 import msgspec
 import trio
 
-from mys3d import limits, modes
+from mys3d import limits
 from mys3d.auth.data_keys import KEY_BYTES
 from mys3d.auth.transit import Transit
 from mys3d.backup import format as form
@@ -40,6 +40,7 @@ from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory
 from mys3d.cli.output import echo, progress_display
 from mys3d.cli.restore import choose_backup, open_secrets
 from mys3d.config import NodeConfig
+from mys3d.filesystem import modes
 from mys3d.messages.units import size
 from mys3d.node import offline
 from mys3d.node.logs import set_up_logging

@@ -15,7 +15,6 @@ from typing import Final
 import click
 import trio
 
-from mys3d import modes
 from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.failure import HOW_TO_REJOIN, Exit, Failure, as_failures
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory, other_node
@@ -23,6 +22,7 @@ from mys3d.cli.output import ask, echo
 from mys3d.cli.suggestions import data_words, with_data
 from mys3d.config import NodeConfig
 from mys3d.errors import Unavailable, Unproven
+from mys3d.filesystem import modes
 from mys3d.messages.units import counted, size
 from mys3d.node import recovering, refounding, rejoining
 from mys3d.node.mirrors import starting

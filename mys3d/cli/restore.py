@@ -14,7 +14,7 @@ from typing import Any, Final
 import click
 import trio
 
-from mys3d import limits, modes
+from mys3d import limits
 from mys3d.backup import restoring, sealing
 from mys3d.backup.blob_list import Left
 from mys3d.backup.catalog import Catalog
@@ -30,12 +30,13 @@ from mys3d.cli.losses import list_file, list_option, losses_of
 from mys3d.cli.nodes import IDENTITY_NAME, is_dev_directory
 from mys3d.cli.output import ask, echo, progress_display
 from mys3d.cli.suggestions import data_words, with_data
-from mys3d.cluster_settings import ErasureCoding
 from mys3d.config import NodeConfig
+from mys3d.config.cluster_settings import ErasureCoding
+from mys3d.filesystem import modes
 from mys3d.messages.units import counted, span
 from mys3d.node import bootstrap, refounding
 from mys3d.node.world import MachineClock, MachineEntropy
-from mys3d.placement import default_survive
+from mys3d.placement.copies import default_survive
 
 LOSSES_NAME: Final = "not-restored.jsonl"
 _ACCEPT_LOSS: Final = "restore all that is readable, and list the rest: add --incomplete"

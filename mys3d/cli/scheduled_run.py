@@ -34,8 +34,8 @@ from mys3d.cli.backup import backup
 from mys3d.cli.destinations import Scheduled, failing_plainly
 from mys3d.cli.failure import Exit
 from mys3d.config.sources import IDENTITY_NAME
-from mys3d.durable import require_mounted
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import require_mounted
 from mys3d.messages import Message, verbatim
 from mys3d.model.alerts import plain
 from mys3d.model.schedules import Report, Result, Task, is_bucket

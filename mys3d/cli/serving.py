@@ -12,10 +12,11 @@ from typing import Final
 
 import trio
 
-from mys3d import limits, modes
+from mys3d import limits
 from mys3d.cli.failure import Failure, as_failures
 from mys3d.cli.lifeline import cancel_when_stdin_closes
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.filesystem import modes
 
 
 def run_until_stopped(node: Callable[[], Awaitable[None]], *, until_stdin_closes: bool) -> None:

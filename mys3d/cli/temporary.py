@@ -14,8 +14,8 @@ from typing import Final
 
 import click
 
-from mys3d import durable
 from mys3d.config import BlobsFolder, NodeConfig
+from mys3d.filesystem import durable
 
 temporary_option: Final = click.option(
     "--temporary",

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from mys3d.config.saved_text import decode
-from mys3d.durable import write_aside
+from mys3d.filesystem.durable import write_aside
 
 CREDENTIALS_NAME: Final = "credentials"
 _SECTION: Final = "default"

@@ -11,7 +11,7 @@ from typing import Any, Final
 from urllib.parse import urlsplit
 
 from mys3d import limits
-from mys3d.cluster_settings import CLUSTER_SETTINGS
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS
 from mys3d.config.minio import read_minio
 from mys3d.config.record import Address, BlobsFolder, ConfigurationInvalid, Kms, Kubernetes, NodeConfig, OpenId, Problem
 from mys3d.config.remembered import REMEMBERED, REMEMBERED_NAME, absolute, plain

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from mys3d.cluster_settings import CLUSTER_SETTINGS, fault_of
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS, fault_of
 from mys3d.config.minio_server import Read, Reading, Texts, console_address, options, s3_address, volumes
 from mys3d.config.record import Problem, Webhook
 from mys3d.config.sources import DOTENV_NAME

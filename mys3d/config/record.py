@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from mys3d import limits
-from mys3d.cluster_settings import AutoEncryption
+from mys3d.config.cluster_settings import AutoEncryption
 
 
 class Address(NamedTuple):

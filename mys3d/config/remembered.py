@@ -11,7 +11,7 @@ from typing import Any, Final
 import msgspec
 
 from mys3d.config.record import BlobsFolder
-from mys3d.durable import write_aside
+from mys3d.filesystem.durable import write_aside
 
 REMEMBERED_NAME: Final = "settings.json"
 REMEMBERED: Final = (

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from mys3d import limits
-from mys3d.cluster_settings import CLUSTER_SETTINGS
 from mys3d.config import values
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from mys3d import limits
-from mys3d.cluster_settings import ClusterSetting, fault_of
+from mys3d.config.cluster_settings import ClusterSetting, fault_of
 
 Reader = Callable[[object, bool], Any]  # (value, strict): strict is True for typed sources, False for plain text
 

@@ -15,7 +15,6 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.backoff import next_delay
 from mys3d.consensus import membership
 from mys3d.consensus.membership import Voters
 from mys3d.consensus.messages import Entry
@@ -29,6 +28,7 @@ from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command, CompareRows, Proposal
 from mys3d.registry.outcomes import Effects, Outcome
 from mys3d.registry.transaction import Overlay, Reader, Rows, Transaction
+from mys3d.runtime.backoff import next_delay
 
 stall_seconds: Final = 0.005  # between two attempts to write to a stalled store, doubled up to ...
 stall_seconds_max: Final = 0.1

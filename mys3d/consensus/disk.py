@@ -16,7 +16,7 @@ from mys3d import limits
 from mys3d.consensus import segments
 from mys3d.consensus.messages import Entry
 from mys3d.consensus.segments import Install, JournalDamaged, SegmentHeader, TermRecord
-from mys3d.durable import sync_data, sync_file, sync_folder
+from mys3d.filesystem.durable import sync_data, sync_file, sync_folder
 
 SEGMENT_BYTES_MAX: Final = 64 * limits.MIB
 NO_OP: Final = b"\x01"

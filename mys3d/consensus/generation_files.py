@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from mys3d.consensus.store_faults import StoreDamaged
-from mys3d.durable import sync_folder, write_aside
+from mys3d.filesystem.durable import sync_folder, write_aside
 
 FILE_NAME: Final = "GENERATION"
 INCOMING_PREFIX: Final = "incoming-"  # a snapshot that is being received

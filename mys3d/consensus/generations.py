@@ -21,8 +21,8 @@ from mys3d.consensus.snapshot import SnapshotUnusable
 from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.consensus.store_readers import LiveReader, SnapshotReader
-from mys3d.durable import require_mounted, sync_file, sync_folder
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import require_mounted, sync_file, sync_folder
 from mys3d.ports import SnapshotFile
 from mys3d.registry.transaction import Reader
 

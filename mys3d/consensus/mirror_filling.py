@@ -26,9 +26,9 @@ from mys3d.consensus.mirrored_journal import MirroredJournal
 from mys3d.consensus.mirrored_store import MirroredStore
 from mys3d.consensus.segments import JournalDamaged, SegmentHeader
 from mys3d.consensus.store_faults import StoreDamaged
-from mys3d.devices import file_system_number, missing_mount, mount_of, nearest_existing
-from mys3d.durable import sync_file, sync_folder, write_aside
 from mys3d.errors import Unavailable
+from mys3d.filesystem.devices import file_system_number, missing_mount, mount_of, nearest_existing
+from mys3d.filesystem.durable import sync_file, sync_folder, write_aside
 from mys3d.model.digest import digest_of
 
 T = TypeVar("T")

@@ -20,13 +20,13 @@ from mys3d.consensus import membership
 from mys3d.consensus.raft import Answer, Raft
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.messages import Message
-from mys3d.meters import Histogram
 from mys3d.model.changes import Requester
 from mys3d.model.names import LogIndex, OperationId
 from mys3d.ports import Clock, Entropy
 from mys3d.registry.commands import CancelOperation, Command, Proposal
 from mys3d.registry.keyring import SecretFence
 from mys3d.registry.outcomes import Applied, Outcome
+from mys3d.runtime.meters import Histogram
 
 FORMAT: Final = 1
 OPERATION_ID_BYTES: Final = 16

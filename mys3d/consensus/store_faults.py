@@ -12,7 +12,7 @@ from typing import Final
 from rocksdict import DbClosedError
 
 from mys3d.errors import Unavailable
-from mys3d.rocksdb_errors import Cause, cause_of
+from mys3d.filesystem.rocksdb_errors import Cause, cause_of
 
 _REFUSALS: Final = {  # what the machine refuses, and what an operator can do about it
     Cause.ALREADY_OPEN: "this process has it open already",

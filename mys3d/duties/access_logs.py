@@ -22,7 +22,6 @@ from mys3d.duties.delivery import deliver, each, needs_to_deliver, target_now
 from mys3d.duties.duty import Duty, own_name
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, S3Error, Unavailable
-from mys3d.meters import Counter
 from mys3d.model.acl import Acl, Grants
 from mys3d.model.authors import Author
 from mys3d.model.names import BucketName, Instant
@@ -34,6 +33,7 @@ from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.documents import Document
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.meters import Counter
 from mys3d.s3 import access_log
 
 LOST: Final = Counter(

@@ -19,13 +19,11 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.auth.vault import Vault
-from mys3d.backoff import backoff_delay
 from mys3d.duties import webhook
 from mys3d.duties.duty import NEVER, Duty, Load, Save, own_name
 from mys3d.duties.posting import Refused
 from mys3d.errors import Unavailable
 from mys3d.messages import Remedy
-from mys3d.meters import Counter
 from mys3d.model.alerts import Alert, Debouncer, Key, merged, owed
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
@@ -36,6 +34,8 @@ from mys3d.ports.asking import ask_all
 from mys3d.registry import queries, targets
 from mys3d.registry.commands import PutTarget, RemoveTarget
 from mys3d.registry.members import ALERTS
+from mys3d.runtime.backoff import backoff_delay
+from mys3d.runtime.meters import Counter
 
 QUESTION: Final = b"alerts\n"  # begins what one node asks another; calls of the admin API begin with a bracket
 MESSAGES: Final = Counter("mys3d_alert_messages_total", "Alert messages to the webhook: sent or failed.", "result")

@@ -8,7 +8,6 @@ import zlib
 from typing import Final
 
 from mys3d import limits
-from mys3d.backoff import backoff_delay
 from mys3d.duties.remote_bucket import is_temporary
 from mys3d.duties.route import Blocked, Unsupported, is_covered
 from mys3d.model.names import BucketId, Instant
@@ -16,6 +15,7 @@ from mys3d.registry import members, replication, versions
 from mys3d.registry.replication import CAPABILITIES, Backoff, Job, Link
 from mys3d.registry.transaction import Reader
 from mys3d.remote.errors import ChecksumMismatch, Refused
+from mys3d.runtime.backoff import backoff_delay
 
 # Refusals that an administrator of the target usually ends soon, or that a new upload may get past.
 _DENIALS: Final = (401, 403, 404, 409)

@@ -18,7 +18,6 @@ from mys3d import limits
 from mys3d.duties.duty import Duty, is_witness
 from mys3d.engine.scheme import copy_scheme
 from mys3d.errors import Unavailable
-from mys3d.meters import Counter
 from mys3d.model.digest import Digest, digest_of
 from mys3d.model.names import Partition
 from mys3d.ports import AppliedEntry, Ports
@@ -26,6 +25,7 @@ from mys3d.registry import carried, members, queries
 from mys3d.registry.carried import Queue
 from mys3d.registry.commands import BeginLayout, JoinMember, ReportStored
 from mys3d.registry.outcomes import Carried
+from mys3d.runtime.meters import Counter
 
 STORED: Final = Counter(
     "mys3d_carried_bodies_total", "Small objects that arrived in the Raft log and were written to a volume."

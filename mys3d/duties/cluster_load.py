@@ -12,12 +12,12 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Unavailable
-from mys3d.meters import Traffic, traffic
 from mys3d.model.names import NodeId
 from mys3d.model.shards import DirectoryId, Goal
 from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus, Ports
 from mys3d.ports.asking import statuses
 from mys3d.registry import queries
+from mys3d.runtime.meters import Traffic, traffic
 
 
 class ClusterLoad:

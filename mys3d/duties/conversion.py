@@ -15,7 +15,7 @@ import msgspec
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.duties.conversion_backlog import ConversionBacklog
 from mys3d.duties.converter import Converter
 from mys3d.duties.duty import NEVER, Duty, caught_up, on_commands

@@ -25,16 +25,16 @@ from mys3d.engine.scheme import CopyScheme, present_copy_scheme
 from mys3d.engine.shard_holders import complete_in, put_shards
 from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.messages import Message
-from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch, NodeId, Partition
 from mys3d.model.shards import CodingPlan, Form, shard_bytes
-from mys3d.placement import copies_per_node, replicas_of
+from mys3d.placement.copies import copies_per_node, replicas_of
 from mys3d.ports import Bytes, Ports
 from mys3d.ports.asking import ask_all
 from mys3d.registry import queries
 from mys3d.registry.commands import SetForm
+from mys3d.runtime.meters import Counter
 
 CONVERTED_BYTES: Final = Counter(
     "mys3d_converted_bytes_total", "Bytes of blobs that this node has converted to `shards` or to `copies`.", "to"

@@ -15,22 +15,22 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.backoff import next_delay
 from mys3d.duties.duty import NEVER, Duty, is_witness, on_commands
 from mys3d.duties.repair import MissingCopies
 from mys3d.duties.scrub import Scrub
 from mys3d.engine.scheme import present_layout, storing_nodes
 from mys3d.errors import Unavailable
-from mys3d.meters import Counter
 from mys3d.model.body import BlobRef, batches
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch, LogIndex, NodeId, Partition
 from mys3d.model.scrub import CompleteCopies
 from mys3d.model.shards import DirectoryId, Goal
-from mys3d.placement import copies_per_node, has_shards, mirrors_per_node, replicas_of
+from mys3d.placement.copies import copies_per_node, has_shards, mirrors_per_node, replicas_of
 from mys3d.ports import DirectoryUsage, Misplaced, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, ChangeSettings, DropCodingPlan, InitialiseCluster, ReleaseLayout
+from mys3d.runtime.backoff import next_delay
+from mys3d.runtime.meters import Counter
 
 COPIED_BYTES: Final = Counter(
     "mys3d_disk_copied_bytes_total", "Bytes copied between the disks of this node to restore missing copies."

@@ -13,10 +13,10 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
-from mys3d.meters import Work
 from mys3d.ports import Ports, Registry
 from mys3d.registry import queries
 from mys3d.registry.commands import Command
+from mys3d.runtime.meters import Work
 
 NEVER: Final = math.inf  # the interval of a duty that only an event wakes
 

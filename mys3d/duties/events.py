@@ -19,14 +19,12 @@ import trio
 from mys3d import limits
 from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
-from mys3d.backoff import next_delay
 from mys3d.duties.duty import NEVER, Duty, is_in_charge
 from mys3d.duties.held_events import Holds
 from mys3d.duties.posting import Webhook
 from mys3d.duties.refused_events import Attempt, Refusals
 from mys3d.duties.warnings import time_of
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
-from mys3d.meters import Counter, Gauge
 from mys3d.model.changes import Backlog, Dropped, Noted, Stream
 from mys3d.model.events import Message
 from mys3d.model.names import BucketId
@@ -37,6 +35,8 @@ from mys3d.registry.commands import DropChanges, DropRefused, NoteTrouble, PutTa
 from mys3d.registry.events import queue_of
 from mys3d.registry.owners import owner_element
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.backoff import next_delay
+from mys3d.runtime.meters import Counter, Gauge
 from mys3d.s3.events import message_of
 
 SENT: Final = Counter("mys3d_events_sent_total", "Events that a target accepted.", "target")

@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from mys3d.placement import usable_bytes
+from mys3d.placement.copies import usable_bytes
 from mys3d.ports import DirectoryUsage, DiskUsage
 
 

@@ -19,8 +19,8 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.filling import Filling
-from mys3d.meters import METERS, SECONDS, Counter, Gauge, Histogram, Labels
 from mys3d.ports import Ports
+from mys3d.runtime.meters import METERS, SECONDS, Counter, Gauge, Histogram, Labels
 
 _MINUTE: Final = 60
 _RECENT_SECONDS: Final = limits.history_step_seconds * limits.history_steps_max  # further back there are minutes

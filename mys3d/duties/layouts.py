@@ -14,7 +14,7 @@ import msgspec
 
 from mys3d.model.members import Layout, Member, MemberState
 from mys3d.model.names import NodeId
-from mys3d.placement import keeps_copies_apart, next_layout
+from mys3d.placement.copies import keeps_copies_apart, next_layout
 from mys3d.registry.commands import BeginLayout, ReleaseLayout, SealLayout
 from mys3d.registry.members import REPLACED_CHANGES, REZONING
 

@@ -16,7 +16,6 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.duties.duty import Duty
-from mys3d.meters import Counter
 from mys3d.model.buckets import Bucket
 from mys3d.model.lifecycle import Lifecycle, Rule, Standing, precedence
 from mys3d.model.names import BucketId, Instant, UploadId, VersionId
@@ -25,6 +24,7 @@ from mys3d.registry import buckets, imports, listing, queries
 from mys3d.registry.commands import ChangeSettings, RunLifecycle
 from mys3d.registry.lifecycle import LIFECYCLE, MARK_BYTES, Cursor, Judge, Step, below, progress
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.meters import Counter
 
 ACTIONS: Final = Counter(
     "mys3d_lifecycle_actions_total", "Actions of lifecycle rules while this node was the leader.", "action"

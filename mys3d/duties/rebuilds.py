@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
-from mys3d.cluster_settings import ClusterSettings
+from mys3d.config.cluster_settings import ClusterSettings
 from mys3d.duties.free_space import room_bytes
 from mys3d.duties.layouts import gains, next_homes, nodes_of
 from mys3d.model.members import Intent, Layout, Member, MemberState

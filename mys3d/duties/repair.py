@@ -25,7 +25,6 @@ from mys3d.engine.scheme import copy_scheme, is_lacking, present_copy_scheme
 from mys3d.engine.sources import rebuild
 from mys3d.engine.survey import lost_for_good
 from mys3d.errors import Damaged, Unavailable
-from mys3d.meters import Counter
 from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import LogIndex, Partition
@@ -35,6 +34,7 @@ from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, ReleaseLayout
 from mys3d.registry.outcomes import Applied
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.meters import Counter
 
 REPAIRED: Final = Counter("mys3d_repaired_blobs_total", "Blobs that were missing here and were fetched.")
 REPAIRED_BYTES: Final = Counter("mys3d_repaired_bytes_total", "Bytes of missing blobs that were fetched.")

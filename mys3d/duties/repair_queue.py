@@ -11,10 +11,10 @@ from typing import Final, NamedTuple
 import trio
 
 from mys3d import limits
-from mys3d.backoff import backoff_delay
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import Partition
+from mys3d.runtime.backoff import backoff_delay
 
 
 class Task(NamedTuple):

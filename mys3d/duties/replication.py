@@ -21,7 +21,6 @@ from mys3d import limits
 from mys3d.auth import authors
 from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
-from mys3d.backoff import next_delay
 from mys3d.duties import backoff, probing
 from mys3d.duties.copying import Copying
 from mys3d.duties.duty import NEVER, Duty
@@ -29,7 +28,6 @@ from mys3d.duties.remote_bucket import RemoteBucket
 from mys3d.duties.route import Blocked, Route
 from mys3d.errors import Damaged, OutcomeUnknown, Rejected, S3Error, Unavailable
 from mys3d.messages import Message
-from mys3d.meters import Counter, Gauge
 from mys3d.model.names import BucketId, Instant, ObjectKey
 from mys3d.model.replication import Replication, site_of
 from mys3d.model.targets import Target
@@ -40,6 +38,8 @@ from mys3d.registry.commands import PlanCopies, RecordCopies, SetReplication
 from mys3d.registry.replication import CAPABILITIES, REPLICATION, CopyResult, Job, Link, Remote, State
 from mys3d.registry.transaction import Reader
 from mys3d.remote.errors import Refused, printable
+from mys3d.runtime.backoff import next_delay
+from mys3d.runtime.meters import Counter, Gauge
 
 JOBS: Final = Counter(
     "mys3d_replication_attempts_total",

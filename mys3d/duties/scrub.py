@@ -23,7 +23,6 @@ from mys3d.duties.wrong_shards import blob_to_check, check_next_suspect, check_s
 from mys3d.engine.scheme import is_lacking, scheme_of
 from mys3d.engine.shard_holders import confirmed
 from mys3d.errors import Unavailable
-from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import Instant
@@ -31,6 +30,7 @@ from mys3d.model.scrub import CompleteCopies, ScrubAction, ScrubNote, ScrubRepor
 from mys3d.model.shards import ShardAt, Slot
 from mys3d.ports import Ports, Verification
 from mys3d.registry import queries
+from mys3d.runtime.meters import Counter
 
 VERIFIED: Final = Counter("mys3d_scrub_read_bytes_total", "Bytes that the scrub has read and verified.")
 DAMAGED: Final = Counter("mys3d_scrub_damaged_blobs_total", "Damaged copies and shards that the scrub has found.")

@@ -22,7 +22,6 @@ from mys3d.engine.holdings import held_at
 from mys3d.engine.replicate import disks_min
 from mys3d.engine.sources import read_here
 from mys3d.errors import Damaged, Unavailable
-from mys3d.meters import traffic
 from mys3d.model.audit import Answer, Question
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy, CopyState
@@ -33,6 +32,7 @@ from mys3d.model.scrub import ScrubAction, ScrubReport
 from mys3d.ports import Buffer, Bytes, JoinAdmission, NodeStatus, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import JoinMember
+from mys3d.runtime.meters import traffic
 
 Tell = Callable[[bytes], Awaitable[bytes]]
 

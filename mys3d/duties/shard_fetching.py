@@ -19,7 +19,6 @@ from mys3d.engine.shard_holders import check_pieces, holder_of
 from mys3d.engine.sources import source_of
 from mys3d.errors import Damaged, Unavailable
 from mys3d.messages import Message
-from mys3d.meters import Counter
 from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest
@@ -28,6 +27,7 @@ from mys3d.model.shards import DirectoryId, Shard, shard_bytes
 from mys3d.ports import Bytes, Ports
 from mys3d.ports.asking import ask_all, is_within_reach
 from mys3d.registry import queries
+from mys3d.runtime.meters import Counter
 
 OBTAINED: Final = Counter(
     "mys3d_repaired_shards_total", "Shards that this node lacked, and that were `copied` or `rebuilt`.", "way"

@@ -15,7 +15,7 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.duties.duty import NEVER, Duty, is_in_charge
 from mys3d.duties.layouts import gains, next_homes, nodes_of
 from mys3d.duties.shard_plans import Decision, Hardware, Stock, decide
@@ -23,6 +23,7 @@ from mys3d.messages import Message
 from mys3d.model.members import Layout, Member, MemberState
 from mys3d.model.names import NodeId
 from mys3d.model.shards import CodingPlan, DirectoryId, ShardPlace
+from mys3d.placement.shards import loads_of
 from mys3d.ports import DirectoryUsage, DiskUsage, Ports
 from mys3d.ports.asking import statuses
 from mys3d.registry import coding_plans, members, queries
@@ -35,7 +36,6 @@ from mys3d.registry.commands import (
     SetCodingPlan,
     UpdateMember,
 )
-from mys3d.shard_placement import loads_of
 
 log = structlog.get_logger("mys3d.duties")
 

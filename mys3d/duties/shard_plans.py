@@ -16,9 +16,9 @@ from mys3d.messages import Message
 from mys3d.model.members import Member
 from mys3d.model.names import NodeId
 from mys3d.model.shards import CodedTotals, CodingPlan, DirectoryId, FailureDomains, Goal, ShardPlace, ShardTable
+from mys3d.placement.shards import best_shape, gains_of, goal_of, held_table, loads_of, next_table, present_shape
 from mys3d.registry.coding_plans import packed
 from mys3d.registry.commands import DropCodingPlan, SetCodingGoal, SetCodingPlan
-from mys3d.shard_placement import best_shape, gains_of, goal_of, held_table, loads_of, next_table, present_shape
 
 PlanStep = SetCodingPlan | SetCodingGoal | DropCodingPlan
 

@@ -12,12 +12,12 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.duty import Duty
-from mys3d.meters import Counter
 from mys3d.model.names import BucketId, Instant
 from mys3d.ports import Ports
 from mys3d.registry import deleted_buckets, queries, trash
 from mys3d.registry.commands import ChangeSettings, PurgeBucket
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.meters import Counter
 
 EXPIRED: Final = Counter("mys3d_trash_expired_objects_total", "Objects removed from the trash after their last day.")
 

@@ -11,12 +11,12 @@ from mys3d import limits
 from mys3d.duties.duty import Duty
 from mys3d.duties.trends import Trends
 from mys3d.errors import Unavailable
-from mys3d.meters import Gauge
 from mys3d.model.names import BucketName, Instant
 from mys3d.ports import Ports
 from mys3d.registry import usage
 from mys3d.registry.transaction import Reader
 from mys3d.registry.usage import Census
+from mys3d.runtime.meters import Gauge
 
 OBJECTS: Final = Gauge(
     "mys3d_usage_objects", "Objects in all buckets: current, noncurrent, uploads, trash or snapshots.", "kind"

@@ -14,11 +14,11 @@ from mys3d.auth.issuers import Issuers, Outage
 from mys3d.auth.logins import AddressRefused, LoginPostponed, LoginRefused, NoMajority, RoleLocked
 from mys3d.duties.duty import NEVER, Duty, own_name
 from mys3d.errors import Unavailable
-from mys3d.meters import Gauge
 from mys3d.model.encryption import OWN_KEY
 from mys3d.model.names import Instant
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import Ports
+from mys3d.runtime.meters import Gauge
 from mys3d.s3.dates import iso_date
 
 EXPIRY: Final = Gauge("mys3d_certificate_expiry_timestamp_seconds", "When the certificate of a port expires.", "port")

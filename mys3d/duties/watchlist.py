@@ -14,7 +14,7 @@ from typing import Any, Final
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import CLUSTER_SETTINGS
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties.duty import Duty
 from mys3d.duties.inventories import INVENTORIES, RUNS
 from mys3d.duties.snapshot_schedules import schedule_warnings

@@ -13,7 +13,6 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.backoff import next_delay
 from mys3d.duties.duty import NEVER
 from mys3d.duties.shard_fetching import read_in_background
 from mys3d.engine.coding import encode
@@ -31,6 +30,7 @@ from mys3d.ports.asking import ask_all, is_given_up, is_within_reach
 from mys3d.ports.shards import CodingStatus
 from mys3d.registry import members, queries, references
 from mys3d.registry.coding_plans import bits_of
+from mys3d.runtime.backoff import next_delay
 
 log = structlog.get_logger("mys3d.scrub")
 

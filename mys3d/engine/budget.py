@@ -11,9 +11,9 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.buffers import Buffers
 from mys3d.engine.outflow import Outflow
 from mys3d.errors import Unavailable
+from mys3d.runtime.buffers import Buffers
 
 
 class BufferBudget:

@@ -16,14 +16,14 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.chains import Chain, Throughput, plan_chains
 from mys3d.errors import Damaged, Unavailable
-from mys3d.meters import Counter
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch, NodeId
+from mys3d.placement.chains import Chain, Throughput, plan_chains
 from mys3d.ports import Buffer, Ports
 from mys3d.ports.chains import Receipt, Result, Route
 from mys3d.registry import queries
+from mys3d.runtime.meters import Counter
 
 FALLBACKS: Final = Counter(
     "mys3d_chain_fallbacks_total", "Copies that were sent again because another node did not forward them in time."

@@ -21,10 +21,10 @@ from mys3d.engine.coding import decode
 from mys3d.engine.shard_sources import ShardSources, Source, read_local_shard
 from mys3d.engine.speeds import Capacity, slow_bytes_per_second
 from mys3d.errors import Damaged, Unavailable
-from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.ports import Bytes, GatewayPorts, ObjectPorts
 from mys3d.ports.suspects import Suspect
+from mys3d.runtime.meters import Counter
 
 DEGRADED: Final = Counter(
     "mys3d_degraded_reads_total", "Blobs that a request decoded because a data shard was missing, damaged or slow."

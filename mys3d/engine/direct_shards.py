@@ -11,11 +11,10 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.engine.coding import encode
 from mys3d.engine.shard_holders import complete_in, put_shards
 from mys3d.errors import Damaged, Unavailable
-from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.members import Layout
@@ -23,6 +22,7 @@ from mys3d.model.names import GcEpoch
 from mys3d.model.shards import CodingPlan, Form, Goal, Slots
 from mys3d.ports import Buffer, GatewayPorts, ObjectPorts, Ports
 from mys3d.registry import queries
+from mys3d.runtime.meters import Counter
 
 FALLBACKS: Final = Counter(
     "mys3d_shard_write_fallbacks_total",

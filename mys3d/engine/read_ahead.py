@@ -14,8 +14,8 @@ import trio
 from mys3d import limits
 from mys3d.engine.stripes import InFlight, StripedFetch
 from mys3d.errors import Unavailable
-from mys3d.meters import Counter
 from mys3d.ports.downloads import Downloads
+from mys3d.runtime.meters import Counter
 
 DISCARDED: Final = Counter(
     "mys3d_read_ahead_discarded_total", "Blobs that were fetched ahead for a download whose client stopped reading."

@@ -24,16 +24,16 @@ from mys3d.engine.scheme import others, present_copy_scheme, present_layout
 from mys3d.errors import Damaged, Unavailable, WritesPaused
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
-from mys3d.meters import Counter
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.members import Layout
 from mys3d.model.names import Epoch, GcEpoch, NodeId, Partition
-from mys3d.placement import write_quorum
+from mys3d.placement.copies import write_quorum
 from mys3d.ports import Buffer, GatewayPorts, ObjectPorts, Ports
 from mys3d.ports.asking import is_within_reach
 from mys3d.ports.chains import Route
 from mys3d.registry import queries, single_machine
+from mys3d.runtime.meters import Counter
 
 _PERCENTILE_FACTOR: Final = 4
 LATE: Final = Counter("mys3d_late_copies_total", "Copies that a write did not wait for: a node or its disk is slow.")

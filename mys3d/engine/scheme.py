@@ -9,14 +9,14 @@ from collections.abc import Collection, Set
 from typing import Final, NamedTuple, Protocol
 
 from mys3d import limits
-from mys3d.cluster_settings import WriteQuorum
+from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.members import Layout, Member
 from mys3d.model.names import Epoch, LogIndex, NodeId, Partition
 from mys3d.model.shards import CodingPlan, Form, Slots
-from mys3d.placement import write_quorum
+from mys3d.placement.copies import write_quorum
 from mys3d.ports import GatewayPorts, ObjectPorts, Ports
 from mys3d.registry import queries
 from mys3d.registry.codec import FORMAT

@@ -9,8 +9,8 @@ from typing import NamedTuple
 import trio
 
 from mys3d import limits
-from mys3d.backoff import backoff_delay
 from mys3d.ports import Bytes, ObjectPorts
+from mys3d.runtime.backoff import backoff_delay
 
 
 def slow_bytes_per_second() -> float:

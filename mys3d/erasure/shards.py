@@ -11,12 +11,12 @@ from typing import Final
 from blake3 import blake3
 
 from mys3d import limits
-from mys3d.buffers import Buffers
 from mys3d.erasure import isal, reference
 from mys3d.errors import Damaged
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import piece_digests
 from mys3d.model.shards import Shard, shard_bytes
+from mys3d.runtime.buffers import Buffers
 
 Buffer = bytes | bytearray | memoryview
 

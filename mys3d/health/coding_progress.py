@@ -7,14 +7,14 @@ place. The conversion to shards is not waited for: it never ends while objects a
 from collections.abc import Iterator
 
 from mys3d import limits
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.duties.shard_planning import holders_of, places_of_members
 from mys3d.health.coding_problems import conversion_obstacle
 from mys3d.health.reports import Reports
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
 from mys3d.model.shards import Goal, places_of
-from mys3d.shard_placement import best_shape, goal_of
+from mys3d.placement.shards import best_shape, goal_of
 
 
 def shard_bytes_left(reports: Reports) -> int:

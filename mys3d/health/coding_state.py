@@ -13,7 +13,7 @@ from typing import Final
 from msgspec import structs
 
 from mys3d import limits
-from mys3d.cluster_settings import ClusterSettings, ErasureCoding
+from mys3d.config.cluster_settings import ClusterSettings, ErasureCoding
 from mys3d.duties.shard_planning import holders_of, places_of_members, without_shards
 from mys3d.health.redundancy import disk_name
 from mys3d.health.states import CodingState, GoalName, Idle, NodeCoding
@@ -33,9 +33,9 @@ from mys3d.model.shards import (
     Slot,
     places_of,
 )
+from mys3d.placement.shards import goal_of
 from mys3d.ports import NodeStatus
 from mys3d.registry.coding_plans import bits_of
-from mys3d.shard_placement import goal_of
 
 _GOALS: Final[dict[Goal, GoalName]] = {Goal.SHARDS: "shards", Goal.COPIES: "copies", Goal.NONE: "none"}
 

@@ -14,7 +14,7 @@ from typing import Final
 from msgspec import structs
 
 from mys3d import limits
-from mys3d.cluster_settings import SingleMachineWrites
+from mys3d.config.cluster_settings import SingleMachineWrites
 from mys3d.duties.rebuilds import Rebuild
 from mys3d.health.absent import absent_members
 from mys3d.health.coding_problems import coding_problems

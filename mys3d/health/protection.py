@@ -19,7 +19,7 @@ from mys3d.messages import Remedy
 from mys3d.messages.units import size
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template, ValueOf
-from mys3d.placement import copies_per_node, default_survive
+from mys3d.placement.copies import copies_per_node, default_survive
 from mys3d.ports import NodeStatus
 
 _CRITICAL, _DEGRADED, _WARNING = Severity

@@ -13,7 +13,7 @@ from itertools import combinations
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import ClusterSettings
+from mys3d.config.cluster_settings import ClusterSettings
 from mys3d.duties.comparison import differing_nodes
 from mys3d.duties.rebuilds import reached
 from mys3d.duties.repair import MissingCopies
@@ -30,7 +30,7 @@ from mys3d.messages import Message
 from mys3d.model.members import Layout, Member, MemberState, SingleCopies
 from mys3d.model.names import LogIndex, NodeId, Partition
 from mys3d.model.shards import CodedTotals, CodingPlan, FailureDomains, Goal
-from mys3d.placement import copies_per_node, has_shards, mirrors_per_node, replicas_of
+from mys3d.placement.copies import copies_per_node, has_shards, mirrors_per_node, replicas_of
 from mys3d.ports import NodeStatus, Ports
 from mys3d.ports.asking import ask_all
 from mys3d.registry import queries, single_machine

@@ -12,17 +12,18 @@ from functools import lru_cache
 
 import msgspec
 
-from mys3d import limits, placement
+from mys3d import limits
 from mys3d.duties.free_space import file_systems
 from mys3d.health.redundancy import disk_name
 from mys3d.health.reports import Reports
 from mys3d.health.states import Space
 from mys3d.model.names import NodeId
 from mys3d.model.shards import CodingPlan, DirectoryId, Goal, ShardTable
-from mys3d.placement import copies_per_node, replicas_count
+from mys3d.placement import copies
+from mys3d.placement.copies import copies_per_node, replicas_count
+from mys3d.placement.shards import loads_of
 from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus
 from mys3d.registry.usage import Census
-from mys3d.shard_placement import loads_of
 
 
 def space_of(reports: Reports, census: Census) -> Space:
@@ -146,7 +147,7 @@ def capacity_bytes(machines: Sequence[Sequence[int]], survive: int) -> int:
 
 def fitting_bytes(rooms: Collection[int], copies_count: int) -> int:
     """How many bytes of objects fit on disks with these rooms. With fewer disks than copies, each has one."""
-    return placement.usable_bytes(list(rooms), min(copies_count, len(rooms))) if rooms else 0
+    return copies.usable_bytes(list(rooms), min(copies_count, len(rooms))) if rooms else 0
 
 
 def excess_on_disks(capacities: Collection[int], copies_count: int, stored_bytes: int) -> int:

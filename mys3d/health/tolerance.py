@@ -19,7 +19,7 @@ from mys3d.health.troubles import Trouble
 from mys3d.messages import Message
 from mys3d.model.names import NodeId
 from mys3d.model.shards import ShardTable
-from mys3d.placement import copies_per_node, mirrors_per_node, replicas_count, write_quorum
+from mys3d.placement.copies import copies_per_node, mirrors_per_node, replicas_count, write_quorum
 
 Nodes = frozenset[NodeId]
 Spread = frozenset[tuple[tuple[NodeId, str], int]]  # how many shards of one partition lie on each disk of each node

@@ -16,7 +16,6 @@ from msgspec.structs import replace
 from mys3d import limits
 from mys3d.admin import import_control
 from mys3d.api.services import Services
-from mys3d.backoff import next_delay
 from mys3d.duties.duty import Duty, is_in_charge
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.importer.job import Job
@@ -34,6 +33,7 @@ from mys3d.registry import buckets, imports
 from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import BeginImport, ConfirmImport, FinishImport, ForgetImport
 from mys3d.remote.address import Address, Credentials
+from mys3d.runtime.backoff import next_delay
 
 log = structlog.get_logger("mys3d.importer")
 

@@ -18,7 +18,7 @@ from mys3d.importer.source import History, SourceVersion, Unreadable
 from mys3d.messages import Message
 from mys3d.remote.client import etag_of
 from mys3d.remote.errors import Refused
-from mys3d.threads import in_turn
+from mys3d.runtime.threads import in_turn
 
 _MINIO_CURSOR: Final = "[minio_cache:"  # follows the key in a marker, and spares MinIO a new walk for each page
 _MINIO_INVALID_NAME: Final = ("XMinioInvalidObjectName", "XMinioInvalidResourceName")

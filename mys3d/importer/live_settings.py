@@ -20,7 +20,7 @@ from mys3d.minio.zips import BadArchive, unpack
 from mys3d.model.imports import IamSetup
 from mys3d.remote.address import Credentials
 from mys3d.remote.errors import Refused
-from mys3d.threads import in_turn
+from mys3d.runtime.threads import in_turn
 
 ADMIN: Final = "minio/admin/v3/"
 # By subresource: the permission that reads it.

@@ -9,8 +9,8 @@ from typing import TypeVar
 import trio
 
 from mys3d import limits
-from mys3d.backoff import backoff_delay
 from mys3d.errors import OutcomeUnknown, Unavailable
+from mys3d.runtime.backoff import backoff_delay
 
 T = TypeVar("T")
 

@@ -27,7 +27,7 @@ from mys3d.operations.authoring import author_of
 from mys3d.policy.decide import Resource, admin_resource
 from mys3d.registry import queries
 from mys3d.registry.import_marks import GROUP, POLICY, USER
-from mys3d.threads import in_turn
+from mys3d.runtime.threads import in_turn
 
 _ANONYMOUS_SOURCE: Final = ""  # an archive does not say which MinIO wrote it, so no marks are kept
 _ADD_KEY: Final = "mys3d:AddEncryptionKey"

@@ -48,9 +48,9 @@ from mys3d.operations.answering import HttpExchange, failure_of
 from mys3d.operations.call import Call
 from mys3d.operations.payload import Payload, read_whole
 from mys3d.policy.facts import Context, Principal
+from mys3d.runtime.threads import derivations, in_turn
 from mys3d.s3 import message, promises, sigv4, uri
 from mys3d.s3.message import BodySource, Request, Response
-from mys3d.threads import derivations, in_turn
 
 # Importing them fills the table.
 FAMILIES: Final = (

@@ -20,7 +20,7 @@ from mys3d.minio.info import directories_of, set_of
 from mys3d.minio.usage import ranges_of
 from mys3d.model.names import Instant
 from mys3d.model.usage import Held
-from mys3d.placement import write_quorum
+from mys3d.placement.copies import write_quorum
 from mys3d.ports import Ports
 from mys3d.registry import queries
 

@@ -13,8 +13,8 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.backoff import backoff_delay
 from mys3d.model.problems import Kind, Problem, Severity
+from mys3d.runtime.backoff import backoff_delay
 
 Key = tuple[str, str]  # kind and subject
 _URGENCY: Final = {severity: -place for place, severity in enumerate(Severity)}

@@ -13,8 +13,8 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.backoff import backoff_delay
 from mys3d.messages import Message
+from mys3d.runtime.backoff import backoff_delay
 
 DEFAULT: Final = "default"  # the name of a schedule that was given none
 MANUAL: Final = "(manual)"  # stands for the backups that were made by hand; it is not a valid name

@@ -13,13 +13,14 @@ from typing import Final
 
 import structlog
 
-from mys3d import limits, modes
+from mys3d import limits
 from mys3d.blobs.roster import folders_of
 from mys3d.config import BlobsFolder, NodeConfig
 from mys3d.consensus.generation_files import ROCKSDB_FILES
-from mys3d.durable import Folder
 from mys3d.errors import Unavailable
-from mys3d.modes import Exposed, Ours
+from mys3d.filesystem import modes
+from mys3d.filesystem.durable import Folder
+from mys3d.filesystem.modes import Exposed, Ours
 from mys3d.node.ownership.stamps import History, read_history
 
 _ROCKSDB: Final = ROCKSDB_FILES.pattern

@@ -14,24 +14,25 @@ import msgspec
 import structlog
 import trio
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.auth.admission import Description, announce
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.blobs.drives import disk_of_directory
-from mys3d.cluster_settings import ErasureCoding
 from mys3d.config import Credentials, NodeConfig, generate_credentials, read_credentials, write_credentials
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.config.credentials import CREDENTIALS_NAME
 from mys3d.consensus.consensus import Consensus
 from mys3d.duties.rotation import write_down
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.filesystem import devices
 from mys3d.messages import Message
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name
 from mys3d.node import founding
 from mys3d.node.acquaintances import Acquaintances
 from mys3d.peers.identity import Identity
-from mys3d.placement import default_survive
+from mys3d.placement.copies import default_survive
 from mys3d.ports import Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings, Command, CreateBucket, InitialiseCluster, PutCredential

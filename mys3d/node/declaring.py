@@ -22,8 +22,8 @@ from mys3d.admin.targets import ensure_webhook
 from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig
 from mys3d.config.record import Webhook
-from mys3d.durable import write_aside
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
+from mys3d.filesystem.durable import write_aside
 from mys3d.messages import Message
 from mys3d.model.names import AccessKey
 from mys3d.ports import Ports

@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.blobs import examine as blobs
 from mys3d.blobs.identity import is_there
 from mys3d.config import BlobsFolder, NodeConfig
@@ -25,8 +25,9 @@ from mys3d.consensus.messages import Entry
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
-from mys3d.durable import Unsaved
 from mys3d.errors import Unavailable, Unproven
+from mys3d.filesystem import devices
+from mys3d.filesystem.durable import Unsaved
 from mys3d.messages import Message
 from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.node import belongings, lacking

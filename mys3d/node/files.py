@@ -14,8 +14,8 @@ from typing import Final
 import trio
 
 from mys3d.config import NodeConfig
-from mys3d.durable import Files
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import Files
 from mys3d.model.members import Addresses
 
 NODE_FILE: Final = "node.json"

@@ -18,7 +18,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.blobs.identity import may_hold_shards
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.engine.scheme import scheme_for
 from mys3d.model.access import Authority
 from mys3d.model.body import BlobRef

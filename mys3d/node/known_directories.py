@@ -13,9 +13,9 @@ import structlog
 from mys3d import limits
 from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
-from mys3d.devices import missing_mount, mount_of, vacated_mount
-from mys3d.durable import Folder, write_aside
 from mys3d.errors import Unavailable
+from mys3d.filesystem.devices import missing_mount, mount_of, vacated_mount
+from mys3d.filesystem.durable import Folder, write_aside
 from mys3d.messages import Message
 from mys3d.node.machine_notes import FORMAT, Note, read_note, read_notes
 from mys3d.node.mirror_lists import finding

@@ -16,7 +16,7 @@ from pathlib import Path
 import structlog
 import trio
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.admin.alerts import ProblemMetrics, survey
 from mys3d.admin.backup_status import measure_backups
 from mys3d.admin.capacity import Configured
@@ -33,7 +33,6 @@ from mys3d.auth.transit import Transit
 from mys3d.auth.vault import Vault
 from mys3d.blobs.store import BlobStore
 from mys3d.brokers.publisher import BrokerPublisher
-from mys3d.buffers import Buffers
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.identity import Life
 from mys3d.consensus.machine import MACHINE
@@ -75,6 +74,7 @@ from mys3d.duties.warnings import KeyServerProbe, Served, certificates, identity
 from mys3d.duties.watchlist import Watchlist
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.filesystem import devices
 from mys3d.iam.front import serve
 from mys3d.importer.duty import Importing
 from mys3d.minio.bearer import scraper
@@ -112,6 +112,7 @@ from mys3d.peers.network import PeerNetwork
 from mys3d.ports import Ports
 from mys3d.ports.downloads import Downloads
 from mys3d.registry import queries
+from mys3d.runtime.buffers import Buffers
 from mys3d.web import in_flight
 from mys3d.web.admin_guard import Guard
 from mys3d.web.app import admin_app, s3_app

@@ -24,8 +24,8 @@ from mys3d.blobs.roster import BLOBS, Roster
 from mys3d.config import NodeConfig
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.store import RocksStore
-from mys3d.durable import Folder
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import Folder
 from mys3d.messages import Message
 from mys3d.model.digest import Digest
 from mys3d.model.names import Instant, LogIndex, NodeId, Term

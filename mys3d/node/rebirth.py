@@ -19,8 +19,8 @@ import structlog
 from mys3d import limits
 from mys3d.consensus.disk import BASE, FileDisk
 from mys3d.consensus.identity import JournalForgot, Life
-from mys3d.durable import sync_folder, write_aside
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import sync_folder, write_aside
 from mys3d.model.digest import digest_of
 from mys3d.model.names import Instant
 from mys3d.node import founding

@@ -22,8 +22,8 @@ from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.machine import MACHINE
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import RocksStore
-from mys3d.durable import Unsaved
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import Unsaved
 from mys3d.model.access import Credential
 from mys3d.model.digest import Digest
 from mys3d.model.members import Member

@@ -24,8 +24,8 @@ from mys3d.config import NodeConfig, write_remembered
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.generation_files import GenerationFiles
 from mys3d.consensus.store import RocksStore
-from mys3d.durable import sync_folder, write_aside
 from mys3d.errors import Rejected
+from mys3d.filesystem.durable import sync_folder, write_aside
 from mys3d.model.access import Authority, Credential
 from mys3d.model.encryption import EncryptionKey
 from mys3d.model.members import Member

@@ -15,7 +15,7 @@ import structlog
 from mys3d.blobs.identity import STAMP_FILE
 from mys3d.config import NodeConfig
 from mys3d.consensus.generation_files import GenerationFiles
-from mys3d.durable import require_mounted, sync_folder, write_aside
+from mys3d.filesystem.durable import require_mounted, sync_folder, write_aside
 from mys3d.node import founding, rebirth
 from mys3d.peers import identity as identities
 

@@ -14,7 +14,7 @@ from mys3d.blobs.space import measure_beside
 from mys3d.blobs.store import BlobStore
 from mys3d.config import NodeConfig
 from mys3d.consensus.store import RocksStore
-from mys3d.durable import Files, Folder
+from mys3d.filesystem.durable import Files, Folder
 from mys3d.model.body import BlobRef
 from mys3d.model.names import GcEpoch
 from mys3d.peers.identity import Identity

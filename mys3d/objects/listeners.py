@@ -13,11 +13,11 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.meters import Counter, Gauge
 from mys3d.model.changes import Happened
 from mys3d.model.events import Selection
 from mys3d.model.names import BucketId
 from mys3d.ports import AppliedEntry, Registry
+from mys3d.runtime.meters import Counter, Gauge
 
 LISTENING: Final = Gauge("mys3d_events_listeners", "Clients that listen for events at this node.")
 OVERRUN: Final = Counter("mys3d_events_overrun_listeners_total", "Listeners that were ended for reading too slowly.")

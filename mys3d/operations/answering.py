@@ -15,10 +15,10 @@ from mys3d.api.services import Services
 from mys3d.engine.budget import Reservation
 from mys3d.errors import Damaged, OutcomeUnknown, S3Error, Unavailable, WritesPaused, message_of
 from mys3d.messages import Message
-from mys3d.meters import Counter
 from mys3d.operations import access_logging, cors
 from mys3d.ports import SPENT, Event
 from mys3d.registry.codec import RowDamaged
+from mys3d.runtime.meters import Counter
 from mys3d.s3.errors import own_message
 from mys3d.s3.message import BodySource, Request, Response
 

@@ -21,11 +21,11 @@ from mys3d.operations.answers import XML_TYPE, header
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, propose_for
 from mys3d.registry import queries
 from mys3d.registry.lifecycle import LIFECYCLE
+from mys3d.runtime.threads import in_turn
 from mys3d.s3 import dates, lifecycle
 from mys3d.s3.lifecycle import LifecycleConfiguration
 from mys3d.s3.message import Response
 from mys3d.s3.table import Header, Uri, XmlBody, operation
-from mys3d.threads import in_turn
 
 _PUT: Final = "s3:PutLifecycleConfiguration"
 _MINIMUM: Final = "x-amz-transition-default-minimum-object-size"

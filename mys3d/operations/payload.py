@@ -13,11 +13,11 @@ from mys3d.engine.budget import Reservation
 from mys3d.engine.hashing import BodyHashes
 from mys3d.engine.intake import KnownSource, Pause
 from mys3d.errors import S3Error, Unavailable
+from mys3d.runtime.threads import in_turn
 from mys3d.s3 import promises, schema
 from mys3d.s3.chunked import ChunkedDecoder, ChunkSigner
 from mys3d.s3.message import BodySource, KnownBody
 from mys3d.s3.promises import Promises
-from mys3d.threads import in_turn
 
 
 class Payload(KnownSource):

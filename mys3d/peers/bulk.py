@@ -14,10 +14,10 @@ from typing import Final
 
 from blake3 import blake3
 
-from mys3d.buffers import Buffers
 from mys3d.peers.frames import HEAD, Frame, Kind, head
 from mys3d.peers.messages import PUSH_HEAD, segment_head_bytes
 from mys3d.ports import Buffer, Entropy
+from mys3d.runtime.buffers import Buffers
 
 SECRET_BYTES: Final = 32
 SEAL_BYTES: Final = 16

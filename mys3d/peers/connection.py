@@ -11,12 +11,12 @@ from typing import Final, Protocol
 import trio
 
 from mys3d import limits
-from mys3d.buffers import Buffers
-from mys3d.meters import Counter
 from mys3d.peers.bulk import SEAL_BYTES, Seal
 from mys3d.peers.flow import Flow
 from mys3d.peers.frames import Frame, FrameParser, new_room
 from mys3d.ports import Buffer
+from mys3d.runtime.buffers import Buffers
+from mys3d.runtime.meters import Counter
 
 RECEIVED: Final = Counter("mys3d_peers_received_bytes_total", "Bytes that came from other nodes.")
 SENT: Final = Counter("mys3d_peers_sent_bytes_total", "Bytes that were sent to other nodes.")

@@ -14,7 +14,6 @@ import msgspec
 import trio
 
 from mys3d import limits
-from mys3d.buffers import Buffers
 from mys3d.errors import Reason
 from mys3d.model.names import NodeId
 from mys3d.peers import channel, frames, messages, pki
@@ -29,6 +28,7 @@ from mys3d.peers.messages import Hello, Refused, Welcome
 from mys3d.peers.records import RecordChannel, directions_of
 from mys3d.peers.trust import Trust
 from mys3d.ports import Buffer
+from mys3d.runtime.buffers import Buffers
 
 GREETING_BYTES_MAX = 4 * limits.KIB
 

@@ -15,8 +15,8 @@ from typing import Final
 import msgspec
 
 from mys3d.config.sources import LOOPBACK_NAME
-from mys3d.durable import Files, Folder, sync_folder, write_aside
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import Files, Folder, sync_folder, write_aside
 from mys3d.messages import Message
 from mys3d.model.access import Authority
 from mys3d.model.names import Instant, NodeId, parse_node_id

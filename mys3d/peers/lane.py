@@ -14,7 +14,6 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.backoff import backoff_delay
 from mys3d.errors import Unavailable
 from mys3d.model.names import NodeId
 from mys3d.peers import frames, messages
@@ -24,6 +23,7 @@ from mys3d.peers.frames import Frame, Kind
 from mys3d.peers.handshake import TurnedAway
 from mys3d.peers.messages import Segment
 from mys3d.ports import Buffer
+from mys3d.runtime.backoff import backoff_delay
 
 T = TypeVar("T")
 log = structlog.get_logger("mys3d.peers")

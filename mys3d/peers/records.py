@@ -16,11 +16,11 @@ from blake3 import blake3
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from mys3d.buffers import Buffers
 from mys3d.peers.bulk import keys_of
 from mys3d.peers.connection import Pipe
 from mys3d.peers.flow import Flow
 from mys3d.ports import Buffer
+from mys3d.runtime.buffers import Buffers
 
 RECORD_BYTES_MAX: Final = 1 << 20
 RECORDS_PER_KEY: Final = 4096  # 4 GiB at most; RFC 8446 section 5.5 allows a key some 360 GiB

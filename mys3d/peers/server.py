@@ -34,9 +34,9 @@ from mys3d.peers.marks import RUNS_ELSEWHERE, Marks
 from mys3d.peers.messages import Have, Hello, Piece, Refused, Welcome
 from mys3d.peers.relay import Relay
 from mys3d.peers.trust import Trust
-from mys3d.places import Places, Visitor, origin_of
 from mys3d.ports import Clock, PeerService, WireListener
 from mys3d.ports.chains import Receipt
+from mys3d.runtime.connection_slots import Places, Visitor, origin_of
 
 _Answer = shard_calls.Answer
 log = structlog.get_logger("mys3d.peers")

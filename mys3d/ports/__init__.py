@@ -13,10 +13,8 @@ from typing import Final, Protocol, TypeVar
 
 import msgspec
 
-from mys3d.chains import ChainHistory
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
-from mys3d.meters import Garbage, Pace, Work
 from mys3d.model.audit import Answer, Question
 from mys3d.model.body import BlobRef
 from mys3d.model.buckets import Bucket
@@ -29,6 +27,7 @@ from mys3d.model.names import GcEpoch, Instant, LogIndex, NodeId, Partition
 from mys3d.model.problems import Warnings
 from mys3d.model.scrub import ScrubAction, ScrubReport
 from mys3d.model.shards import FoundShard, ShardAt
+from mys3d.placement.chains import ChainHistory
 from mys3d.policy.decide import ANONYMOUS, Verdict
 from mys3d.policy.facts import Principal
 from mys3d.policy.work import Budget
@@ -61,6 +60,7 @@ from mys3d.registry.codec import RowDamaged
 from mys3d.registry.commands import Command, JoinMember
 from mys3d.registry.outcomes import Applied, Effects, Outcome
 from mys3d.registry.transaction import Reader
+from mys3d.runtime.meters import Garbage, Pace, Work
 
 T = TypeVar("T")
 

@@ -14,8 +14,8 @@ from weakref import WeakKeyDictionary
 import trio
 
 from mys3d import limits
-from mys3d.buffers import Buffers
 from mys3d.ports.suspects import Suspects
+from mys3d.runtime.buffers import Buffers
 
 
 class _Watch(NamedTuple):

@@ -5,7 +5,6 @@ Law: these records travel between releases as maps, so a new field has a default
 
 from dataclasses import dataclass, field
 
-from mys3d.meters import Garbage, Traffic, Work
 from mys3d.model.body import Unfound
 from mys3d.model.directories import DirectoryUsage, DiskCopies
 from mys3d.model.members import Member, SingleCopies
@@ -13,6 +12,7 @@ from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.model.problems import Problem
 from mys3d.model.scrub import ScrubReport
 from mys3d.ports.shards import CodingStatus
+from mys3d.runtime.meters import Garbage, Traffic, Work
 
 
 @dataclass(frozen=True, slots=True)

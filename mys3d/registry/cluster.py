@@ -7,7 +7,7 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
-from mys3d.cluster_settings import (
+from mys3d.config.cluster_settings import (
     AuditReads,
     AutoEncryption,
     ClusterSettings,

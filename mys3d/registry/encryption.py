@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-from mys3d.cluster_settings import AutoEncryption
+from mys3d.config.cluster_settings import AutoEncryption
 from mys3d.errors import Reason, Rejected
 from mys3d.model.buckets import Bucket
 from mys3d.model.encryption import DefaultEncryption, Method

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 import msgspec
 
 from mys3d import limits
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of

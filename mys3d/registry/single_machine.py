@@ -15,7 +15,7 @@ from typing import Final
 import msgspec
 
 from mys3d import limits
-from mys3d.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
+from mys3d.config.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import DIGEST_BYTES, Digest

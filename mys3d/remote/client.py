@@ -18,16 +18,16 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.backoff import backoff_delay
 from mys3d.engine.hashing import off_loop
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
 from mys3d.ports import Clock, Entropy, Http, HttpAnswer, HttpRequest, Streamed
 from mys3d.remote.address import Address, Credentials
 from mys3d.remote.errors import ChecksumMismatch, Refused
+from mys3d.runtime.backoff import backoff_delay
+from mys3d.runtime.threads import in_turn
 from mys3d.s3.signer import Signer, query_of
 from mys3d.s3.uri import encode
-from mys3d.threads import in_turn
 
 if TYPE_CHECKING:
     from mys3d.remote.protocol import Protocol

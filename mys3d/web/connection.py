@@ -16,7 +16,7 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.places import origin_of
+from mys3d.runtime.connection_slots import origin_of
 from mys3d.web import in_flight
 from mys3d.web.direct import Stream
 from mys3d.web.exchange import EXCHANGE, TLS_VERSION, Exchange

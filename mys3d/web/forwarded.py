@@ -13,7 +13,7 @@ from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address
 from typing import Final, NamedTuple
 
 from mys3d import limits
-from mys3d.places import origin_of
+from mys3d.runtime.connection_slots import origin_of
 from mys3d.web.exchange import EXCHANGE, TLS_VERSION
 from mys3d.web.s3_front import Scope
 

@@ -15,7 +15,7 @@ from typing import Final
 import trio
 
 from mys3d import limits
-from mys3d.places import Places, Visitor
+from mys3d.runtime.connection_slots import Places, Visitor
 from mys3d.web.complaint import Complaint
 from mys3d.web.deadlines import Deadlines
 

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Final
 import trio
 from quart import Blueprint, Response, request
 
-from mys3d.meters import METERS, Counter, Gauge, Histogram, Labels, Meter
 from mys3d.ports import NodeStatus
+from mys3d.runtime.meters import METERS, Counter, Gauge, Histogram, Labels, Meter
 
 if TYPE_CHECKING:
     from prometheus_client import Metric

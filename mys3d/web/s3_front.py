@@ -13,8 +13,8 @@ import trio
 from mys3d import limits
 from mys3d.duties.recent import Recent
 from mys3d.errors import S3Error, Unavailable
-from mys3d.meters import Counter, Gauge, Histogram
 from mys3d.ports import SPENT, Event, Spent
+from mys3d.runtime.meters import Counter, Gauge, Histogram
 from mys3d.s3.message import BodySource, KnownBody, Request, Response, Sent
 from mys3d.web import in_flight
 from mys3d.web.complaint import Complaint

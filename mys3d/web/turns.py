@@ -18,7 +18,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Unavailable
-from mys3d.places import Visitor, by_turn
+from mys3d.runtime.connection_slots import Visitor, by_turn
 
 _AT_WORK: Final = 0
 _ASIDE: Final = 1

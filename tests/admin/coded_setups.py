@@ -5,7 +5,7 @@ from functools import cache
 
 from mys3d.admin.plans import Stored, setup_of
 from mys3d.admin.replanning import replanned
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.model.shards import CodedTotals, CodingPlan, Goal
 from mys3d.ports.shards import CodingStatus
 from tests.reports import directory, disk, machine, reports, survive

@@ -7,7 +7,7 @@ import pytest
 
 from mys3d.admin import calls
 from mys3d.admin.cluster import change_settings
-from mys3d.cluster_settings import WriteQuorum
+from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.errors import Reason, Rejected, Unavailable
 
 MakeGrid = Callable[[int], Awaitable[Any]]

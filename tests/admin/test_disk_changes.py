@@ -9,7 +9,6 @@ import pytest
 import trio
 
 import mys3d.admin.services  # noqa: F401 (it imports all handlers)
-from mys3d import devices
 from mys3d.admin import calls
 from mys3d.admin.capacity import Configured
 from mys3d.admin.disk_changes import add_disks, list_disks
@@ -17,6 +16,7 @@ from mys3d.admin.handlers import HANDLERS
 from mys3d.duties.disk_copies import DiskCopying
 from mys3d.duties.duty import run_duties
 from mys3d.errors import Reason, Rejected, S3Error
+from mys3d.filesystem import devices
 from mys3d.limits import MIB
 from mys3d.model.authors import Author
 from mys3d.ports import Mirror, Mirrors

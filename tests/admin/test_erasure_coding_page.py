@@ -11,7 +11,7 @@ from mys3d.cli.disks import plan_lines
 from mys3d.duties.shard_planning import places_of_members
 from mys3d.messages.units import odds
 from mys3d.model.shards import Goal
-from mys3d.shard_placement import best_shape, goal_of, usable_as_copies
+from mys3d.placement.shards import best_shape, goal_of, usable_as_copies
 from tests.admin.coded_setups import ON, TB, hardware
 
 PAGE = (Path(__file__).parents[2] / "docs" / "operate" / "erasure-coding.md").read_text()

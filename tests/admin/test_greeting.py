@@ -2,7 +2,7 @@
 
 from mys3d.admin import greeting as module
 from mys3d.admin.greeting import greeting, lines_of_mirrors
-from mys3d.cluster_settings import SingleMachineWrites, WriteQuorum
+from mys3d.config.cluster_settings import SingleMachineWrites, WriteQuorum
 from mys3d.registry.commands import ChangeSettings
 from tests.grid import add_node, join
 from tests.reports import coded, directory, disk, machine

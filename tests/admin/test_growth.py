@@ -11,10 +11,10 @@ from mys3d.admin.growth import Shrinking, before_joining, joining_notes, shrinki
 from mys3d.admin.members import depart
 from mys3d.admin.plans import Stored, describe_tolerance, lowered
 from mys3d.admin.survive import set_survive
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.errors import Rejected
 from mys3d.health.tolerance import planned_tolerance
-from mys3d.placement import copies_per_node, mirrors_per_node, replicas_of
+from mys3d.placement.copies import copies_per_node, mirrors_per_node, replicas_of
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
 from mys3d.web.console.drawing import say

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from mys3d.admin.plans import Setup
-from mys3d.cluster_settings import ClusterSettings, SingleMachineWrites
+from mys3d.config.cluster_settings import ClusterSettings, SingleMachineWrites
 
 PAGE = Path(__file__).parents[2] / "docs" / "deploy" / "hardware.md"
 ROWS = [line.strip("| ").split(" | ") for line in PAGE.read_text().splitlines() if re.match(r"\| \[\d", line)]

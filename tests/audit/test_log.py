@@ -12,7 +12,7 @@ from trio.testing import wait_all_tasks_blocked
 from mys3d import limits
 from mys3d.audit import trail
 from mys3d.audit.log import AuditLog, ForwardedAudit
-from mys3d.cluster_settings import AuditReads
+from mys3d.config.cluster_settings import AuditReads
 from mys3d.errors import Unavailable
 from mys3d.model.access import account_number
 from mys3d.model.audit import Question

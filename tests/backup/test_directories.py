@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from mys3d import devices
 from mys3d.backup.directories import accept, check
 from mys3d.backup.format import HEAD
 from mys3d.errors import Unavailable
+from mys3d.filesystem import devices
 
 
 def test_a_directory_of_the_node_is_refused_also_through_a_link(tmp_path: Path) -> None:

@@ -11,12 +11,13 @@ import pytest
 import trio
 import trio.testing
 
-from mys3d import durable, limits
+from mys3d import limits
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.blobs.volume import DiskCalls
 from mys3d.blobs.writer import Writer
 from mys3d.errors import Damaged, Unavailable
+from mys3d.filesystem import durable
 from mys3d.limits import GIB, MIB
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch, Partition

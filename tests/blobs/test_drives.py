@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from mys3d import devices, durable
 from mys3d.blobs.drives import MARKER
 from mys3d.blobs.store import BlobStore, Folder
+from mys3d.filesystem import devices, durable
 
 NAMESPACES = ("nvme0n1", "nvme0n2")
 

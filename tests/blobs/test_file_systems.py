@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from mys3d import devices
 from mys3d.blobs.file_systems import Holes, direct_block_bytes_at, holes_at
+from mys3d.filesystem import devices
 
 
 def kind_of(path: Path) -> str:

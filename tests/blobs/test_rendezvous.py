@@ -8,7 +8,7 @@ from mys3d.blobs.rendezvous import choose, edges_of, ordered, weights_of
 from mys3d.limits import TIB
 from mys3d.model.digest import digest_of, partition_of
 from mys3d.model.names import Partition
-from mys3d.placement import usable_bytes
+from mys3d.placement.copies import usable_bytes
 
 A, B, C = b"a" * 16, b"b" * 16, b"c" * 16
 NAMES = [digest_of(b"%d" % number) for number in range(20_000)]

@@ -12,12 +12,13 @@ from random import Random
 
 import pytest
 
-from mys3d import durable, limits
+from mys3d import limits
 from mys3d.blobs import record
 from mys3d.blobs.depot import Depot
 from mys3d.blobs.space import Space
 from mys3d.blobs.store import BlobStore, Folder
 from mys3d.errors import Damaged, Unavailable
+from mys3d.filesystem import durable
 from mys3d.limits import KIB, MIB
 from mys3d.model.digest import Digest, digest_of, partition_of
 from mys3d.model.names import GcEpoch

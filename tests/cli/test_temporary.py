@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from mys3d import durable
 from mys3d.cli.configuration import config_of
 from mys3d.cli.temporary import banner, keeping_nothing
+from mys3d.filesystem import durable
 
 
 @pytest.fixture(autouse=True)

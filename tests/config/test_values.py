@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from mys3d.cluster_settings import CLUSTER_SETTINGS, WriteQuorum
 from mys3d.config import values
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS, WriteQuorum
 from mys3d.s3 import uri
 
 

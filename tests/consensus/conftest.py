@@ -7,13 +7,14 @@ import msgspec
 import pytest
 import trio
 
-from mys3d import durable, limits
+from mys3d import limits
 from mys3d.consensus import append, mirrors
 from mys3d.consensus.applier import Machine
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.store import RocksStore
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.filesystem import durable
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, BucketName
 from mys3d.registry.commands import CancelOperation, CreateBucket, Proposal

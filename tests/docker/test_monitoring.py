@@ -14,7 +14,7 @@ import yaml
 from prometheus_client import CollectorRegistry, ProcessCollector
 
 import mys3d.node.life  # declares the metrics of a whole node
-from mys3d.meters import METERS, Histogram
+from mys3d.runtime.meters import METERS, Histogram
 from mys3d.web.metrics import METRICS_PATH
 
 ROOT = Path(__file__).resolve().parents[2]

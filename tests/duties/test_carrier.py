@@ -6,7 +6,7 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import WriteQuorum
+from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.duties.carrier import CarriedBodies
 from mys3d.engine.get import read_blob
 from mys3d.model.body import BlobRef

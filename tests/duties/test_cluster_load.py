@@ -6,7 +6,7 @@ import trio
 
 from mys3d import limits
 from mys3d.duties.cluster_load import ClusterLoad
-from mys3d.meters import Traffic
+from mys3d.runtime.meters import Traffic
 
 
 async def test_work_rests_in_proportion_after_a_request_here_or_elsewhere(make_grid, autojump_clock, monkeypatch):

@@ -6,7 +6,7 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.duties.duty import run_duties
 from mys3d.duties.shard_planning import ShardPlanning
 from mys3d.engine.get import read_blob

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import trio
 
-from mys3d.cluster_settings import CLUSTER_SETTINGS
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS
 from mys3d.duties import gc
 from mys3d.duties.gc import Collector, Epochs
 from mys3d.engine.budget import BufferBudget

@@ -11,7 +11,7 @@ from mys3d.admin.calls import Act
 from mys3d.duties.layouts import Situation, layout_step, nodes_of
 from mys3d.model.members import Addresses, Layout, Member, MemberState
 from mys3d.model.names import Epoch, LogIndex, NodeId
-from mys3d.placement import next_layout
+from mys3d.placement.copies import next_layout
 from mys3d.registry import queries
 from mys3d.registry.commands import (
     BeginLayout,

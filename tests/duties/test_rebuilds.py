@@ -6,12 +6,12 @@ from functools import cache
 import msgspec
 import pytest
 
-from mys3d.cluster_settings import ClusterSettings
+from mys3d.config.cluster_settings import ClusterSettings
 from mys3d.duties.layouts import gains, next_homes
 from mys3d.duties.rebuilds import Outlook, Rebuild, Stage, rebuilds
 from mys3d.model.members import Addresses, Intent, Layout, Member, MemberState, partition_bits
 from mys3d.model.names import Epoch, Instant, LogIndex, NodeId
-from mys3d.placement import next_layout
+from mys3d.placement.copies import next_layout
 from mys3d.ports import DiskUsage
 from mys3d.registry.levels import LEVEL
 

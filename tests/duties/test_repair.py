@@ -8,7 +8,7 @@ import trio
 from trio.testing import MockClock
 
 from mys3d import limits
-from mys3d.cluster_settings import ClusterSettings
+from mys3d.config.cluster_settings import ClusterSettings
 from mys3d.duties.duty import run_duties
 from mys3d.duties.layouts import begin
 from mys3d.engine.budget import BufferBudget

@@ -6,16 +6,16 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.duties.duty import run_duties
 from mys3d.duties.shard_planning import ShardPlanning, places_of_node
 from mys3d.model.members import Intent, MemberState
 from mys3d.model.shards import CodingPlan, Goal, places_of
+from mys3d.placement.shards import gains_of
 from mys3d.ports import DirectoryUsage, DiskUsage
 from mys3d.registry import members, queries
 from mys3d.registry.coding_plans import bits_of
 from mys3d.registry.commands import ChangeSettings, ReportShards, UpdateMember
-from mys3d.shard_placement import gains_of
 from tests.coding import add_disks, content, directory_id, put_coded
 from tests.grid import Grid, add_node, join, node_id
 

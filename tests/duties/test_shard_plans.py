@@ -8,11 +8,11 @@ from mys3d import limits
 from mys3d.duties.shard_plans import Decision, Hardware, Stock, decide
 from mys3d.model.names import Partition
 from mys3d.model.shards import CodedTotals, CodingPlan, Goal, places_of
+from mys3d.placement.shards import gains_of, loads_of
 from mys3d.registry.commands import DropCodingPlan, SetCodingGoal
-from mys3d.shard_placement import gains_of, loads_of
 from tests.coding import directory_id
 from tests.grid import node_id
-from tests.test_shard_placement import even, planned
+from tests.placement.test_shards import even, planned
 
 TIB = limits.TIB
 slow = pytest.mark.slow

@@ -9,7 +9,7 @@ import trio
 from mys3d import limits
 from mys3d.admin.calls import Act, Depart
 from mys3d.admin.members import depart
-from mys3d.cluster_settings import SingleMachineWrites, WriteQuorum
+from mys3d.config.cluster_settings import SingleMachineWrites, WriteQuorum
 from mys3d.duties.single_machine import CatchUp
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.hashing import BodyHashes

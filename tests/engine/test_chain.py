@@ -6,7 +6,7 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import WriteQuorum
+from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.engine.replicate import replicate
 from mys3d.engine.scheme import present_layout
 from mys3d.errors import Unavailable

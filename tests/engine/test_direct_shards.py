@@ -4,7 +4,7 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.copy import store_range
 from mys3d.engine.hashing import BodyHashes

@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.cluster_settings import WriteQuorum
+from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.head_start import HeadStart
 from mys3d.errors import S3Error

@@ -12,7 +12,6 @@ import trio
 from trio.testing import MockClock
 
 from mys3d import limits
-from mys3d.buffers import Buffers
 from mys3d.engine import hashing
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.hashing import BodyHashes
@@ -20,6 +19,7 @@ from mys3d.engine.intake import Intake, KnownSource, Pause
 from mys3d.errors import S3Error, Unavailable
 from mys3d.model.names import Epoch, GcEpoch
 from mys3d.registry.commands import BumpGcEpoch
+from mys3d.runtime.buffers import Buffers
 
 MakeGrid = Callable[[int], Awaitable[Any]]
 

@@ -13,7 +13,6 @@ import trio.lowlevel
 from trio.testing import MockClock, wait_all_tasks_blocked
 
 from mys3d import limits
-from mys3d.buffers import Buffers
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
 from mys3d.engine.hashing import BodyHashes
@@ -25,6 +24,7 @@ from mys3d.model.objects import Version
 from mys3d.registry import queries
 from mys3d.registry.commands import AbandonBody, BumpGcEpoch, PutObject
 from mys3d.registry.invariants import violations
+from mys3d.runtime.buffers import Buffers
 from tests.engine.test_intake import Known
 from tests.grid import put_object
 

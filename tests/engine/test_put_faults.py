@@ -21,7 +21,7 @@ from mys3d.errors import OutcomeUnknown, S3Error, Unavailable
 from mys3d.model.body import InlineBlobs
 from mys3d.model.digest import digest_of, partition_of
 from mys3d.model.names import ObjectKey
-from mys3d.placement import write_quorum
+from mys3d.placement.copies import write_quorum
 from mys3d.registry import queries
 from mys3d.registry.commands import PutObject, StageExtent
 from mys3d.registry.invariants import violations

@@ -8,7 +8,7 @@ import trio
 from trio.testing import MockClock
 
 from mys3d import limits
-from mys3d.cluster_settings import ClusterSettings, WriteQuorum
+from mys3d.config.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.duties.duty import run_duties
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_blob

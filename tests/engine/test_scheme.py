@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from mys3d import limits
-from mys3d.cluster_settings import WriteQuorum
+from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.engine.replicate import refuse_without_quorum
 from mys3d.engine.scheme import CopyScheme, ShardScheme, others, present_layout, scheme_for, scheme_of, storing_nodes
 from mys3d.errors import Unavailable

@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 from mys3d import limits
-from mys3d.cluster_settings import ClusterSettings, WriteQuorum
+from mys3d.config.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.health.problems import problems_of, troubles_of
 from mys3d.health.troubles import Trouble
-from mys3d.meters import Work
 from mys3d.model.body import Unfound
 from mys3d.model.problems import by_urgency
+from mys3d.runtime.meters import Work
 from tests.reports import FULL, directory, disk, on_machines, reports
 
 NOW = 10**9

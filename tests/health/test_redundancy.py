@@ -9,7 +9,7 @@ from mys3d.health.reports import tolerance_of
 from mys3d.health.tolerance import planned_tolerance
 from mys3d.health.troubles import Trouble
 from mys3d.model.members import Addresses
-from mys3d.placement import copies_per_node, mirrors_per_node
+from mys3d.placement.copies import copies_per_node, mirrors_per_node
 from mys3d.ports import Mirror, Mirrors
 from tests.reports import directory, disk, machine, reports, survive
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 import msgspec
 
 from mys3d.health.space import space_of, usable_bytes
-from mys3d.meters import Garbage
 from mys3d.registry.usage import Census, Held
+from mys3d.runtime.meters import Garbage
 from tests.reports import FULL, directory, disk, machine, reports, survive
 
 ROOM = directory().room_bytes

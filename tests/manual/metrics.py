@@ -5,8 +5,8 @@ from collections.abc import Iterable
 from importlib import import_module
 from typing import Final
 
-from mys3d.meters import METERS, SECONDS, SERIES_MAX, Meter
 from mys3d.minio.metrics import PAGES, TEXTS
+from mys3d.runtime.meters import METERS, SECONDS, SERIES_MAX, Meter
 from tests.manual.markdown import ROOT, code, meaning, page, paragraph, table
 
 _INTRODUCTION: Final = f"""

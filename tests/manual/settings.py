@@ -15,8 +15,8 @@ from typing import Final
 import click
 
 from mys3d.cli.configuration import node_options
-from mys3d.cluster_settings import CLUSTER_SETTINGS
 from mys3d.config import settings
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS
 from mys3d.config.remembered import REMEMBERED
 from mys3d.config.settings import OTHER_VARIABLES, SETTINGS, TABLES, Setting
 from tests.manual.markdown import ROOT, WIDTH, code, comment_above, meaning, page, paragraph, prose, table
@@ -95,7 +95,7 @@ def text() -> str:
         blocks += [f"### {title}", paragraph(prose(about)), _table(name)]
     blocks += ["## Settings of the whole cluster", _CLUSTER, _table("cluster"), "## Other environment variables"]
     blocks.append(table(["variable", "meaning"], ([code(name), _VARIABLES[name]] for name in OTHER_VARIABLES)))
-    source = "mys3d/config/settings.py, mys3d/cluster_settings.py and tests/manual/settings.py"
+    source = "mys3d/config/settings.py, mys3d/config/cluster_settings.py and tests/manual/settings.py"
     return page("Settings reference", source, *blocks)
 
 

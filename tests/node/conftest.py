@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 import structlog
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.config import Address, BlobsFolder, NodeConfig
+from mys3d.filesystem import devices
 from mys3d.node import running
 from mys3d.node.life import Node
 from tests.free_ports import free_port_run

@@ -14,7 +14,6 @@ from mys3d.auth.vault import Vault
 from mys3d.consensus.memory import MemoryCluster
 from mys3d.duties.rotation import rotate, write_down
 from mys3d.errors import Unavailable
-from mys3d.meters import Work
 from mys3d.model.members import Addresses, Member, MemberState
 from mys3d.model.names import Instant, LogIndex, NodeId
 from mys3d.node.acquaintances import Acquaintances
@@ -23,6 +22,7 @@ from mys3d.peers import identity as identities
 from mys3d.peers import pki
 from mys3d.registry.commands import CreateToken, InitialiseCluster, JoinMember, UpdateMember
 from mys3d.registry.levels import LEVEL
+from mys3d.runtime.meters import Work
 
 OTHER = NodeId("b" * 32)
 

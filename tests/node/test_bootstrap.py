@@ -12,15 +12,16 @@ import structlog.testing
 import trio.testing
 from structlog.testing import capture_logs
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.auth.admission import Description
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
-from mys3d.cluster_settings import WriteQuorum
 from mys3d.config import BlobsFolder, Credentials, NodeConfig, read_credentials, write_credentials
+from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.config.remembered import REMEMBERED_NAME
 from mys3d.consensus.memory import MemoryCluster, MemoryRegistry
 from mys3d.errors import Unavailable
+from mys3d.filesystem import devices
 from mys3d.model.members import Addresses
 from mys3d.model.names import AccessKey, BucketName, NodeId
 from mys3d.node.bootstrap import (

@@ -14,8 +14,8 @@ from mys3d.blobs.volume import SUFFIX
 from mys3d.config import BlobsFolder, NodeConfig
 from mys3d.consensus.membership import REGULAR
 from mys3d.consensus.store import RocksStore
-from mys3d.durable import Folder
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import Folder
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.digest import digest_of
 from mys3d.model.names import Instant, LogIndex, ObjectKey, OperationId, VersionId, parse_bucket_name

@@ -10,8 +10,8 @@ import pytest
 import trio
 
 from mys3d.config import Address, NodeConfig
-from mys3d.durable import Folder
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import Folder
 from mys3d.model.members import Addresses
 from mys3d.node.files import NODE_FILE, SCRUB_FILE, NoteFile, announced
 

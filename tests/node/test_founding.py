@@ -10,8 +10,8 @@ import pytest
 from mys3d.blobs.identity import claim
 from mys3d.blobs.roster import Roster
 from mys3d.config import Address, BlobsFolder, NodeConfig, has_open_admin, read_credentials, read_remembered
-from mys3d.durable import Folder
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import Folder
 from mys3d.model.members import Addresses, Member, MemberState
 from mys3d.model.names import LogIndex, NodeId
 from mys3d.node import founding

@@ -10,7 +10,7 @@ from mys3d import limits
 from mys3d.blobs.roster import Roster
 from mys3d.cli.configuration import data_directory
 from mys3d.config import NodeConfig
-from mys3d.durable import Folder
+from mys3d.filesystem.durable import Folder
 from mys3d.node import founding, known_directories
 from mys3d.node.known_directories import Doubt, doubt_of, missing_disk
 from mys3d.node.machine_notes import read_notes

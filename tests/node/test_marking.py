@@ -8,7 +8,6 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.buffers import Buffers
 from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.config import BlobsFolder
 from mys3d.model.schedules import Schedule
@@ -23,6 +22,7 @@ from mys3d.peers.handshake import TurnedAway, dial
 from mys3d.peers.marks import Marks
 from mys3d.peers.trust import Trust
 from mys3d.registry.schedules import PutSchedule, schedules
+from mys3d.runtime.buffers import Buffers
 from tests.node.box import until
 from tests.node.ownership.machine import copy_directory, listing
 from tests.node.test_running import roles, started, status_when, token_of

@@ -18,7 +18,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from structlog.testing import capture_logs
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.cli import admin_client
 from mys3d.cli.nodes import read_node
 from mys3d.config import BlobsFolder, NodeConfig
@@ -26,6 +26,7 @@ from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.store_faults import StoreStuck
 from mys3d.duties.history import History
 from mys3d.errors import Unavailable
+from mys3d.filesystem import devices
 from mys3d.node.files import CHARTS_FILE, NODE_FILE
 from mys3d.node.joining import join_cluster
 from mys3d.node.life import RunningNode

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.cluster_settings import AutoEncryption
+from mys3d.config.cluster_settings import AutoEncryption
 from mys3d.registry.commands import ChangeSettings
 from tests.operations.test_encryption import AES, customer
 

@@ -9,9 +9,7 @@ import pytest
 import trio
 
 from mys3d.blobs.memory_shards import MemoryShards
-from mys3d.buffers import Buffers
 from mys3d.errors import Damaged, Reason, Rejected, Unavailable
-from mys3d.meters import Garbage
 from mys3d.model.audit import Answer
 from mys3d.model.copies import Copy, CopyState
 from mys3d.model.digest import digest_of
@@ -26,6 +24,8 @@ from mys3d.peers.network import PeerNetwork
 from mys3d.peers.relay import Relay
 from mys3d.peers.server import Handlers
 from mys3d.ports import DiskUsage, JoinAdmission, NodeStatus, RaftStatus, SnapshotFile, SnapshotOffer
+from mys3d.runtime.buffers import Buffers
+from mys3d.runtime.meters import Garbage
 from tests.free_ports import free_port_run
 from tests.world import FakeClock, FakeEntropy
 

@@ -6,12 +6,12 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.buffers import Buffers
-from mys3d.meters import traffic
 from mys3d.peers import frames
 from mys3d.peers.bulk import seals_of
 from mys3d.peers.connection import Connection
 from mys3d.peers.frames import Frame, Kind
+from mys3d.runtime.buffers import Buffers
+from mys3d.runtime.meters import traffic
 
 
 class Tap:

@@ -3,8 +3,8 @@
 import msgspec
 import pytest
 
-from mys3d.durable import write_aside
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import write_aside
 from mys3d.peers import identity, pki
 from tests.world import FakeEntropy
 

@@ -6,8 +6,8 @@ import pytest
 from blake3 import blake3
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from mys3d.buffers import Buffers
 from mys3d.peers.records import RECORD_BYTES_MAX, RecordChannel, directions_of
+from mys3d.runtime.buffers import Buffers
 
 DIALLER, LISTENER = b"d" * 32, b"l" * 32
 

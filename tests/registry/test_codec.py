@@ -8,7 +8,7 @@ import pytest
 
 import mys3d.model
 import mys3d.registry
-from mys3d.cluster_settings import ClusterSettings
+from mys3d.config.cluster_settings import ClusterSettings
 from mys3d.model.objects import Checksum
 from mys3d.registry import codec
 from mys3d.registry.cluster import GcEpochRow

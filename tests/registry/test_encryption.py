@@ -5,7 +5,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.cluster_settings import AutoEncryption
+from mys3d.config.cluster_settings import AutoEncryption
 from mys3d.errors import Reason
 from mys3d.model.encryption import DefaultEncryption, Method
 from mys3d.model.objects import Content, Sealing

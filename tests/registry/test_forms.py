@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import BlobRef
 from mys3d.model.shards import Form, Goal

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.cluster_settings import SingleMachineWrites, WriteQuorum
+from mys3d.config.cluster_settings import SingleMachineWrites, WriteQuorum
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import BlobRef, InlineBlobs
 from mys3d.model.digest import digest_of

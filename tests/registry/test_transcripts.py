@@ -6,7 +6,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from mys3d.cluster_settings import WriteQuorum
+from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.model.body import StagedBody
 from mys3d.model.buckets import BucketConfiguration, Versioning
 from mys3d.model.members import MemberState

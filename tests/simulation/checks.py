@@ -14,7 +14,7 @@ from mys3d.model.body import InlineBlobs
 from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
 from mys3d.model.shards import Form
-from mys3d.placement import write_quorum
+from mys3d.placement.copies import write_quorum
 from mys3d.ports import AppliedEntry
 from mys3d.registry import carried, keys, queries, references
 from mys3d.registry.commands import PutObject, StageExtent

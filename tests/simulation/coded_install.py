@@ -15,7 +15,6 @@ from mys3d.blobs.index import Index, Place
 from mys3d.blobs.record import Key, shard_key
 from mys3d.blobs.shards import StoreShards
 from mys3d.blobs.store import BlobStore
-from mys3d.buffers import Buffers
 from mys3d.consensus.consensus import Consensus
 from mys3d.duties import surplus
 from mys3d.erasure import shards
@@ -25,6 +24,7 @@ from mys3d.model.names import GcEpoch
 from mys3d.model.shards import ShardAt, shard_bytes
 from mys3d.ports.shards import Placed
 from mys3d.registry.commands import ReportShards, SetForm
+from mys3d.runtime.buffers import Buffers
 from tests.simulation.install import Patches
 from tests.simulation.threads import HERE
 

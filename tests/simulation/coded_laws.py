@@ -13,7 +13,7 @@ from mys3d.blobs.record import Key, described, is_shard, shard_key
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from mys3d.model.shards import CodingPlan, DirectoryId, Form, ShardAt
-from mys3d.placement import write_quorum
+from mys3d.placement.copies import write_quorum
 from mys3d.ports import AppliedEntry
 from mys3d.registry import queries
 from mys3d.registry.commands import BumpGcEpoch, DropCodingPlan, ReportShards, SetCodingPlan, SetForm

@@ -13,7 +13,7 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.calls import ClusterStatus
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.model.digest import Digest
 from mys3d.model.shards import Form, Goal
 from mys3d.registry import queries, references

@@ -26,7 +26,7 @@ import trio
 from trio._core import _run
 
 import mys3d
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.auth import cluster_keys
 from mys3d.blobs import space, volume
 from mys3d.blobs.committer import Committer
@@ -39,6 +39,7 @@ from mys3d.consensus.mirror_threads import Worker
 from mys3d.consensus.mirrored_journal import MirroredJournal
 from mys3d.consensus.ticker import in_thread
 from mys3d.consensus.writer import own_thread
+from mys3d.filesystem import devices
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
 from mys3d.node import life, rebirth, running

@@ -12,11 +12,11 @@ from random import Random
 
 import trio
 
-from mys3d.cluster_settings import SingleMachineWrites
+from mys3d.config.cluster_settings import SingleMachineWrites
 from mys3d.errors import Unavailable
 from mys3d.model.digest import Digest
 from mys3d.model.names import NodeId
-from mys3d.placement import write_quorum
+from mys3d.placement.copies import write_quorum
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
 from tests.simulation.archive import PUSHED_BYTES

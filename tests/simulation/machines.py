@@ -23,7 +23,7 @@ from mys3d.node import running
 from mys3d.node.known_directories import doubt_of
 from mys3d.node.mirrors.starting import Unproven, choose
 from mys3d.peers import identity as identities
-from mys3d.placement import copies_per_node, default_survive, mirrors_per_node, replicas_of
+from mys3d.placement.copies import copies_per_node, default_survive, mirrors_per_node, replicas_of
 from mys3d.registry import queries
 from tests.simulation.drives import LIST_AREA, Drive, SystemDisk
 from tests.simulation.files import File, Folder

@@ -14,7 +14,7 @@ from unittest.mock import patch
 import msgspec
 import trio
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.admin import status
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.store import BlobStore
@@ -36,6 +36,7 @@ from mys3d.engine import intake, replicate
 from mys3d.engine.chain import Transfer
 from mys3d.engine.scheme import CopyScheme
 from mys3d.errors import Unavailable
+from mys3d.filesystem import devices
 from mys3d.health import reports, tolerance
 from mys3d.health.reports import Reports
 from mys3d.model.body import BlobRef

@@ -4,12 +4,12 @@ Law: a partition is still a stretch of digests, in their order; there are 32, so
 layout of all of them, take the time of a simulated cluster with some dozen blobs and not of a real one.
 """
 
-from mys3d import shard_placement
 from mys3d.blobs import index, rendezvous
 from mys3d.duties import gc
 from mys3d.model import digest
 from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
+from mys3d.placement import shards
 from mys3d.registry import coding_plans, keys
 
 COUNT = 32
@@ -58,7 +58,7 @@ EXCHANGED = {
     gc._mark: mark,
 }
 DERIVED = (  # from the number of partitions, when a module is imported
-    (shard_placement, "_PARTITIONS", COUNT),
-    (shard_placement, "_ORDER", tuple(each for each in shard_placement._ORDER if each < COUNT)),
+    (shards, "_PARTITIONS", COUNT),
+    (shards, "_ORDER", tuple(each for each in shards._ORDER if each < COUNT)),
     (coding_plans, "_BITS_BYTES", COUNT // 8),
 )

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from mys3d import limits
-from mys3d.cluster_settings import ErasureCoding, SingleMachineWrites
+from mys3d.config.cluster_settings import ErasureCoding, SingleMachineWrites
 from tests.simulation.hardware import EQUAL, UNEQUAL, Fleet
 
 MIX = {"put": 40, "get": 35, "head": 5, "list": 5, "delete": 10, "create": 5, "replace": 5, "broken": 3}

@@ -12,7 +12,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mys3d import devices, durable
+from mys3d.filesystem import devices, durable
 from tests.simulation import parking
 from tests.simulation.drives import LIST_AREA, Drive, Failure, SystemDisk
 from tests.simulation.files import PowerCut

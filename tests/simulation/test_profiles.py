@@ -35,7 +35,7 @@ def test_a_storm_knows_the_faults_of_every_profile(name: str) -> None:
 @pytest.mark.parametrize("seed", range(12))
 def test_rot_in_fresh_batches_is_damage_and_never_a_torn_tail(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("mys3d.consensus.disk.os", OS)
-    monkeypatch.setattr("mys3d.durable.os", OS)
+    monkeypatch.setattr("mys3d.filesystem.durable.os", OS)
     DISKS["t"] = disk = Disk("/simulated/t", Random(seed))
     disk.boot()
     folder = SimulatedPath("/simulated/t/journal")

@@ -10,9 +10,9 @@ import pytest
 import trio
 from prometheus_client.parser import text_string_to_metric_families
 
-from mys3d.meters import Work
 from mys3d.model.names import LogIndex, NodeId, Term
 from mys3d.ports import DirectoryUsage, DiskUsage, NodeStatus, RaftStatus
+from mys3d.runtime.meters import Work
 from mys3d.web.metrics import Scrape
 from tests.reports import machine
 

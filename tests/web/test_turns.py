@@ -8,7 +8,7 @@ from trio.testing import wait_all_tasks_blocked
 
 from mys3d import limits
 from mys3d.errors import Unavailable
-from mys3d.places import Visitor
+from mys3d.runtime.connection_slots import Visitor
 from mys3d.web.turns import Turn, Turns
 
 Line = Callable[..., Awaitable[None]]

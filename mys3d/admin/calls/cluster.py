@@ -6,7 +6,7 @@ import msgspec
 from msgspec import Meta
 
 from mys3d.admin.calls.table import Request, Right, call
-from mys3d.cluster_settings import CLUSTER_SETTINGS, ClusterSetting, ClusterSettings
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS, ClusterSetting, ClusterSettings
 from mys3d.messages import Message
 
 

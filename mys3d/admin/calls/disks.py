@@ -11,7 +11,7 @@ from msgspec import Meta
 
 from mys3d import limits
 from mys3d.admin.calls.table import Request, Right, call
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.health.states import CodingState, DiskState, Tolerance
 from mys3d.messages import Message
 

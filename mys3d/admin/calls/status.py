@@ -12,12 +12,12 @@ from mys3d.admin.calls.table import Request, Right, call
 from mys3d.health.states import CodingState, DiskState, MoveProgress, NodeCoding, Space, Tolerance
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize_error
-from mys3d.meters import Traffic, Work
 from mys3d.model.directories import DirectoryUsage, DiskCopies
 from mys3d.model.members import SingleCopies
 from mys3d.model.problems import Problem
 from mys3d.model.scrub import ScrubReport
 from mys3d.model.targets import EventBacklog
+from mys3d.runtime.meters import Traffic, Work
 
 
 class ClusterName(msgspec.Struct, frozen=True):

@@ -13,7 +13,7 @@ from typing import Any
 
 import click
 
-from mys3d import __version__, modes
+from mys3d import __version__
 from mys3d.cli.busy_ports import refuse_busy_ports
 from mys3d.cli.configuration import config_of
 from mys3d.cli.dev.plan import BUCKET, NODES_MAX, OURS, PORT_MAX, DevPlan, plan_nodes, read_dev_file
@@ -21,6 +21,7 @@ from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.cli.nodes import is_dev_directory
 from mys3d.cli.output import echo, echo_document, echo_result, json_option
 from mys3d.config import Credentials, NodeConfig, generate_credentials, read_credentials, write_credentials
+from mys3d.filesystem import modes
 
 _data = click.option("--data", metavar="DIR", help="Where the cluster is kept [MYS3D_DATA, ./mys3d-data].")
 

@@ -17,7 +17,7 @@ from mys3d.cli.nodes import DEV_FILE
 from mys3d.cli.suggestions import data_words
 from mys3d.config import Address, Credentials
 from mys3d.config.record import Kms
-from mys3d.durable import write_aside
+from mys3d.filesystem.durable import write_aside
 
 HOST: Final = "127.0.0.1"
 PORT_STEP: Final = 10

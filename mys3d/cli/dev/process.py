@@ -19,11 +19,11 @@ from typing import Final
 
 import trio
 
-from mys3d.backoff import next_delay
 from mys3d.cli.dev.plan import DevNode, DevPlan
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.nodes import IDENTITY_NAME, is_alive
 from mys3d.limits import MIB
+from mys3d.runtime.backoff import next_delay
 
 RESTART_FIRST_SECONDS: Final = 0.25
 RESTART_MAX_SECONDS: Final = 10.0

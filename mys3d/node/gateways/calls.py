@@ -12,7 +12,6 @@ from mys3d.audit.lines import Owner
 from mys3d.auth.vault import ClusterKeys
 from mys3d.blobs.outside import Location
 from mys3d.duties.access_logs import LogTarget
-from mys3d.meters import Counts
 from mys3d.model.audit import Served
 from mys3d.model.body import BlobRef
 from mys3d.model.changes import Requester
@@ -26,6 +25,7 @@ from mys3d.ports import WrappingKey
 from mys3d.registry.commands import Command
 from mys3d.registry.keyring import SecretFence
 from mys3d.registry.outcomes import Applied
+from mys3d.runtime.meters import Counts
 
 Rows = dict[bytes, bytes | None]  # None: there is no such row
 Page = list[tuple[bytes, bytes]]

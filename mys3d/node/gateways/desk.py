@@ -12,7 +12,7 @@ from functools import partial
 from socket import socket
 from typing import Final
 
-from mys3d import limits, meters
+from mys3d import limits
 from mys3d.api.services import Services
 from mys3d.audit.lines import Owner
 from mys3d.audit.log import NOBODY, AuditLog
@@ -45,6 +45,7 @@ from mys3d.registry.commands import Command
 from mys3d.registry.keyring import SecretFence
 from mys3d.registry.outcomes import Applied
 from mys3d.registry.versions import decode_version
+from mys3d.runtime import meters
 from mys3d.web.s3_front import IN_FLIGHT
 
 Relay = Callable[[socket, Client], Awaitable[bool | None]]

@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from mys3d import limits
-from mys3d.meters import Counter
 from mys3d.node.gateways.calls import Page, Rows, Update
 from mys3d.node.gateways.feed import FOLLOWED
+from mys3d.runtime.meters import Counter
 
 LOOKUPS: Final = Counter(
     "mys3d_gateway_lookups_total", "Registry reads for which a gateway had to wait for the main process."

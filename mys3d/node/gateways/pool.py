@@ -21,12 +21,10 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.backoff import next_delay
 from mys3d.config import NodeConfig
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.mirrored_store import MirroredStore
 from mys3d.errors import Unavailable
-from mys3d.meters import Counter, Gauge
 from mys3d.model.names import NodeId
 from mys3d.node.gateways import balance, machine
 from mys3d.node.gateways.calls import Client, GatewaySide, Load, Orders, Rows, Setup
@@ -38,6 +36,8 @@ from mys3d.node.gateways.process import PROGRAM
 from mys3d.node.gateways.routes import Routes
 from mys3d.node.services import settings_of
 from mys3d.registry import queries
+from mys3d.runtime.backoff import next_delay
+from mys3d.runtime.meters import Counter, Gauge
 from mys3d.web.forwarded import Proxies
 from mys3d.web.front_config import App, FrontConfig
 from mys3d.web.head import Head

@@ -15,7 +15,7 @@ from typing import Final
 import msgspec
 import trio
 
-from mys3d import limits, meters
+from mys3d import limits
 from mys3d.audit.log import ForwardedAudit
 from mys3d.auth.vault import Vault
 from mys3d.blobs.outside import Location
@@ -36,6 +36,7 @@ from mys3d.operations.dispatch import dispatch
 from mys3d.ports import GatewayPorts
 from mys3d.ports.downloads import Downloads
 from mys3d.registry import keys
+from mys3d.runtime import meters
 from mys3d.web import in_flight
 from mys3d.web.certificate import Certificate, checked_certificate
 from mys3d.web.deadlines import Deadlines

@@ -14,22 +14,23 @@ from typing import Final, TypeVar
 import structlog
 import trio
 
-from mys3d import devices, limits
-from mys3d.backoff import next_delay
+from mys3d import limits
 from mys3d.blobs.identity import is_there
 from mys3d.consensus.mirrors import MirrorSet
-from mys3d.durable import sync_folder
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.errors import Unavailable
+from mys3d.filesystem import devices
+from mys3d.filesystem.durable import sync_folder
 from mys3d.messages import Message
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors import files
 from mys3d.node.mirrors.keeper import NOT_WANTED, Keeper
-from mys3d.placement import copies_per_node, has_shards, mirrors_per_node, replicas_of
+from mys3d.placement.copies import copies_per_node, has_shards, mirrors_per_node, replicas_of
 from mys3d.ports import DirectoryUsage, Mirror, Mirrors, Ports
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
+from mys3d.runtime.backoff import next_delay
 
 log = structlog.get_logger("mys3d.node")
 

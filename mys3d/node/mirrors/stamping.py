@@ -16,10 +16,11 @@ from typing import Final
 import structlog
 from msgspec.structs import replace
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.blobs.identity import STAMP_FILE
 from mys3d.blobs.roster import Roster
-from mys3d.durable import write_aside
+from mys3d.filesystem import devices
+from mys3d.filesystem.durable import write_aside
 from mys3d.model.lineage import Mark
 from mys3d.model.names import NodeId
 from mys3d.node import founding

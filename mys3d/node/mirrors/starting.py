@@ -10,14 +10,14 @@ from pathlib import Path
 
 import structlog
 
-from mys3d import devices
 from mys3d.blobs.identity import cluster_of
 from mys3d.blobs.roster import Roster
 from mys3d.config import NodeConfig
 from mys3d.config.remembered import read_remembered
 from mys3d.consensus.identity import JournalForgot
-from mys3d.durable import Folder
 from mys3d.errors import Unavailable, Unproven
+from mys3d.filesystem import devices
+from mys3d.filesystem.durable import Folder
 from mys3d.messages import Message
 from mys3d.node import founding, rebirth
 from mys3d.node.mirror_lists import finding

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from mys3d.config.sources import IDENTITY_NAME
-from mys3d.devices import mount_of
+from mys3d.filesystem.devices import mount_of
 from mys3d.node.machine_notes import Note, read_notes
 from mys3d.node.ownership import stamps
 from mys3d.node.ownership.survey import best_place

@@ -14,8 +14,8 @@ from typing import Final
 from mys3d.blobs.identity import STAMP_FILE, directory_of
 from mys3d.blobs.roster import BLOBS, Roster
 from mys3d.config.remembered import read_remembered
-from mys3d.durable import Folder
 from mys3d.errors import Unavailable
+from mys3d.filesystem.durable import Folder
 from mys3d.model.lineage import Lineage, Mark
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once

@@ -15,10 +15,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from mys3d import devices, limits
+from mys3d import limits
 from mys3d.blobs.roster import BLOBS, Roster
 from mys3d.config import BlobsFolder, NodeConfig
-from mys3d.durable import Files
+from mys3d.filesystem import devices
+from mys3d.filesystem.durable import Files
 from mys3d.node.machine_notes import read_notes
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.finding import Found

@@ -16,8 +16,8 @@ from mys3d.errors import S3Error
 from mys3d.model.buckets import Bucket
 from mys3d.model.lifecycle import Action, Form, Lifecycle, Minimum, Rule
 from mys3d.registry import lifecycle as rows
+from mys3d.runtime.threads import in_turn
 from mys3d.s3 import lifecycle, schema
-from mys3d.threads import in_turn
 from mys3d.web.console import lifecycle_words, pasted
 from mys3d.web.console.bucket_documents import (
     Stored,

@@ -13,7 +13,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import Settings, typed_settings
-from mys3d.cluster_settings import (
+from mys3d.config.cluster_settings import (
     CLUSTER_SETTINGS,
     AuditReads,
     AutoEncryption,

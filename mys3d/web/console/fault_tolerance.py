@@ -4,7 +4,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin.calls import ShowProtection, Survive
-from mys3d.cluster_settings import ErasureCoding
+from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.web.console.advice import effects_of, refusal_at
 from mys3d.web.console.forms import FieldError
 from mys3d.web.console.frame import Visit, page

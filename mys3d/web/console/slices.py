@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 import trio
 
 from mys3d import limits
-from mys3d.per_run import per_run
+from mys3d.runtime.per_run import per_run
 
 T = TypeVar("T")
 _turn: Final = per_run(trio.Lock)

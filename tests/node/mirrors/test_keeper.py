@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from mys3d import limits
-from mys3d.durable import write_aside
+from mys3d.filesystem.durable import write_aside
 from mys3d.node import founding, rejoining
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import files

@@ -7,10 +7,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from mys3d import devices
 from mys3d.blobs import identity
 from mys3d.consensus.mirror_filling import Filling
 from mys3d.errors import Rejected, Unavailable
+from mys3d.filesystem import devices
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors.placing import Site, chosen
 from mys3d.registry.commands import ChangeSettings

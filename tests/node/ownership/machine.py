@@ -15,13 +15,13 @@ from types import SimpleNamespace
 import pytest
 from structlog.testing import capture_logs
 
-from mys3d import devices
 from mys3d.blobs.store import BlobStore
 from mys3d.cli.configuration import config_of
 from mys3d.cli.failure import Failure
 from mys3d.cli.start import _refuse_beginning
 from mys3d.config.minio_server import volumes
 from mys3d.errors import Unavailable
+from mys3d.filesystem import devices
 from mys3d.node import founding, rebirth, running
 from mys3d.node.mirrors import files, metadata, starting
 from mys3d.node.mirrors.metadata import Metadata

@@ -124,7 +124,7 @@ async def test_an_exact_copy_of_one_disk_replaces_it_and_the_old_one_is_refused_
 
 
 async def test_a_temporary_node_ignores_the_node_in_the_directory_that_it_was_given(grown, monkeypatch) -> None:
-    monkeypatch.setattr("mys3d.durable.sync_nothing", lambda: None)
+    monkeypatch.setattr("mys3d.filesystem.durable.sync_nothing", lambda: None)
     with keeping_nothing(config_of({"data": str(grown.root / "d1")})) as config:
         assert choose(config).mirrors == (config.data,)
         assert choose(config).survey.own == ()

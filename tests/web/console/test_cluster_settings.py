@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.cluster_settings import ClusterSettings
+from mys3d.config.cluster_settings import ClusterSettings
 from mys3d.registry import queries
 from mys3d.registry.commands import ChangeSettings
 from mys3d.web.console.cluster_settings import OFFERED

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from mys3d.admin.calls import ListEncryptionKeys, Settings
-from mys3d.cluster_settings import AutoEncryption
+from mys3d.config.cluster_settings import AutoEncryption
 from tests.web.console.outside import sign_in_with, with_ports
 
 

@@ -2,7 +2,7 @@
 
 import trio
 
-from mys3d.per_run import per_run
+from mys3d.runtime.per_run import per_run
 
 
 def test_each_run_and_each_declaration_has_an_object_of_its_own() -> None:

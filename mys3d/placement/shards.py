@@ -19,7 +19,7 @@ from mys3d import limits
 from mys3d.model.members import Member
 from mys3d.model.names import Partition
 from mys3d.model.shards import CodingPlan, DirectoryId, FailureDomains, Goal, ShardPlace, ShardTable, Slot, Slots
-from mys3d.placement import copies_per_node, replicas_count, usable_bytes
+from mys3d.placement.copies import copies_per_node, replicas_count, usable_bytes
 
 _DATA: Final = limits.data_shards_count
 _PARTITIONS: Final = limits.partitions_count

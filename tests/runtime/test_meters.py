@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from mys3d import meters
-from mys3d.meters import SERIES_MAX, Counter, Gauge, Histogram, Pace, Traffic, traffic
+from mys3d.runtime import meters
+from mys3d.runtime.meters import SERIES_MAX, Counter, Gauge, Histogram, Pace, Traffic, traffic
 
 
 @pytest.fixture(autouse=True)

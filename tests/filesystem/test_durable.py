@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from mys3d import durable
+from mys3d.filesystem import durable
 
 FULL_SYNC = 51  # F_FULLFSYNC in fcntl.h of macOS
 

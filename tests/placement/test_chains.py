@@ -5,7 +5,7 @@ from itertools import combinations, pairwise, permutations
 import pytest
 
 from mys3d import limits
-from mys3d.chains import ChainHistory, Throughput, plan_chains
+from mys3d.placement.chains import ChainHistory, Throughput, plan_chains
 
 
 def plans(targets, zones=None, can_forward=lambda *_: True):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from mys3d import modes
+from mys3d.filesystem import modes
 
 OURS = re.compile(r"secret|old|rows(/.*)?|tls(/node\.key)?").fullmatch
 NOBODY = 65_534

@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 
 from mys3d import limits
 from mys3d.model.shards import FailureDomains, ShardTable
-from mys3d.placement import copies_per_node, replicas_count
+from mys3d.placement.copies import copies_per_node, replicas_count
 
 _DATA: Final = limits.data_shards_count
 _DISK: Final = (0.02, 3 / 365)  # failures in a year, and years until it is repaired

@@ -6,7 +6,7 @@ import gc
 import pytest
 
 from mys3d import limits
-from mys3d.buffers import Buffers
+from mys3d.runtime.buffers import Buffers
 
 SIZE = limits.buffer_bytes
 

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from mys3d import devices
-from mys3d.devices import (
+from mys3d.filesystem import devices
+from mys3d.filesystem.devices import (
     declared_disk_of,
     disk_of,
     file_system_number,

@@ -13,7 +13,7 @@ from msgspec import structs
 from mys3d.limits import partitions_count
 from mys3d.model.members import Addresses, Layout, Member, MemberState
 from mys3d.model.names import Epoch, LogIndex, NodeId
-from mys3d.placement import (
+from mys3d.placement.copies import (
     copies_per_node,
     keeps_copies_apart,
     mirrors_per_node,
@@ -152,7 +152,7 @@ def test_homes_are_distinct_whole_and_spread_whatever_the_members(before, after)
 @pytest.mark.slow
 def test_the_answer_is_the_same_in_every_process():
     code = (
-        "import hashlib, tests.test_placement as t;"
+        "import hashlib, tests.placement.test_copies as t;"
         "print(hashlib.sha256(repr(t.next_layout(t.each_its_own_zone(9), ())).encode()).hexdigest())"
     )
     found = {

@@ -12,8 +12,7 @@ from mys3d import limits
 from mys3d.model.members import Addresses, Member, MemberState
 from mys3d.model.names import LogIndex
 from mys3d.model.shards import FailureDomains, Goal, ShardPlace, ShardTable, places_of
-from mys3d.registry.coding_plans import packed
-from mys3d.shard_placement import (
+from mys3d.placement.shards import (
     best_shape,
     gains_of,
     goal_of,
@@ -22,6 +21,7 @@ from mys3d.shard_placement import (
     present_shape,
     traffic_between,
 )
+from mys3d.registry.coding_plans import packed
 from tests.coding import directory_id, place
 from tests.grid import node_id
 

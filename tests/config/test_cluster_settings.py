@@ -2,7 +2,7 @@
 
 import msgspec
 
-from mys3d.cluster_settings import ClusterSettings, WriteQuorum
+from mys3d.config.cluster_settings import ClusterSettings, WriteQuorum
 
 
 def test_a_row_has_these_bytes() -> None:

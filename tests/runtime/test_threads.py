@@ -10,7 +10,7 @@ import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
 from mys3d.errors import Unavailable
-from mys3d.threads import avoid_preempting, in_turn
+from mys3d.runtime.threads import avoid_preempting, in_turn
 
 
 async def test_work_that_holds_the_lock_of_the_interpreter_is_done_one_at_a_time(nursery: trio.Nursery) -> None:

@@ -3,9 +3,9 @@
 import pytest
 
 from mys3d import limits
-from mys3d.durability import risk_of_copies, risk_of_shards
 from mys3d.model.shards import FailureDomains
-from tests.test_shard_placement import even, planned
+from mys3d.placement.durability import risk_of_copies, risk_of_shards
+from tests.placement.test_shards import even, planned
 
 
 def is_near(found: float, expected: float) -> bool:

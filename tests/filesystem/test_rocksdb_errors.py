@@ -2,7 +2,7 @@
 
 import pytest
 
-from mys3d.rocksdb_errors import Cause, cause_of
+from mys3d.filesystem.rocksdb_errors import Cause, cause_of
 
 
 @pytest.mark.parametrize(

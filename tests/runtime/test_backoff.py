@@ -1,6 +1,6 @@
 """Delays grow from the first to the longest."""
 
-from mys3d.backoff import backoff_delay, next_delay
+from mys3d.runtime.backoff import backoff_delay, next_delay
 
 DELAYS = [0.05, 0.1, 0.2, 0.4, 0.5, 0.5]
 

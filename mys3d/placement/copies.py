@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final, TypeVar
 
 from mys3d import limits
-from mys3d.cluster_settings import ClusterSettings, ErasureCoding, WriteQuorum
+from mys3d.config.cluster_settings import ClusterSettings, ErasureCoding, WriteQuorum
 from mys3d.model.members import Layout, Member
 from mys3d.model.names import NodeId
 from mys3d.model.shards import CodingPlan

@@ -4,7 +4,7 @@ import pysyncobj.tcp_connection  # noqa: F401  # as in every node: it replaces f
 import pytest
 import trio
 
-from mys3d.places import Places, Visitor, by_turn, origin_of
+from mys3d.runtime.connection_slots import Places, Visitor, by_turn, origin_of
 
 
 def visitor(origin: str, yields_from: float | None = None, is_busy: bool = False) -> Visitor:

@@ -1,0 +1,1 @@
+"""Disks, mounts and files, as the operating system shows them."""

@@ -1,0 +1,1 @@
+"""What the tasks of one process share: buffers, threads, locks, connection slots, metrics and backoff."""
