@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.duties.lifecycle import run_due
+from mys3d.duties.buckets.lifecycle import run_due
 from mys3d.registry import buckets, invariants, listing
 from mys3d.registry.commands import RunLifecycle
 from mys3d.registry.lifecycle import Cursor, Step

@@ -75,7 +75,7 @@ rules: setup ## Kill leaders while lifecycle rules, events and replication work
 
 # short: K="each_version or True-99 or False-99"
 replication: setup ## Replicate between sites under random faults
-	@$(campaign) tests/campaigns/test_replication.py tests/duties/test_replication.py $(ARGS)
+	@$(campaign) tests/campaigns/test_replication.py tests/duties/replication/test_scheduler.py $(ARGS)
 
 ##@ Campaigns: disks fail
 
@@ -209,7 +209,7 @@ gc-model: setup ## Explore all orders of events of a model of garbage collection
 
 # short: K="join-3 and dies"
 layout-changes: setup ## Fail each node at each step of a layout change
-	@$(campaign) tests/duties/test_layouts.py $(ARGS)
+	@$(campaign) tests/duties/membership/test_layouts.py $(ARGS)
 
 # short: all
 blob-power-cuts: setup ## Cut the power under the blob store 15 times (root)

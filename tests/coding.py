@@ -7,8 +7,8 @@ import trio
 
 from mys3d import limits
 from mys3d.config.cluster_settings import ErasureCoding
-from mys3d.duties.conversion import Conversion
 from mys3d.duties.duty import run_duties
+from mys3d.duties.erasure.conversion import Conversion
 from mys3d.engine.shard_holders import put_shards
 from mys3d.erasure.shards import encode
 from mys3d.model.body import BlobRef, InlineBlobs

@@ -13,9 +13,9 @@ from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
 from mys3d.blobs.memory import MemoryBlobs
 from mys3d.consensus.memory import MemoryCluster
-from mys3d.duties.layouts import begin
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.membership.layouts import begin
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.duties.service import Service
 from mys3d.engine import hashing
 from mys3d.engine.budget import BufferBudget

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from mys3d.admin import calls, restores
-from mys3d.duties.restores import advance
+from mys3d.duties.buckets.restores import advance
 from mys3d.model.authors import Author
 from mys3d.registry import invariants, keys, queries, versions
 from mys3d.registry.commands import CreateSnapshot

@@ -12,7 +12,7 @@ from mys3d.admin.calls import BackupState
 from mys3d.admin.schedules import set_schedule
 from mys3d.admin.warnings import cluster_warnings
 from mys3d.auth.vault import Vault
-from mys3d.duties.backups import ScheduledBackups
+from mys3d.duties.buckets.backups import ScheduledBackups
 from mys3d.model.problems import Problem
 from mys3d.model.schedules import Report, Result, Schedule, Task
 from mys3d.ports import Ports

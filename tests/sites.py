@@ -11,8 +11,8 @@ import trio
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin import replication as admin
-from mys3d.duties.probing import PROBE_NAME
-from mys3d.duties.replication import Replicator
+from mys3d.duties.replication.probing import PROBE_NAME
+from mys3d.duties.replication.scheduler import Replicator
 from mys3d.errors import Unavailable
 from mys3d.messages.wire import to_plain
 from mys3d.ports import HttpAnswer, HttpRequest, Streamed

@@ -25,17 +25,17 @@ MAY_TELL_FORMS_APART = {
     "mys3d.engine.coded",
     # They write one form, or convert between the two.
     "mys3d.engine.direct_shards",
-    "mys3d.duties.conversion",
-    "mys3d.duties.converter",
+    "mys3d.duties.erasure.conversion",
+    "mys3d.duties.erasure.converter",
     # The two repair algorithms.
-    "mys3d.duties.repair",
-    "mys3d.duties.shard_repair",
-    "mys3d.duties.shard_scan",
-    "mys3d.duties.shard_losses",
-    "mys3d.duties.wrong_shards",
+    "mys3d.duties.repair.copies",
+    "mys3d.duties.repair.shards",
+    "mys3d.duties.repair.shard_scan",
+    "mys3d.duties.repair.shard_losses",
+    "mys3d.duties.repair.wrong_shards",
     # Garbage collection drops one form when the other is complete.
-    "mys3d.duties.candidates",
-    "mys3d.duties.surplus",
+    "mys3d.duties.gc.candidates",
+    "mys3d.duties.gc.surplus",
     # An export decodes the shards that it finds, whatever the rows say.
     "mys3d.backup.export.coded",
 }

@@ -23,7 +23,7 @@ from mys3d.auth.data_keys import RING_PREFIX
 from mys3d.auth.decisions import decide_at_once
 from mys3d.auth.identities import acting_as
 from mys3d.auth.vault import NONCE_BYTES, Vault
-from mys3d.duties.rotation import check_software
+from mys3d.duties.membership.key_rotation import check_software
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message, verbatim
 from mys3d.messages.adapter import recognize

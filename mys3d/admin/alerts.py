@@ -18,11 +18,11 @@ from mys3d.admin.handlers import handles
 from mys3d.admin.status import cluster_status
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.auth.vault import Vault
-from mys3d.duties import webhook
-from mys3d.duties.alerts import Survey
 from mys3d.duties.duty import own_name
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.monitoring import alert_webhook
+from mys3d.duties.monitoring.alerts import Survey
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.health.states import CodingState, Tolerance
 from mys3d.messages import Message, verbatim
@@ -77,7 +77,7 @@ async def set_webhook(ports: Ports, vault: Vault, request: calls.SetAlerts) -> A
     cluster = queries.cluster(view)
     assert cluster is not None, "a node that passed a barrier knows its cluster"
     form, label = request.format or format_of(request.url), request.label or cluster.cluster_id.hex()[:8]
-    row = webhook.row_of(ports, vault, request.url, request.token, form, label, request.authority)
+    row = alert_webhook.row_of(ports, vault, request.url, request.token, form, label, request.authority)
     await ports.registry.propose(PutTarget(row, vault.generation, replaces=True))
     return _shown(row, verbatim(""))
 
@@ -112,7 +112,9 @@ async def try_out(ports: Ports, vault: Vault, request: calls.TryAlerts) -> Alert
     """Raises Rejected NO_SUCH_TARGET, and as `_last_known`."""
     row = _required(await _last_known(ports))
     try:
-        await webhook.post(ports, vault, row, message_of(webhook.format_in(row), webhook.sender_of(ports, row), ()))
+        await alert_webhook.post(
+            ports, vault, row, message_of(alert_webhook.format_in(row), alert_webhook.sender_of(ports, row), ())
+        )
     except Unavailable as error:
         return AlertTest(node=own_name(ports), trouble=errors.message_of(error))
     return AlertTest(node=own_name(ports), trouble=verbatim(""))

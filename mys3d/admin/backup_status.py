@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from mys3d.admin.calls import ActiveRun, BackupState, EndedRun, ScheduleCondition
-from mys3d.duties.warnings import time_of
+from mys3d.duties.monitoring.node_warnings import time_of
 from mys3d.messages import Remedy
 from mys3d.messages.adapter import recognize
 from mys3d.model.names import NodeId

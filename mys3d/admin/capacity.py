@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from mys3d import limits
-from mys3d.duties.layouts import begin, nodes_of
+from mys3d.duties.membership.layouts import begin, nodes_of
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable, message_of
 from mys3d.health.reports import Reports
 from mys3d.health.space import capacity_bytes, staying_of

@@ -14,9 +14,9 @@ from mys3d.admin.survive import refuse_without_plan
 from mys3d.auth.admission import create_token, refuse_if_reached, replaceable
 from mys3d.auth.keychain import Keychain
 from mys3d.config.cluster_settings import CLUSTER_SETTINGS
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.rotation import renew
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.membership.key_rotation import renew
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.model.access import Authority
 from mys3d.ports import Ports
 from mys3d.registry import queries

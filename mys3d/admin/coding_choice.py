@@ -13,7 +13,7 @@ from mys3d.admin.calls import CodingComparison, StorageScheme
 from mys3d.admin.plans import Setup, Stored, describe_tolerance, setup_of
 from mys3d.admin.replanning import best_level_for_coding, gainful_shape, notes_on_coded
 from mys3d.config.cluster_settings import ErasureCoding
-from mys3d.duties.shard_planning import without_shards
+from mys3d.duties.erasure.planner import without_shards
 from mys3d.health.reports import Reports, tolerance_of
 from mys3d.messages import Message, Remedy
 from mys3d.placement.durability import risk_of_copies, risk_of_shards

@@ -20,7 +20,7 @@ from mys3d.admin.handlers import handles
 from mys3d.admin.rights import find_user, name_of
 from mys3d.auth import authors, needs
 from mys3d.auth.needs import Need
-from mys3d.duties.usage import Usage
+from mys3d.duties.monitoring.usage import Usage
 from mys3d.errors import Reason, Rejected, message_of
 from mys3d.messages import Message, verbatim
 from mys3d.model.authors import Author

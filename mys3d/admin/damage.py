@@ -18,10 +18,10 @@ from mys3d.admin.deny_warnings import deny_warnings
 from mys3d.admin.handlers import handles
 from mys3d.admin.members import Presence, if_lost
 from mys3d.admin.tag_warnings import tag_warnings
-from mys3d.duties.comparison import Comparison, Finding
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
-from mys3d.duties.shard_losses import stranded_blobs
+from mys3d.duties.monitoring.registry_comparison import Comparison, Finding
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
+from mys3d.duties.repair.shard_losses import stranded_blobs
 from mys3d.engine.survey import Survey, held_by_no_one, survey_members
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message, verbatim

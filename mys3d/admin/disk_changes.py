@@ -33,9 +33,9 @@ from mys3d.admin.replanning import (
     written_bytes,
 )
 from mys3d.admin.survive import advice_on_disks
-from mys3d.duties.layouts import gains_of
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.membership.layouts import gains_of
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
 from mys3d.filesystem import devices
 from mys3d.health.disks import disk_states

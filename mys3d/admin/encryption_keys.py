@@ -7,7 +7,7 @@ from mys3d.admin import calls
 from mys3d.admin.handlers import handles
 from mys3d.auth import data_keys
 from mys3d.auth.vault import Vault
-from mys3d.duties.rotation import check_software
+from mys3d.duties.membership.key_rotation import check_software
 from mys3d.errors import Reason, Rejected
 from mys3d.messages import Message
 from mys3d.model.encryption import EncryptionKey

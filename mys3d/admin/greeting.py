@@ -13,8 +13,8 @@ from mys3d import limits
 from mys3d.admin.growth import joining_notes
 from mys3d.config.cluster_settings import ClusterSettings, ErasureCoding, WriteQuorum
 from mys3d.duties.duty import is_witness
-from mys3d.duties.layouts import nodes_of
-from mys3d.duties.shard_planning import places_of_node
+from mys3d.duties.erasure.planner import places_of_node
+from mys3d.duties.membership.layouts import nodes_of
 from mys3d.health.drives import drive_problems
 from mys3d.health.redundancy import disk_name
 from mys3d.health.space import capacities_of, fitting_bytes, rooms_of

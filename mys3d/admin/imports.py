@@ -25,8 +25,8 @@ from mys3d.admin.handlers import handles
 from mys3d.admin.targets import mistake_in_authority
 from mys3d.auth import authors, needs
 from mys3d.auth.vault import Vault
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.health.import_problems import obstacle_of, paused_buckets
 from mys3d.health.reports import Reports, collect_reports

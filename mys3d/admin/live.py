@@ -18,8 +18,8 @@ from mys3d.admin.calls import Filling, Fullness, ServedRequests
 from mys3d.admin.handlers import handles
 from mys3d.auth.admission import member_called
 from mys3d.duties.free_space import room_bytes
-from mys3d.duties.history import History, step_seconds
-from mys3d.duties.recent import Recent
+from mys3d.duties.monitoring.recent_requests import Recent
+from mys3d.duties.monitoring.request_history import History, step_seconds
 from mys3d.errors import Unavailable
 from mys3d.health.charts import chart_of, together
 from mys3d.health.space import usable_for_shards

@@ -1,7 +1,7 @@
 """Drain, replace or remove a member, begin its maintenance, and decide whether it may be stopped.
 
 Invariant: a plan is shown before anything moves, and the change follows it. The operator's intent is stored in the
-member's row, so any leader can carry it out (duties/membership.py). The removal of a node that answers, or of one of
+member's row, so any leader can carry it out (duties/membership/changes.py). The removal of a node that answers, or of one of
 the last three that hold copies, has to be forced twice. "It may be stopped" means that reads and writes continue while
 it is away; if that is not certain, the answer is no.
 """
@@ -28,10 +28,10 @@ from mys3d.auth.admission import (
     refuse_loss_of_single_copies,
 )
 from mys3d.auth.keychain import Keychain
-from mys3d.duties.layouts import begin, gains_of, nodes_of
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.rotation import renew
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.membership.key_rotation import renew
+from mys3d.duties.membership.layouts import begin, gains_of, nodes_of
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.engine.scheme import storing_nodes
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, message_of
 from mys3d.health.reports import Reports, collect_reports

@@ -14,7 +14,7 @@ from mys3d.admin import calls
 from mys3d.admin.calls import BlobCopies, NodeCopy, Xrayed
 from mys3d.admin.contents import bucket_of
 from mys3d.admin.handlers import handles
-from mys3d.duties.repair import MissingCopies
+from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.service import examined
 from mys3d.engine.get import cut_body
 from mys3d.engine.scheme import scheme_of

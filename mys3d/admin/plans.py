@@ -15,7 +15,7 @@ import msgspec
 from mys3d import limits
 from mys3d.admin.calls import StoragePlan, StorageProgress
 from mys3d.config.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
-from mys3d.duties.layouts import nodes_of
+from mys3d.duties.membership.layouts import nodes_of
 from mys3d.errors import Rejected, message_of
 from mys3d.health.coding_progress import coding_obstacles, coding_work, shard_bytes_left
 from mys3d.health.drives import may_share_drives

@@ -7,7 +7,7 @@ import trio
 
 from mys3d.admin import calls
 from mys3d.admin.handlers import handles
-from mys3d.duties.reclaim import Reclaimer
+from mys3d.duties.gc.reclaim import Reclaimer
 from mys3d.model.reclaim import ReclaimProgress
 
 

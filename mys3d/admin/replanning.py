@@ -1,6 +1,6 @@
 """Where shards would go after a change of disks, machines or settings.        Floor: admin.
 
-Called by: survive, disk_changes, growth. A preview uses the functions of the planner (duties/shard_planning.py), so it
+Called by: survive, disk_changes, growth. A preview uses the functions of the planner (duties/erasure/planner.py), so it
 shows the table that the planner will choose if nothing else changes.
 """
 
@@ -14,7 +14,7 @@ import trio
 from mys3d import limits
 from mys3d.admin.plans import Coded, Setup, Stored, setup_of, stored_of
 from mys3d.config.cluster_settings import ErasureCoding
-from mys3d.duties.shard_planning import holders_of, places_of_members
+from mys3d.duties.erasure.planner import holders_of, places_of_members
 from mys3d.health.reports import Reports, tolerance_of
 from mys3d.messages import Message
 from mys3d.model.members import Member

@@ -16,9 +16,9 @@ from mys3d.admin.calls.replication import ReplicaDifference, VerifiedPage
 from mys3d.admin.handlers import handles
 from mys3d.admin.replication import route_to
 from mys3d.auth.vault import Vault
-from mys3d.duties import probing
-from mys3d.duties.replica_comparison import Kind, compare, compare_bytes
-from mys3d.duties.route import Route, has_customer_key
+from mys3d.duties.replication import probing
+from mys3d.duties.replication.replica_comparison import Kind, compare, compare_bytes
+from mys3d.duties.replication.route import Route, has_customer_key
 from mys3d.errors import Damaged, Reason, Rejected, Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize

@@ -22,11 +22,11 @@ from mys3d.admin.targets import target_of
 from mys3d.auth import authors
 from mys3d.auth.targets import secret_of
 from mys3d.auth.vault import Vault
-from mys3d.duties import probing
-from mys3d.duties.copying import needs_of, with_authors
-from mys3d.duties.remote_bucket import RemoteBucket
-from mys3d.duties.rotation import check_software
-from mys3d.duties.route import Route
+from mys3d.duties.membership.key_rotation import check_software
+from mys3d.duties.replication import probing
+from mys3d.duties.replication.job import needs_of, with_authors
+from mys3d.duties.replication.remote_bucket import RemoteBucket
+from mys3d.duties.replication.route import Route
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize

@@ -17,7 +17,7 @@ from mys3d.admin.handlers import handles
 from mys3d.admin.snapshots import snapshot_of
 from mys3d.auth import authors, needs
 from mys3d.auth.vault import Vault
-from mys3d.duties.restores import problem_of
+from mys3d.duties.buckets.restores import problem_of
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message, Remedy, Value, verbatim
 from mys3d.messages.adapter import recognize, recognize_with_advice

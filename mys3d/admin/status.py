@@ -24,10 +24,10 @@ from mys3d.admin.handlers import handles
 from mys3d.admin.imports import state_of
 from mys3d.admin.targets import all_waiting
 from mys3d.admin.warnings import cluster_warnings
-from mys3d.duties.membership import holds_nothing
-from mys3d.duties.rebuilds import Outlook, Rebuild, rebuilds
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.membership.changes import holds_nothing
+from mys3d.duties.membership.rebuilds import Outlook, Rebuild, rebuilds
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.health.coding_state import node_coding
 from mys3d.health.disks import disk_states
 from mys3d.health.import_problems import import_warnings

@@ -18,8 +18,8 @@ from mys3d.admin.handlers import handles
 from mys3d.admin.plans import Setup, Stored, describe_tolerance, plan_of, progress_of, refusals_about, setup_of
 from mys3d.admin.replanning import computed, has_coding, replanned, stored_now, written_bytes
 from mys3d.config.cluster_settings import ErasureCoding, WriteQuorum
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Reason, Rejected
 from mys3d.health.reports import Reports, collect_reports, tolerance_of
 from mys3d.health.space import staying_of, usable_bytes, usable_for_copies

@@ -21,8 +21,8 @@ from mys3d.admin.calls.targets import (
 from mys3d.admin.handlers import handles
 from mys3d.auth.targets import seal, secret_of
 from mys3d.auth.vault import Vault
-from mys3d.duties.events import discard_oldest, publisher_for
-from mys3d.duties.remote_bucket import RemoteBucket
+from mys3d.duties.events.delivery import discard_oldest, publisher_for
+from mys3d.duties.replication.remote_bucket import RemoteBucket
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
 from mys3d.messages import Message, verbatim
 from mys3d.messages.adapter import recognize

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin.backup_status import backup_warnings
-from mys3d.duties.restores import restore_warnings
-from mys3d.duties.watchlist import FINDERS, of_backlogs, of_dropped_events, of_events
+from mys3d.duties.buckets.restores import restore_warnings
+from mys3d.duties.monitoring.registry_warnings import FINDERS, of_backlogs, of_dropped_events, of_events
 from mys3d.model.problems import Kind, Problem, Severity, Template
 from mys3d.ports import Ports
 

@@ -10,8 +10,8 @@ from mys3d.api.public_host import Mismatches
 from mys3d.auth.attempts import Attempts
 from mys3d.auth.issuers import Issuers
 from mys3d.auth.vault import Vault
-from mys3d.duties.access_logs import AccessLogs
-from mys3d.duties.key_uses import KeyUses
+from mys3d.duties.buckets.access_logs import AccessLogs
+from mys3d.duties.monitoring.key_uses import KeyUses
 from mys3d.engine.budget import BufferBudget
 from mys3d.model.cors import ConsolePlace, CorsRule
 from mys3d.objects.listeners import Listeners

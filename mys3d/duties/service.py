@@ -13,10 +13,10 @@ import msgspec
 from mys3d import __version__, limits
 from mys3d.auth.admission import admit
 from mys3d.duties.duty import is_witness
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
-from mys3d.duties.shard_service import ShardService
-from mys3d.duties.wrong_shards import with_suspects
+from mys3d.duties.erasure.shard_service import ShardService
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
+from mys3d.duties.repair.wrong_shards import with_suspects
 from mys3d.engine.hashing import matches_digest
 from mys3d.engine.holdings import held_at
 from mys3d.engine.replicate import disks_min

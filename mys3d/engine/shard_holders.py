@@ -1,7 +1,7 @@
 """Store and confirm shards on the nodes that should hold them.        Floor: engine. Called by: engine, duties, admin.
 
 A node that does not answer counts as holding nothing. One that confirms a shard has touched it, so it keeps that
-record in the epoch of the request and in the next one (duties/gc.py).
+record in the epoch of the request and in the next one (duties/gc/collector.py).
 """
 
 from collections.abc import Iterable, Sequence

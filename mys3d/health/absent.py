@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from mys3d.auth.admission import name_or_id
-from mys3d.duties.membership import holds_nothing
-from mys3d.duties.rebuilds import Rebuild, Stage
+from mys3d.duties.membership.changes import holds_nothing
+from mys3d.duties.membership.rebuilds import Rebuild, Stage
 from mys3d.health.reports import Reports
 from mys3d.messages import Remedy
 from mys3d.messages.units import size, span

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from mys3d import limits
-from mys3d.duties.history import Steps, weighted
+from mys3d.duties.monitoring.request_history import Steps, weighted
 from mys3d.health.states import Chart, Column
 
 _ADDED: Final = ("requests", "refused", "failed", "in_flight")

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from mys3d import limits
 from mys3d.config.cluster_settings import ErasureCoding
-from mys3d.duties.shard_planning import holders_of, places_of_members
+from mys3d.duties.erasure.planner import holders_of, places_of_members
 from mys3d.health.coding_problems import conversion_obstacle
 from mys3d.health.reports import Reports
 from mys3d.messages import Message

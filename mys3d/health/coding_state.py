@@ -14,7 +14,7 @@ from msgspec import structs
 
 from mys3d import limits
 from mys3d.config.cluster_settings import ClusterSettings, ErasureCoding
-from mys3d.duties.shard_planning import holders_of, places_of_members, without_shards
+from mys3d.duties.erasure.planner import holders_of, places_of_members, without_shards
 from mys3d.health.redundancy import disk_name
 from mys3d.health.states import CodingState, GoalName, Idle, NodeCoding
 from mys3d.health.tolerance import Nodes, Spread, spread_of

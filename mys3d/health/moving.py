@@ -7,7 +7,7 @@ No decision depends on it.
 from collections.abc import Mapping
 from typing import Final
 
-from mys3d.duties.layouts import gains
+from mys3d.duties.membership.layouts import gains
 from mys3d.health.states import MoveProgress
 from mys3d.model.members import Layout
 from mys3d.model.names import NodeId

@@ -9,7 +9,7 @@ from typing import Final
 import structlog
 
 from mys3d import limits
-from mys3d.duties.wrong_shards import check_shards
+from mys3d.duties.repair.wrong_shards import check_shards
 from mys3d.engine.scheme import Scheme
 from mys3d.engine.shard_holders import holder_of
 from mys3d.errors import Unavailable

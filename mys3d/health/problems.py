@@ -15,7 +15,7 @@ from msgspec import structs
 
 from mys3d import limits
 from mys3d.config.cluster_settings import SingleMachineWrites
-from mys3d.duties.rebuilds import Rebuild
+from mys3d.duties.membership.rebuilds import Rebuild
 from mys3d.health.absent import absent_members
 from mys3d.health.coding_problems import coding_problems
 from mys3d.health.disks import disk_problems

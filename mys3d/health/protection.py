@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from mys3d import limits
-from mys3d.duties.layouts import nodes_of
+from mys3d.duties.membership.layouts import nodes_of
 from mys3d.health.disks import data_of
 from mys3d.health.redundancy import mirrored_count, staying_disks
 from mys3d.health.reports import Reports

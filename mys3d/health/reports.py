@@ -14,10 +14,10 @@ import trio
 
 from mys3d import limits
 from mys3d.config.cluster_settings import ClusterSettings
-from mys3d.duties.comparison import differing_nodes
-from mys3d.duties.rebuilds import reached
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.membership.rebuilds import reached
+from mys3d.duties.monitoring.registry_comparison import differing_nodes
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.duties.service import own_status
 from mys3d.engine.scheme import CopyScheme
 from mys3d.errors import Unavailable

@@ -13,7 +13,7 @@ from functools import lru_cache
 from itertools import accumulate, combinations
 
 from mys3d import limits
-from mys3d.duties.voting import voters_wanted
+from mys3d.duties.membership.voting import voters_wanted
 from mys3d.health.states import Tolerance
 from mys3d.health.troubles import Trouble
 from mys3d.messages import Message

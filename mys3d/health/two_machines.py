@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from mys3d.auth.admission import name_or_id
-from mys3d.duties.layouts import nodes_of
+from mys3d.duties.membership.layouts import nodes_of
 from mys3d.health.reports import Reports
 from mys3d.messages import Remedy
 from mys3d.messages.units import size

@@ -1,4 +1,4 @@
-"""The progress of a run that frees the space of deleted objects (duties/reclaim.py)."""
+"""The progress of a run that frees the space of deleted objects (duties/gc/reclaim.py)."""
 
 import enum
 from typing import Final

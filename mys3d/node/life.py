@@ -36,42 +36,42 @@ from mys3d.brokers.publisher import BrokerPublisher
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.identity import Life
 from mys3d.consensus.machine import MACHINE
-from mys3d.duties.access_logs import AccessLogs
-from mys3d.duties.alerts import QUESTION, Alerts
-from mys3d.duties.backups import ScheduledBackups
+from mys3d.duties.buckets.access_logs import AccessLogs
+from mys3d.duties.buckets.backups import ScheduledBackups
+from mys3d.duties.buckets.counting import counting
+from mys3d.duties.buckets.inventories import inventories
+from mys3d.duties.buckets.lifecycle import lifecycle
+from mys3d.duties.buckets.restores import restoring
+from mys3d.duties.buckets.snapshot_schedules import SnapshotSchedules
+from mys3d.duties.buckets.trash import emptying_trash
 from mys3d.duties.carrier import CarriedBodies
-from mys3d.duties.chart_file import ChartFile
-from mys3d.duties.comparison import Comparison
-from mys3d.duties.conversion import Conversion
-from mys3d.duties.counting import counting
-from mys3d.duties.disk_copies import DiskCopying
 from mys3d.duties.duty import Duty, run_duties
-from mys3d.duties.events import Events
-from mys3d.duties.filling import Filling
-from mys3d.duties.full_nodes import full_nodes
-from mys3d.duties.gc import Collector, Epochs
-from mys3d.duties.history import History
-from mys3d.duties.inventories import inventories
-from mys3d.duties.key_uses import KeyUses
-from mys3d.duties.lifecycle import lifecycle
-from mys3d.duties.membership import Membership
-from mys3d.duties.reaping import reaping
-from mys3d.duties.recent import Recent
-from mys3d.duties.reclaim import Reclaimer
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.replication import Replicator
-from mys3d.duties.restores import restoring
-from mys3d.duties.rotation import rotation
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.erasure.conversion import Conversion
+from mys3d.duties.erasure.planner import ShardPlanning
+from mys3d.duties.events.delivery import Events
+from mys3d.duties.gc.collector import Collector, Epochs
+from mys3d.duties.gc.reaping import reaping
+from mys3d.duties.gc.reclaim import Reclaimer
+from mys3d.duties.gc.snapshot_sweeping import sweeping
+from mys3d.duties.membership.changes import Membership
+from mys3d.duties.membership.full_nodes import full_nodes
+from mys3d.duties.membership.key_rotation import rotation
+from mys3d.duties.membership.single_machine import CatchUp, SingleWriter
+from mys3d.duties.monitoring.alerts import QUESTION, Alerts
+from mys3d.duties.monitoring.chart_file import ChartFile
+from mys3d.duties.monitoring.disk_forecast import Filling
+from mys3d.duties.monitoring.key_uses import KeyUses
+from mys3d.duties.monitoring.node_warnings import KeyServerProbe, Served, certificates, identity_providers
+from mys3d.duties.monitoring.recent_requests import Recent
+from mys3d.duties.monitoring.registry_comparison import Comparison
+from mys3d.duties.monitoring.registry_warnings import Watchlist
+from mys3d.duties.monitoring.request_history import History
+from mys3d.duties.monitoring.usage import Usage
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.disk_copies import DiskCopying
+from mys3d.duties.repair.scrub import Scrub
+from mys3d.duties.replication.scheduler import Replicator
 from mys3d.duties.service import Service, own_status
-from mys3d.duties.shard_planning import ShardPlanning
-from mys3d.duties.single_machine import CatchUp, SingleWriter
-from mys3d.duties.snapshot_schedules import SnapshotSchedules
-from mys3d.duties.sweeping import sweeping
-from mys3d.duties.trash import emptying_trash
-from mys3d.duties.usage import Usage
-from mys3d.duties.warnings import KeyServerProbe, Served, certificates, identity_providers
-from mys3d.duties.watchlist import Watchlist
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.filesystem import devices

@@ -12,9 +12,9 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.members import stop_verdict
-from mys3d.duties.membership import holds_nothing
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.membership.changes import holds_nothing
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Rejected, Unavailable
 from mys3d.health.problems import problems_of, troubles_of
 from mys3d.health.reports import Reports, collect_reports

@@ -16,8 +16,8 @@ from mys3d import limits
 from mys3d.api.services import Services
 from mys3d.auth.identities import without_policies
 from mys3d.auth.needs import ANY
-from mys3d.duties.access_logs import BY_EVENT, LOGGING, LogTarget, needs_of
-from mys3d.duties.delivery import origin_of, target_now
+from mys3d.duties.buckets.access_logs import BY_EVENT, LOGGING, LogTarget, needs_of
+from mys3d.duties.buckets.report_objects import origin_of, target_now
 from mys3d.errors import Rejected, S3Error, Unavailable
 from mys3d.messages import Message
 from mys3d.model.access import account_number

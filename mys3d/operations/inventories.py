@@ -8,7 +8,7 @@ from dataclasses import fields
 from typing import Annotated, Final
 
 from mys3d import limits
-from mys3d.duties.inventories import INVENTORIES, RUNS, Inventory, needs_of
+from mys3d.duties.buckets.inventories import INVENTORIES, RUNS, Inventory, needs_of
 from mys3d.operations import configurations
 from mys3d.operations.authoring import author_of, check_author
 from mys3d.operations.call import Call, bucket_for_write, propose_for

@@ -9,7 +9,7 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
-from mys3d.duties.held_events import needs_of
+from mys3d.duties.events.held import needs_of
 from mys3d.errors import S3Error
 from mys3d.messages import Message
 from mys3d.model.events import Rules

@@ -10,7 +10,7 @@ from typing import Annotated, Final
 import msgspec
 
 from mys3d import limits
-from mys3d.duties.copying import needs_of, with_authors
+from mys3d.duties.replication.job import needs_of, with_authors
 from mys3d.errors import Reason, Rejected, S3Error, message_of
 from mys3d.messages import Message
 from mys3d.model.buckets import Bucket

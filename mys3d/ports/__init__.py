@@ -552,7 +552,7 @@ class Ports:
     mirrors: Callable[[], Mirrors] = Mirrors
     duties: dict[str, Work] = field(default_factory=dict)  # by name
     warnings: Warnings = field(default_factory=Warnings)
-    watched: dict[str, tuple[int | str, ...]] = field(default_factory=dict)  # see duties/watchlist
+    watched: dict[str, tuple[int | str, ...]] = field(default_factory=dict)  # see duties/monitoring/registry_warnings
     audit: Audit = field(default_factory=NoAudit)
     http: Http = field(default_factory=NoHttp)
     publisher: Callable[[], Publisher] = _no_publisher  # makes one for a message broker

@@ -1,7 +1,7 @@
 """The change of a blob between copies and shards.        Floor: registry (pure).
 
 The form changes only after the new one is durable in all its places, under a plan, a layout and an epoch of garbage
-collection in which it cannot have been dropped since. The old form is dropped later (`duties/gc`).
+collection in which it cannot have been dropped since. The old form is dropped later (`duties/gc/collector`).
 """
 
 from collections.abc import Iterator, Sequence

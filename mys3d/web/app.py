@@ -16,7 +16,7 @@ from quart_trio import QuartTrio
 
 from mys3d import limits
 from mys3d.admin.calls import CALLS, Call
-from mys3d.duties.recent import Recent
+from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.model.admin_calls import SCHEME
 from mys3d.ports import ADMIN, Event
 from mys3d.s3.uri import bucket_of_host, site_of

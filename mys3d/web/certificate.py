@@ -13,7 +13,7 @@ import trio
 from cryptography import x509
 
 from mys3d import limits
-from mys3d.duties.warnings import Served
+from mys3d.duties.monitoring.node_warnings import Served
 from mys3d.errors import Unavailable
 from mys3d.model.names import Instant
 

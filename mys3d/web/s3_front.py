@@ -11,7 +11,7 @@ from typing import Any, Final
 import trio
 
 from mys3d import limits
-from mys3d.duties.recent import Recent
+from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.errors import S3Error, Unavailable
 from mys3d.ports import SPENT, Event, Spent
 from mys3d.runtime.meters import Counter, Gauge, Histogram

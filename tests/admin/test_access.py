@@ -18,7 +18,7 @@ from mys3d.admin.access import (
     rotate_secrets,
 )
 from mys3d.auth.vault import NONCE_BYTES, Vault
-from mys3d.duties.rotation import write_down
+from mys3d.duties.membership.key_rotation import write_down
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages.wire import to_plain
 from mys3d.model.members import MemberState

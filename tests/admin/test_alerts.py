@@ -11,8 +11,8 @@ from mys3d import limits
 from mys3d.admin import alerts, calls
 from mys3d.admin import targets as admin_targets
 from mys3d.auth.vault import Vault
-from mys3d.duties import rotation
-from mys3d.duties.warnings import KEY_SERVER_FAILS
+from mys3d.duties.membership import key_rotation
+from mys3d.duties.monitoring.node_warnings import KEY_SERVER_FAILS
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages.wire import to_plain
 from mys3d.model.problems import Kind
@@ -88,10 +88,10 @@ async def test_it_is_no_target_of_events(node: Any) -> None:
 async def test_it_outlasts_rotations_of_the_cluster_key(node: Any, make_keychain: Any, papers_of: Any) -> None:
     ports, keys = node.ports, make_keychain(node.ports)
     await ports.registry.propose(UpdateMember(ports.node, certificate=papers_of(0).certificate))
-    await rotation.write_down(ports, keys)
+    await key_rotation.write_down(ports, keys)
     await alerts.set_webhook(ports, keys.vault, HOOK)
     for _ in range(2):
-        await rotation.rotate(ports, keys, lambda: papers_of(0).authority)
+        await key_rotation.rotate(ports, keys, lambda: papers_of(0).authority)
     assert str((await alerts.try_out(ports, keys.vault, calls.TryAlerts())).trouble) == ""
 
 

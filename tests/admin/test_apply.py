@@ -14,7 +14,7 @@ from mys3d.admin.access import create_key, create_user, delete_user
 from mys3d.admin.apply import add_missing, apply_document
 from mys3d.admin.declared import Key, read_state
 from mys3d.auth.vault import NONCE_BYTES, Vault
-from mys3d.duties.rotation import write_down
+from mys3d.duties.membership.key_rotation import write_down
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages.wire import to_plain
 from mys3d.model.buckets import Versioning

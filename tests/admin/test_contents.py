@@ -10,7 +10,7 @@ from mys3d.admin import calls
 from mys3d.admin.access import create_user
 from mys3d.admin.calls.buckets import Contents
 from mys3d.admin.contents import bucket_of, bucket_trend, count_contents, create_bucket, empty_bucket, list_buckets
-from mys3d.duties.usage import Usage
+from mys3d.duties.monitoring.usage import Usage
 from mys3d.errors import Reason, Rejected
 from mys3d.model.body import InlineBlobs
 from mys3d.model.buckets import Versioning

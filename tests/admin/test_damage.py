@@ -11,7 +11,7 @@ import tests.sites
 from mys3d.admin import calls
 from mys3d.admin.calls import LostObject
 from mys3d.admin.damage import _remove, examine, find_lost, lost_objects, scrub_nodes, sentences_of
-from mys3d.duties.throttle import Throttle
+from mys3d.duties.repair.throttle import Throttle
 from mys3d.engine.get import read_blob
 from mys3d.errors import NoGoodCopy, Reason, Rejected, Unavailable
 from mys3d.model.body import BlobRef, InlineBlobs

@@ -13,8 +13,8 @@ from mys3d.admin import calls
 from mys3d.admin.capacity import Configured
 from mys3d.admin.disk_changes import add_disks, list_disks
 from mys3d.admin.handlers import HANDLERS
-from mys3d.duties.disk_copies import DiskCopying
 from mys3d.duties.duty import run_duties
+from mys3d.duties.repair.disk_copies import DiskCopying
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.filesystem import devices
 from mys3d.limits import MIB

@@ -8,7 +8,7 @@ import pytest
 from mys3d.admin.plans import Stored
 from mys3d.admin.survive import plan_survive
 from mys3d.cli.disks import plan_lines
-from mys3d.duties.shard_planning import places_of_members
+from mys3d.duties.erasure.planner import places_of_members
 from mys3d.messages.units import odds
 from mys3d.model.shards import Goal
 from mys3d.placement.shards import best_shape, goal_of, usable_as_copies

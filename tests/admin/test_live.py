@@ -12,9 +12,9 @@ import trio
 from mys3d import limits
 from mys3d.admin import calls, live
 from mys3d.admin.calls import Shown
-from mys3d.duties.filling import Filling
-from mys3d.duties.history import History
-from mys3d.duties.recent import Recent
+from mys3d.duties.monitoring.disk_forecast import Filling
+from mys3d.duties.monitoring.recent_requests import Recent
+from mys3d.duties.monitoring.request_history import History
 from mys3d.duties.service import Service
 from mys3d.errors import Rejected, Unavailable
 from mys3d.ports import Event, Ports, Spent

@@ -16,8 +16,8 @@ from mys3d.admin.members import (
     remove_member,
 )
 from mys3d.duties.duty import run_duties
-from mys3d.duties.layouts import nodes_of
-from mys3d.duties.membership import Membership
+from mys3d.duties.membership.changes import Membership
+from mys3d.duties.membership.layouts import nodes_of
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Reason, Rejected
 from mys3d.health.troubles import Trouble

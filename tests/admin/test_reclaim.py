@@ -4,8 +4,8 @@ from typing import Any
 
 from mys3d.admin import calls
 from mys3d.admin.reclaim import reclaim
-from mys3d.duties.gc import Collector
-from mys3d.duties.reclaim import Reclaimer
+from mys3d.duties.gc.collector import Collector
+from mys3d.duties.gc.reclaim import Reclaimer
 from mys3d.model.reclaim import ReclaimPhase
 
 

@@ -16,10 +16,10 @@ from mys3d.auth.admission import admit
 from mys3d.cli import damage
 from mys3d.cli.start import join as join_command
 from mys3d.config.cluster_settings import SingleMachineWrites, WriteQuorum
-from mys3d.duties.comparison import Comparison
 from mys3d.duties.duty import run_duties
-from mys3d.duties.gc import Collector, Epochs
-from mys3d.duties.reclaim import Reclaimer
+from mys3d.duties.gc.collector import Collector, Epochs
+from mys3d.duties.gc.reclaim import Reclaimer
+from mys3d.duties.monitoring.registry_comparison import Comparison
 from mys3d.health import absent, disks, problems, protection, two_machines
 from mys3d.messages.catalogue import entry_of
 from mys3d.model.digest import digest_of

@@ -9,7 +9,7 @@ from mys3d.admin import calls
 from mys3d.admin.calls import CALLS
 from mys3d.admin.handlers import HANDLERS
 from mys3d.admin.services import CALLER, REQUEST, Services
-from mys3d.duties.usage import Usage
+from mys3d.duties.monitoring.usage import Usage
 from mys3d.errors import Unavailable
 from mys3d.registry.codec import RowDamaged
 

@@ -1,23 +1,23 @@
-"""Warnings show at every node, and change no health. tests/duties/test_watchlist.py has each of the registry's."""
+"""Warnings show at every node, and change no health. tests/duties/monitoring/test_registry_warnings.py has each of the registry's."""
 
 from typing import Any
 
 import trio
 
-import tests.duties.test_watchlist
+import tests.duties.monitoring.test_registry_warnings
 from mys3d import limits
 from mys3d.admin.status import cluster_status
 from mys3d.admin.warnings import cluster_warnings
-from mys3d.duties.warnings import KEY_SERVER_FAILS
-from mys3d.duties.watchlist import Watchlist
+from mys3d.duties.monitoring.node_warnings import KEY_SERVER_FAILS
+from mys3d.duties.monitoring.registry_warnings import Watchlist
 from mys3d.model.problems import Kind
 from mys3d.node.verdicts import Verdicts
 from mys3d.registry.commands import CreateUser
 from tests.admin.test_status import settled
-from tests.duties.test_watchlist import ANN, add_key
+from tests.duties.monitoring.test_registry_warnings import ANN, add_key
 from tests.typing_in import type_in
 
-ports = tests.duties.test_watchlist.ports
+ports = tests.duties.monitoring.test_registry_warnings.ports
 
 
 async def test_every_node_shows_all_warnings_and_stays_healthy(make_grid: Any) -> None:

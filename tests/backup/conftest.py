@@ -20,7 +20,7 @@ from mys3d.backup.manifests import backups_in
 from mys3d.backup.places import FileInfo, Folder, Place
 from mys3d.backup.repairing import Repair
 from mys3d.backup.verifying import Report, Verification
-from mys3d.duties.rotation import write_down
+from mys3d.duties.membership.key_rotation import write_down
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef

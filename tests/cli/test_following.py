@@ -19,7 +19,7 @@ from mys3d.admin.survive import plan_survive, protection_of
 from mys3d.cli import admin_client, following
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.root import root
-from mys3d.duties.restores import BUCKET_QUOTA
+from mys3d.duties.buckets.restores import BUCKET_QUOTA
 from mys3d.messages import Message, verbatim
 from mys3d.messages.wire import to_plain
 from mys3d.model import restores, schedules

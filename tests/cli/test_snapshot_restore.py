@@ -11,8 +11,8 @@ from mys3d import limits
 from mys3d.admin import calls
 from mys3d.cli import admin_client
 from mys3d.cli.failure import Exit, Failure
+from mys3d.duties.buckets.restores import restoring
 from mys3d.duties.duty import run_duties
-from mys3d.duties.restores import restoring
 from mys3d.messages import verbatim
 from mys3d.messages.wire import to_plain
 from mys3d.model.restores import Action, Amount, State

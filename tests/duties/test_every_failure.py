@@ -8,7 +8,7 @@ import trio
 from mys3d import limits
 from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.duties.duty import run_duties
-from mys3d.duties.shard_planning import ShardPlanning
+from mys3d.duties.erasure.planner import ShardPlanning
 from mys3d.engine.get import read_blob
 from mys3d.errors import Unavailable
 from mys3d.model.digest import partition_of
@@ -16,7 +16,7 @@ from mys3d.model.shards import FailureDomains
 from mys3d.registry import invariants, queries
 from mys3d.registry.commands import ChangeSettings
 from tests.coding import absent_shards, content, directory_id, put_coded, start_shard_repair
-from tests.duties.test_shard_planning import at_once  # noqa: F401 # a fixture
+from tests.duties.erasure.test_planner import at_once  # noqa: F401 # a fixture
 
 pytestmark = [pytest.mark.campaign, pytest.mark.usefixtures("at_once")]
 

@@ -13,8 +13,8 @@ import pytest
 import trio
 
 from mys3d.config.cluster_settings import CLUSTER_SETTINGS
-from mys3d.duties import gc
-from mys3d.duties.gc import Collector, Epochs
+from mys3d.duties.gc import collector
+from mys3d.duties.gc.collector import Collector, Epochs
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import OutcomeUnknown, Unavailable
 from mys3d.model.body import BlobRef
@@ -169,7 +169,7 @@ async def test_a_commit_of_any_epoch_is_found_out(
 async def test_deleting_in_spite_of_touches_is_found_out(
     race: Any, autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(gc, "_GRACE", -CLUSTER_SETTINGS["gc_period_ms"].about.most)  # every touch is old enough
+    monkeypatch.setattr(collector, "_GRACE", -CLUSTER_SETTINGS["gc_period_ms"].about.most)  # every touch is old enough
     assert await found(race)
 
 

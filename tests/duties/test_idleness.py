@@ -4,9 +4,9 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.duties.comparison import Comparison
 from mys3d.duties.duty import run_duties
-from mys3d.duties.gc import Collector, Epochs
+from mys3d.duties.gc.collector import Collector, Epochs
+from mys3d.duties.monitoring.registry_comparison import Comparison
 from mys3d.registry.commands import ChangeSettings, CondemnRows
 
 PERIOD_SECONDS = 20

@@ -11,8 +11,8 @@ from mys3d.admin import calls
 from mys3d.admin.calls import Act
 from mys3d.admin.damage import find_lost, lost_objects
 from mys3d.duties.duty import run_duties
-from mys3d.duties.gc import Collector, Epochs
-from mys3d.duties.layouts import nodes_of
+from mys3d.duties.gc.collector import Collector, Epochs
+from mys3d.duties.membership.layouts import nodes_of
 from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of

@@ -14,9 +14,9 @@ from mys3d.admin.calls import Act, ClusterStatus
 from mys3d.admin.members import INSIST, depart, remove_member
 from mys3d.admin.status import cluster_status
 from mys3d.duties.duty import run_duties
-from mys3d.duties.layouts import nodes_of
-from mys3d.duties.membership import Membership
-from mys3d.duties.single_machine import CatchUp, SingleWriter
+from mys3d.duties.membership.changes import Membership
+from mys3d.duties.membership.layouts import nodes_of
+from mys3d.duties.membership.single_machine import CatchUp, SingleWriter
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import OutcomeUnknown, Unavailable
 from mys3d.model.body import BlobRef

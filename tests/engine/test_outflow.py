@@ -12,7 +12,7 @@ from trio.testing import MockClock
 
 from mys3d import limits
 from mys3d.duties.duty import run_duties
-from mys3d.duties.gc import Collector, Epochs
+from mys3d.duties.gc.collector import Collector, Epochs
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.get import read_body
 from mys3d.engine.outflow import Outflow

@@ -5,7 +5,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from mys3d.duties.rebuilds import Rebuild, Stage
+from mys3d.duties.membership.rebuilds import Rebuild, Stage
 from mys3d.health.absent import absent_members
 from mys3d.model.members import Intent, MemberState
 from tests.reports import reports

@@ -6,7 +6,7 @@ import pytest
 
 from mys3d.admin.plans import Stored, plan_of, setup_of
 from mys3d.admin.status import sentence_of
-from mys3d.duties.shard_planning import places_of_node
+from mys3d.duties.erasure.planner import places_of_node
 from mys3d.health.drives import drive_problems
 from mys3d.health.problems import problems_of, troubles_of
 from mys3d.health.reports import tolerance_of

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from mys3d.duties.layouts import begin, gains
+from mys3d.duties.membership.layouts import begin, gains
 from mys3d.duties.service import own_status
 from mys3d.engine.budget import BufferBudget
 from mys3d.health.moving import progress_of

@@ -17,7 +17,7 @@ COMMAND = re.compile(rf"(?<![\w/.-])mys3d (?:{'|'.join(COMMANDS)})\b|(?<![\w-])-
 # The exceptions, with what names a command there.
 NOT_ADVICE = {
     "admin/alerts.py": "the help of a metric",
-    "duties/events.py": "the help of a metric",
+    "duties/events/delivery.py": "the help of a metric",
     "registry/snapshots.py": "a refusal that released nodes store in a row",
     "config/cluster_settings.py": "the help of each setting, for the reference",
     "config/settings.py": "the default of a setting, for the reference",

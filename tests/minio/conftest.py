@@ -14,8 +14,8 @@ from mys3d.admin.services import Services as Parts
 from mys3d.api.services import Services
 from mys3d.auth.issuers import Issuers
 from mys3d.duties.duty import run_duties
-from mys3d.duties.rotation import write_down
-from mys3d.duties.usage import Usage
+from mys3d.duties.membership.key_rotation import write_down
+from mys3d.duties.monitoring.usage import Usage
 from mys3d.engine.budget import BufferBudget
 from mys3d.iam.front import serve as serve_iam
 from mys3d.minio.calls import TABLE, Body

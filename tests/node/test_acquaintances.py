@@ -12,7 +12,7 @@ from structlog.testing import capture_logs
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
 from mys3d.consensus.memory import MemoryCluster
-from mys3d.duties.rotation import rotate, write_down
+from mys3d.duties.membership.key_rotation import rotate, write_down
 from mys3d.errors import Unavailable
 from mys3d.model.members import Addresses, Member, MemberState
 from mys3d.model.names import Instant, LogIndex, NodeId

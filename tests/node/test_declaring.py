@@ -14,7 +14,7 @@ from mys3d.admin.access import delete_key
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import AutoEncryption
-from mys3d.duties.rotation import write_down
+from mys3d.duties.membership.key_rotation import write_down
 from mys3d.model.names import AccessKey, BucketName
 from mys3d.node.declaring import add_declared, enforce_settings, sources_of, without_declared
 from mys3d.ports import Ports

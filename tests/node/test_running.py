@@ -24,7 +24,7 @@ from mys3d.cli.nodes import read_node
 from mys3d.config import BlobsFolder, NodeConfig
 from mys3d.consensus.generations import GenerationStore
 from mys3d.consensus.store_faults import StoreStuck
-from mys3d.duties.history import History
+from mys3d.duties.monitoring.request_history import History
 from mys3d.errors import Unavailable
 from mys3d.filesystem import devices
 from mys3d.node.files import CHARTS_FILE, NODE_FILE

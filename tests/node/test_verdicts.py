@@ -9,8 +9,8 @@ import trio
 
 from mys3d.blobs.memory import MemoryBlobs
 from mys3d.consensus.memory import MemoryCluster
-from mys3d.duties.repair import MissingCopies
-from mys3d.duties.scrub import Scrub
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Unavailable
 from mys3d.health.troubles import ALL_TROUBLES, Trouble
 from mys3d.model.names import LogIndex, NodeId

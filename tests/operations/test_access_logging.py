@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.duties.access_logs import LOGGING
+from mys3d.duties.buckets.access_logs import LOGGING
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.model.names import BucketName

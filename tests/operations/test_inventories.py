@@ -12,7 +12,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.auth.transit import Transit
-from mys3d.duties.inventories import make_due
+from mys3d.duties.buckets.inventories import make_due
 from mys3d.engine.budget import BufferBudget
 from tests.auth.test_transit import WITH_TOKEN, MemoryVault
 from tests.operations.fields import VERSIONING

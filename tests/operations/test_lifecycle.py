@@ -4,7 +4,7 @@ from typing import Any
 
 from mys3d.admin import calls
 from mys3d.admin.lifecycle import status
-from mys3d.duties.lifecycle import ACTIONS
+from mys3d.duties.buckets.lifecycle import ACTIONS
 from tests import aging
 from tests.aging import DAY, EXPIRY, MIDNIGHT, Store, el
 from tests.operations.test_inventories import listed, wanted

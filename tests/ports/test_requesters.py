@@ -9,7 +9,7 @@ from zlib import crc32
 import pytest
 
 from mys3d import limits
-from mys3d.duties.delivery import deliver
+from mys3d.duties.buckets.report_objects import deliver
 from mys3d.model.changes import Stream
 from mys3d.ports import requesters
 from mys3d.registry import commands, members, outbox, queries

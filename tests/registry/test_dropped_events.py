@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.duties.watchlist import of_backlogs
+from mys3d.duties.monitoring.registry_warnings import of_backlogs
 from mys3d.model.changes import Dropped, Stream, What
 from mys3d.model.events import Rule, Rules, Selection
 from mys3d.registry import codec, dropped_events, faults, keys, members, outbox, targets

@@ -7,7 +7,7 @@ import tests.sites
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.lifecycle import status
-from mys3d.duties.lifecycle import run_due
+from mys3d.duties.buckets.lifecycle import run_due
 from mys3d.errors import Rejected
 from mys3d.model.lifecycle import Action, Form, Lifecycle, Rule
 from mys3d.registry import queries

@@ -6,7 +6,7 @@ import tests.sites
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.replication import resync
-from mys3d.duties.lifecycle import run_due
+from mys3d.duties.buckets.lifecycle import run_due
 from mys3d.model.replication import Replication
 from mys3d.objects.undelete import undo_of
 from mys3d.registry import keys, replication, trash

@@ -16,7 +16,7 @@ from mys3d.blobs.record import Key, shard_key
 from mys3d.blobs.shards import StoreShards
 from mys3d.blobs.store import BlobStore
 from mys3d.consensus.consensus import Consensus
-from mys3d.duties import surplus
+from mys3d.duties.gc import surplus
 from mys3d.erasure import shards
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from mys3d.duties.layouts import nodes_of
+from mys3d.duties.membership.layouts import nodes_of
 from mys3d.registry import queries
 from tests.simulation.claims import status_of
 from tests.simulation.disk_operator import LOOK_SECONDS, PATIENCE_SECONDS, DiskOperator

@@ -26,12 +26,14 @@ from mys3d.consensus.disk import FileDisk
 from mys3d.consensus.mirror_list import MirrorList
 from mys3d.consensus.mirrored_store import MirroredStore
 from mys3d.consensus.raft import Raft
-from mys3d.duties import absences, candidates, converter, gc, membership, surplus, sweeping
-from mys3d.duties.converter import Batch, Converter
-from mys3d.duties.gc import Collector
-from mys3d.duties.rebuilds import Outlook
-from mys3d.duties.shard_scan import ShardScan
-from mys3d.duties.voting import Electorate
+from mys3d.duties.erasure import converter
+from mys3d.duties.erasure.converter import Batch, Converter
+from mys3d.duties.gc import candidates, collector, snapshot_sweeping, surplus
+from mys3d.duties.gc.collector import Collector
+from mys3d.duties.membership import absences, changes
+from mys3d.duties.membership.rebuilds import Outlook
+from mys3d.duties.membership.voting import Electorate
+from mys3d.duties.repair.shard_scan import ShardScan
 from mys3d.engine import intake, replicate
 from mys3d.engine.chain import Transfer
 from mys3d.engine.scheme import CopyScheme
@@ -59,7 +61,7 @@ class Mutant:
 
 
 FUZZ = "raft fuzz"
-DROP_TEST = "tests/duties/test_surplus.py::test_each_condition_keeps_a_copy_that_a_bug_in_it_drops"
+DROP_TEST = "tests/duties/gc/test_surplus.py::test_each_condition_keeps_a_copy_that_a_bug_in_it_drops"
 FORM_TEST = "tests/registry/test_forms.py::test_an_outdated_change_is_refused"
 MUTANTS: dict[str, Mutant] = {}
 
@@ -257,7 +259,7 @@ def references_not_looked_at(stack: ExitStack) -> None:
         def reference(self, *_: object) -> None:
             return None
 
-    stack.enter_context(patch.object(gc, "queries", Blind(gc.queries)))
+    stack.enter_context(patch.object(collector, "queries", Blind(collector.queries)))
     stack.enter_context(patch.object(candidates, "references", Blind(candidates.references)))
 
 
@@ -316,12 +318,12 @@ def status_is_pessimistic(stack: ExitStack) -> None:
 
 @mutant("the first members vote, whatever their zones", "zones")
 def votes_ignore_zones(stack: ExitStack) -> None:
-    real = membership.voting_step
+    real = changes.voting_step
 
     def voting_step(known: Electorate) -> object:
         return real(replace(known, members=tuple(msgspec.structs.replace(each, zone="") for each in known.members)))
 
-    stack.enter_context(patch.object(membership, "voting_step", voting_step))
+    stack.enter_context(patch.object(changes, "voting_step", voting_step))
 
 
 @mutant("the copies of a dead node wait for an operator", "no-operator")
@@ -366,7 +368,7 @@ def no_sweep(stack: ExitStack) -> None:
     async def unswept(_: object) -> list[object]:
         return []
 
-    stack.enter_context(patch.object(sweeping, "unswept", unswept))
+    stack.enter_context(patch.object(snapshot_sweeping, "unswept", unswept))
 
 
 # --- the disks of one machine
@@ -557,7 +559,7 @@ def form_against_the_goal(stack: ExitStack) -> None:
     stack.enter_context(patch.object(coding_plans, "plan_numbered", numbered))
 
 
-@mutant("a form is proposed although a place has not taken its shards", "tests/duties/test_converter.py")
+@mutant("a form is proposed although a place has not taken its shards", "tests/duties/erasure/test_converter.py")
 def form_despite_a_refusal(stack: ExitStack) -> None:
     real = converter.put_shards
 
@@ -578,7 +580,9 @@ def report_of_an_old_plan(stack: ExitStack) -> None:
     stack.enter_context(patch.object(ReportShards, "apply", apply_now))
 
 
-@mutant("a partition is reported although some of its shards could not be stored", "tests/duties/test_shard_scan.py")
+@mutant(
+    "a partition is reported although some of its shards could not be stored", "tests/duties/repair/test_shard_scan.py"
+)
 def report_despite_failures(stack: ExitStack) -> None:
     async def note_failures(*_: object) -> None:
         await trio.lowlevel.checkpoint()

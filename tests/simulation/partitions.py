@@ -5,7 +5,7 @@ layout of all of them, take the time of a simulated cluster with some dozen blob
 """
 
 from mys3d.blobs import index, rendezvous
-from mys3d.duties import gc
+from mys3d.duties.gc import collector
 from mys3d.model import digest
 from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
@@ -55,7 +55,7 @@ EXCHANGED = {
     _references: references,
     _partition_keys: partition_keys,
     _edges_of: edges_of,
-    gc._mark: mark,
+    collector._mark: mark,
 }
 DERIVED = (  # from the number of partitions, when a module is imported
     (shards, "_PARTITIONS", COUNT),

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import trio
 
 from mys3d import limits
-from mys3d.duties.layouts import nodes_of
+from mys3d.duties.membership.layouts import nodes_of
 from mys3d.model.members import Layout
 from mys3d.model.names import NodeId
 from mys3d.registry import keys, queries, references

@@ -17,7 +17,7 @@ import trio
 
 from mys3d.auth.admission import admit, create_token
 from mys3d.auth.vault import NONCE_BYTES
-from mys3d.duties.rotation import renew
+from mys3d.duties.membership.key_rotation import renew
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.model import digest as digests
 from mys3d.model.digest import digest_of

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 import trio
 
-from mys3d.duties.recent import Recent
+from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.ports import SPENT, Event
 from mys3d.s3.message import BodySource, Request, Response
 from mys3d.web.s3_front import S3Front

@@ -11,7 +11,7 @@ import msgspec
 from mys3d.audit.lines import Owner
 from mys3d.auth.vault import ClusterKeys
 from mys3d.blobs.outside import Location
-from mys3d.duties.access_logs import LogTarget
+from mys3d.duties.buckets.access_logs import LogTarget
 from mys3d.model.audit import Served
 from mys3d.model.body import BlobRef
 from mys3d.model.changes import Requester

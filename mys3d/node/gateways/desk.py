@@ -17,8 +17,8 @@ from mys3d.api.services import Services
 from mys3d.audit.lines import Owner
 from mys3d.audit.log import NOBODY, AuditLog
 from mys3d.blobs.outside import Location
-from mys3d.duties.access_logs import LogTarget
-from mys3d.duties.recent import Recent
+from mys3d.duties.buckets.access_logs import LogTarget
+from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.engine.direct_shards import still_in_shards, write_shards
 from mys3d.engine.holdings import held_at, touch_shards
 from mys3d.engine.replicate import copy_to

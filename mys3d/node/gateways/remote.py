@@ -12,8 +12,8 @@ from typing import Final
 from mys3d import limits
 from mys3d.blobs.outside import Location, OutsideReader
 from mys3d.blobs.record import shard_key
-from mys3d.duties.access_logs import AccessLogs, LogTarget
-from mys3d.duties.recent import Recent
+from mys3d.duties.buckets.access_logs import AccessLogs, LogTarget
+from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.errors import Unavailable
 from mys3d.model.audit import Served
 from mys3d.model.body import BlobRef

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from mys3d.duties.lifecycle import Preview, preview
+from mys3d.duties.buckets.lifecycle import Preview, preview
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.lifecycle import Action, Form, Lifecycle, Rule
 from mys3d.registry import queries

@@ -7,7 +7,7 @@ import trio
 
 import tests.web.console.outside
 from mys3d.admin.calls import ListTargets, ReplicationStatus
-from mys3d.duties.replication import Replicator
+from mys3d.duties.replication.scheduler import Replicator
 from mys3d.messages.wire import to_plain
 from tests.operations.test_replication import add_target
 from tests.sites import refusal

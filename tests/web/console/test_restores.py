@@ -6,7 +6,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.duties.restores import advance
+from mys3d.duties.buckets.restores import advance
 from tests.messages.nonsense import nonsense
 from tests.web.console.test_batches import keys
 from tests.web.console.test_trash import sign_in_with

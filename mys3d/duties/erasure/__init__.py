@@ -1,0 +1,1 @@
+"""Plan where shards belong, and convert blobs between copies and shards."""

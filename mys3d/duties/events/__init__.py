@@ -1,0 +1,1 @@
+"""Deliver the event notifications of buckets to their targets."""

@@ -1,0 +1,1 @@
+"""Garbage collection: release references, and delete the copies and shards that nothing needs."""

@@ -1,0 +1,1 @@
+"""Watch the cluster: usage, charts, forecasts, warnings and alerts."""

@@ -1,0 +1,1 @@
+"""Find missing or damaged copies and shards, and restore them."""

@@ -1,0 +1,413 @@
+"""Keep each blob on the wanted number of this node's disks.        Floor: duties. Called by: node.
+
+Law: `ports.copies.least_count` is never too high: it falls with each loss, and rises only by a comparison that no loss
+has overtaken. The wanted number rises with the entry that asks for it, and falls only after a barrier. With two
+machines, a surplus copy may be the second one of a write that reached this machine alone: it stays until the other
+machine lacks nothing. Source: docs/decisions/0057-disks-are-failure-domains.md.
+"""
+
+from collections.abc import Awaitable, Callable, Collection, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import PurePath
+from typing import Final
+
+import trio
+
+from mys3d import limits
+from mys3d.duties.duty import NEVER, Duty, is_witness, on_commands
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
+from mys3d.engine.scheme import present_layout, storing_nodes
+from mys3d.errors import Unavailable
+from mys3d.model.body import BlobRef, batches
+from mys3d.model.digest import partition_of
+from mys3d.model.names import GcEpoch, LogIndex, NodeId, Partition
+from mys3d.model.scrub import CompleteCopies
+from mys3d.model.shards import DirectoryId, Goal
+from mys3d.placement.copies import copies_per_node, has_shards, mirrors_per_node, replicas_of
+from mys3d.ports import DirectoryUsage, Misplaced, Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import BeginLayout, ChangeSettings, DropCodingPlan, InitialiseCluster, ReleaseLayout
+from mys3d.runtime.backoff import next_delay
+from mys3d.runtime.meters import Counter
+
+COPIED_BYTES: Final = Counter(
+    "mys3d_disk_copied_bytes_total", "Bytes copied between the disks of this node to restore missing copies."
+)
+
+_DECIDING: Final = (BeginLayout, ChangeSettings, DropCodingPlan, InitialiseCluster, ReleaseLayout)
+_ANY_TOUCH: Final = GcEpoch(2**63)
+
+
+@dataclass(slots=True)
+class _Known:
+    """What is known of one partition."""
+
+    least_count: int = 1
+    blobs_lacking: int = 0
+    bytes_lacking: int = 0
+    bytes_moving: int = 0
+    is_untidy: bool = False  # it may have copies to move or to drop
+    may_copy: bool = True  # False: that failed, and waits for the next attempt
+    may_tidy: bool = True
+
+
+class DiskCopying:
+    """Compares the disks when something has changed, and works off the differences."""
+
+    def __init__(self, ports: Ports, missing: MissingCopies, scrub: Scrub) -> None:
+        self._ports: Final = ports
+        self._missing: Final = missing
+        self._scrub: Final = scrub
+        self._is_first_check = True  # since the start, and it has met no loss and no lacking copy
+        self._known: Final = {Partition(number): _Known() for number in range(limits.partitions_count)}
+        self._stale: Final = set(self._known)  # to be compared
+        self._mirrors_count = 0  # as the disks were told; 0: not by this duty
+        self._may_lower = True  # the setting may ask for less than the disks keep
+        self._possible_count = 1  # copies that the disks in service allow
+        self._obstacle = ""  # of the last attempt to copy or move
+        self._waiting_for = ""  # before a removal can end
+        self._retry_at, self._retry_seconds = NEVER, limits.disk_retry_seconds_min  # on the clock of trio
+        self._is_polling = False
+        self._bytes_most = 0  # that the running round had to copy and move
+        self.duty: Final = Duty(ports, "disk-copies", self._look, self._rest_seconds)
+        ports.disks.subscribe_suspicions(self._on_suspicion)
+        on_commands(ports.registry, _DECIDING, self._on_setting)
+        ports.registry.on_replaced(self._on_setting)
+        self._on_suspicion(None, 0)
+
+    def _on_setting(self) -> None:
+        with suppress(Unavailable):  # the rows are damaged: this is called again when they are replaced
+            self._raise()
+        self._may_lower = True
+        self.duty.wake()
+
+    def _wanted(self) -> tuple[int, int] | None:
+        """Copies and mirrors, as applied here. None: there is no layout yet."""
+        view = self._ports.registry.view()
+        if (layout := queries.layout(view)) is None:
+            return None
+        replicas, survive = replicas_of(layout), queries.settings(view).survive
+        copies_count = 1 if is_witness(self._ports) else copies_per_node(replicas, survive)
+        with_shards = has_shards(queries.settings(view), queries.coding_plan(view))
+        return copies_count, mirrors_per_node(replicas, survive, with_shards)
+
+    def _raise(self) -> None:
+        wanted, present = self._wanted(), self._ports.disks.copies_count
+        if wanted is not None and (wanted[0] > present or wanted[1] > max(1, self._mirrors_count)):
+            self._want(max(wanted[0], present), max(wanted[1], self._mirrors_count))
+
+    async def _lower(self) -> None:
+        """Raises Unavailable. Rows that lag may show a setting that has been raised since."""
+        self._may_lower = False
+        if self._wanted() not in (None, (self._ports.disks.copies_count, self._mirrors_count)):
+            try:
+                if self._ports.disks.copies_count > 1 or len(self._serving()) > 1:
+                    await self._ports.registry.barrier()
+            except Unavailable:
+                self._may_lower = True
+                raise
+            if (wanted := self._wanted()) is not None:
+                self._want(*wanted)
+
+    def _want(self, copies_count: int, mirrors_count: int) -> None:
+        self._mirrors_count = mirrors_count
+        self._ports.disks.want(copies_count, mirrors_count)
+        self._report()
+
+    def _on_suspicion(self, partition: Partition | None, lost_count: int) -> None:
+        if partition is not None and not lost_count:
+            known = self._known[partition]
+            if not known.is_untidy:  # it is in no hurry, and more may follow
+                known.is_untidy, known.may_tidy = True, False
+                self._retry_later()
+            return
+        self._is_first_check &= not lost_count
+        if partition is None:
+            self._possible_count = self._ports.blobs.usage().copies_count
+            self._retry_seconds, self._obstacle = limits.disk_retry_seconds_min, ""
+            self._unblock()
+        for each in self._known if partition is None else [partition]:
+            known = self._known[each]
+            known.least_count = max(1, min(known.least_count - lost_count, self._possible_count))
+            self._stale.add(each)
+        self._report()
+        self.duty.wake()
+
+    def _retry_later(self) -> None:
+        if self._retry_at == NEVER:
+            self._retry_at = trio.current_time() + self._retry_seconds
+            self._retry_seconds = next_delay(
+                self._retry_seconds, limits.disk_retry_seconds_min, limits.disk_retry_seconds_max
+            )
+            self.duty.wake()
+
+    def _unblock(self) -> None:
+        self._retry_at = NEVER
+        for known in self._known.values():
+            known.may_copy = known.may_tidy = True
+
+    def _rest_seconds(self) -> float:
+        return min(self._retry_at - trio.current_time(), limits.disk_probe_seconds if self._is_polling else NEVER)
+
+    async def _look(self) -> None:
+        """Lacking copies are made without a majority too; all else waits for one."""
+        began, refusal = trio.current_time(), None
+        if began >= self._retry_at:
+            self._unblock()
+        self._raise()
+        if self._may_lower:
+            try:
+                await self._lower()
+            except Unavailable as error:
+                refusal = error
+        try:
+            await self._complete()
+            await self._release_failed()
+            if refusal is not None:
+                raise refusal
+            await self._tidy_all()
+            await self._finish_removals()
+        finally:
+            self._report()
+        rest = min(limits.disk_retry_rest_factor * (trio.current_time() - began), limits.disk_retry_rest_seconds_max)
+        self._retry_at = max(self._retry_at, trio.current_time() + rest)
+
+    def _serving(self) -> list[DirectoryUsage]:
+        return [each for each in self._ports.blobs.usage().directories if not each.offline]
+
+    async def _complete(self) -> None:
+        """Compare what is stale, and make the lacking copies: first those of the blobs with the fewest."""
+        if len(self._serving()) <= 1 and self._stale:
+            self._known.update({partition: _Known() for partition in self._known})
+            self._stale.clear()
+        while True:
+            await self._save_result()
+            lacking = {p: each.least_count for p, each in self._known.items() if each.blobs_lacking and each.may_copy}
+            if self._stale:
+                await self._paced(self._compare, self._some(self._stale), limits.disk_copy_rest_factor)
+            elif lacking:
+                fewest = min(lacking.values())
+                await self._copy(self._some([p for p, count in lacking.items() if count == fewest]))
+            else:
+                return
+
+    async def _save_result(self) -> None:
+        """Let the next start know whether the setting was reached."""
+        self._report()
+        report = self._ports.copies
+        if not report.is_rechecking:
+            self._is_first_check = False
+            is_complete = report.least_count >= report.wanted_count > 1
+            await self._scrub.keep_complete_copies(self._goal() if is_complete else None)
+
+    def _goal(self) -> CompleteCopies:
+        """The names of the disks are left out, because a reboot may change them."""
+        serving = self._serving()
+        disks, ids = {each.disk for each in serving}, sorted(each.id for each in serving)
+        return CompleteCopies(self._ports.disks.copies_count, len(disks), tuple(ids))
+
+    def _some(self, partitions: Collection[Partition]) -> list[Partition]:
+        """As many of them as one comparison takes."""
+        blobs_count = max(1, self._ports.blobs.usage().blobs_count)
+        return sorted(partitions)[: max(1, limits.disk_compare_blobs * limits.partitions_count // blobs_count)]
+
+    async def _compare(self, partitions: Sequence[Partition]) -> list[Misplaced]:
+        self._stale.difference_update(partitions)
+        for partition in partitions:
+            self._known[partition].is_untidy = False
+        try:
+            found = await self._ports.disks.compare(partitions)
+        except Unavailable:
+            self._stale.update(partitions)
+            raise
+        fresh = {partition: _Known(self._possible_count) for partition in partitions}
+        for each in found:
+            known = fresh[partition_of(each.blob.digest)]
+            known.least_count = min(known.least_count, each.disks_count)
+            known.blobs_lacking += each.lacking_count > 0
+            known.bytes_lacking += each.lacking_count * each.blob.length
+            known.bytes_moving += each.moving_count * each.blob.length
+            known.is_untidy = known.is_untidy or not each.lacking_count
+        for partition, known in fresh.items():
+            if partition not in self._stale:  # else something has happened meanwhile
+                before = self._known[partition]
+                known.is_untidy = known.is_untidy or before.is_untidy
+                known.may_copy, known.may_tidy = before.may_copy, before.may_tidy
+                self._known[partition] = known
+        self._report()
+        return found
+
+    async def _copy(self, partitions: Sequence[Partition]) -> None:
+        lacking = [each for each in await self._compare(partitions) if each.lacking_count]
+        fewest = min((each.disks_count for each in lacking), default=0)
+        blobs = [each.blob for each in lacking if each.disks_count == fewest]
+        is_left_to_coding = self._ports.coding.awaits_conversion = self._is_left_to_coding()
+        copied = [blob for blob in blobs if not (is_left_to_coding and blob.length >= limits.coded_bytes_min)]
+        await self._work(self._ports.disks.copy, copied, limits.disk_copy_rest_factor)
+        overtaken = self._stale.intersection(partitions)  # what is left there may be new, and is no failure
+        after = await self._compare(partitions)
+        overtaken |= self._stale
+        left = {each.blob for each in after if each.lacking_count and each.disks_count <= fewest}
+        COPIED_BYTES.add(sum(blob.length for blob in blobs if blob not in left))
+        for partition in sorted({partition_of(blob.digest) for blob in left.intersection(blobs)} - overtaken):
+            self._known[partition].may_copy = False
+            self._retry_later()
+
+    def _is_left_to_coding(self) -> bool:
+        """True while large blobs are being coded, and their lacking copies would take the room that the shards need, as
+        after a restore. The conversion then takes blobs of any age."""
+        plan = queries.coding_plan(self._ports.registry.view())
+        if plan is None or plan.goal is not Goal.SHARDS:
+            return False
+        rooms = {(each.disk, each.device): each.room_bytes for each in self._serving()}
+        return 2 * self._ports.copies.bytes_lacking > sum(rooms.values())
+
+    async def _tidy_all(self) -> None:
+        """Move and drop copies. What has become more urgent meanwhile goes first."""
+        while untidy := [p for p, known in self._known.items() if known.is_untidy and known.may_tidy]:
+            touch_max = await self._touch_max()
+            if touch_max is None and not any(each.is_leaving for each in self._serving()):
+                moving = [partition for partition in untidy if self._known[partition].bytes_moving]
+                self._postpone(set(untidy).difference(moving))
+                untidy = moving
+            if untidy:
+                await self._tidy(self._some(untidy), touch_max)
+            if self._may_lower:
+                await self._lower()
+            await self._complete()
+
+    async def _tidy(self, partitions: Sequence[Partition], touch_max: GcEpoch | None) -> None:
+        async def tidy(blobs: Sequence[BlobRef]) -> None:
+            await self._ports.disks.tidy(blobs, touch_max)
+
+        blobs = [each.blob for each in await self._compare(partitions) if not each.lacking_count]
+        await self._work(tidy, blobs, limits.disk_move_rest_factor)
+        overtaken = self._stale.intersection(partitions)  # what is left there may be new, and is no failure
+        if blobs:
+            await self._compare(partitions)
+        overtaken |= self._stale
+        self._postpone([p for p in partitions if self._known[p].is_untidy and p not in overtaken])
+
+    def _postpone(self, partitions: Collection[Partition]) -> None:
+        for partition in partitions:
+            self._known[partition].may_tidy = False
+            self._retry_later()
+
+    async def _work(
+        self, step: Callable[[Sequence[BlobRef]], Awaitable[None]], blobs: Sequence[BlobRef], rest_factor: int
+    ) -> None:
+        for batch in batches(blobs, limits.disk_copy_blobs_max, limits.disk_copy_bytes_max):
+            try:
+                await self._paced(step, batch, rest_factor)
+            except Unavailable as error:
+                self._obstacle = str(error)
+            else:
+                self._obstacle = self._obstacle if self._is_blocked() else ""
+
+    def _is_blocked(self) -> bool:
+        every = self._known.values()
+        return any((k.bytes_lacking and not k.may_copy) or (k.bytes_moving and not k.may_tidy) for k in every)
+
+    async def _paced(self, step: Callable[..., Awaitable[object]], argument: object, rest_factor: int) -> None:
+        """Take a step, and rest after it if there were requests meanwhile."""
+        began, requests_count = trio.current_time(), self._ports.disks.requests_count
+        await step(argument)
+        factor = 0 if self._ports.disks.requests_count == requests_count else rest_factor
+        await trio.sleep(min(factor * (trio.current_time() - began), limits.disk_rest_seconds_max))
+
+    async def _touch_max(self) -> GcEpoch | None:
+        """The newest touch of a blob whose surplus copies may go now. None: none may. Raises Unavailable."""
+        index = await self._ports.registry.barrier()
+        view = self._ports.registry.view()
+        layout, epoch = present_layout(self._ports), queries.gc_epoch(view)
+        if all(len(table[0]) != 2 for table in (layout.base, layout.target) if table):
+            return _ANY_TOUCH
+        if self._ports.node in (queries.single_writer(view), *(each.node for each in queries.single_copies(view))):
+            return None
+        for node in sorted(storing_nodes(layout, plan=None) - {self._ports.node}):
+            if not await self._lacks_nothing(node, index):
+                return None
+        return GcEpoch(epoch - 2)  # what was pushed since may not be committed yet
+
+    async def _lacks_nothing(self, node: NodeId, index: LogIndex) -> bool:
+        """True if `node` holds every blob that was named up to `index`."""
+        with suppress(Unavailable), trio.move_on_after(limits.status_lag_seconds):
+            while (status := await self._ports.peers.status(node)).raft.applied_index < index:  # noqa: ASYNC110
+                await trio.sleep(limits.status_again_seconds)
+            is_awaiting = status.awaited_index is not None and status.awaited_index <= index
+            return not (status.reconciling or status.blobs_missing or is_awaiting)
+        return False
+
+    async def _release_failed(self) -> None:
+        """A failed directory stays open for as long as it may have the last copy of a blob, or a needed shard."""
+        failed = [each.id for each in self._ports.blobs.usage().directories if each.offline]
+        layout = queries.layout(self._ports.registry.view()) if failed else None
+        is_needed = bool(failed) and self._may_need_shards(failed)
+        may_release = layout is not None and max(self._ports.disks.copies_count, replicas_of(layout)) > 1
+        self._is_polling = may_release and bool(is_needed or self._missing.reconciling or self._missing.blobs_missing)
+        if may_release and not self._is_polling:
+            await self._ports.disks.release_failed()
+
+    def _may_need_shards(self, failed: Collection[DirectoryId]) -> bool:
+        """True while the plan names one of them, unless this node's other directories hold enough to decode all."""
+        plan, coding = queries.coding_plan(self._ports.registry.view()), self._ports.coding
+        if plan is None or not any(place.directory in failed for place in plan.places):
+            return False
+        if coding.plan_number != plan.number or coding.is_checking or coding.lacking or coding.shards_missing:
+            return True
+        serving = {each.id for each in self._serving()}
+        return (
+            min(sum(slot.place.directory in serving for slot in slots) for slots in plan.base)
+            < limits.data_shards_count
+        )
+
+    async def _finish_removals(self) -> None:
+        serving, self._waiting_for = self._serving(), ""
+        for leaving in (each for each in serving if each.is_leaving):
+            if leaving.blobs_count:
+                if not any(known.is_untidy or known.blobs_lacking for known in self._known.values()):
+                    for partition in self._known:  # a put has overtaken the comparison
+                        self._on_suspicion(partition, 0)
+            elif leaving.shards_count:
+                self._is_polling = True
+                self._waiting_for = f"{leaving.path} still holds shards, which stay until they are safe on other disks"
+            elif self._has_mirror(leaving, serving):
+                self._is_polling = True
+                self._waiting_for = f"{leaving.path} is empty, but its disk still holds a mirror of the metadata"
+            elif not await self._ports.disks.finish_removal(leaving.path):
+                self._is_polling = True
+
+    def _has_mirror(self, leaving: DirectoryUsage, serving: Sequence[DirectoryUsage]) -> bool:
+        """True for a current mirror within the directory, or around it on a disk that the node is giving up."""
+        folder = PurePath(leaving.path)
+        is_disk_kept = any(each.disk == leaving.disk and not each.is_leaving for each in serving)
+        return any(
+            PurePath(mirror.path).is_relative_to(folder)
+            or (folder.is_relative_to(mirror.path) and leaving.disk in mirror.disks and not is_disk_kept)
+            for mirror in self._ports.mirrors().each
+            if mirror.is_current
+        )
+
+    def _report(self) -> None:
+        report, every = self._ports.copies, self._known.values()
+        report.wanted_count = self._ports.disks.copies_count
+        report.least_count = min(known.least_count for known in every)
+        report.is_checking = bool(self._stale) and len(self._serving()) > 1
+        report.blobs_lacking = sum(known.blobs_lacking for known in every)
+        report.bytes_lacking = sum(known.bytes_lacking for known in every)
+        report.bytes_moving = sum(known.bytes_moving for known in every)
+        self._ports.coding.awaits_conversion &= report.blobs_lacking > 0
+        self._is_first_check &= not report.blobs_lacking
+        is_first = self._is_first_check and report.is_checking
+        report.is_rechecking = is_first and self._scrub.complete_copies == self._goal()
+        left_bytes = report.bytes_lacking + report.bytes_moving
+        self._bytes_most = max(self._bytes_most, left_bytes) if left_bytes else 0
+        self._obstacle = self._obstacle if left_bytes else ""
+        report.is_stuck = bool(self._obstacle)
+        report.obstacle = self._obstacle or self._waiting_for
+        if self._possible_count < report.wanted_count and not report.obstacle:
+            report.obstacle = f"{report.wanted_count} disks are needed, and {self._possible_count} in service"
+        compared = 1 - len(self._stale) / len(every) if report.is_checking else None
+        self.duty.work.share = 1 - left_bytes / self._bytes_most if left_bytes and compared is None else compared

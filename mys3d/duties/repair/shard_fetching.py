@@ -1,0 +1,170 @@
+"""Fetches the shards that this node lacks of one blob.        Floor: duties. Called by: shard_repair, shard_scan.
+
+A shard that exists anywhere is copied, with the digests of its pieces from when it was encoded. Any other one is
+computed from the blob, and then one decode gives all shards that this node needs of it.
+"""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Final, NamedTuple
+
+import trio
+
+from mys3d import limits
+from mys3d.duties.duty import is_cut_off
+from mys3d.duties.repair.shard_backlog import Gap, OwnSlot
+from mys3d.duties.repair.throttle import Throttle
+from mys3d.engine.coding import encode
+from mys3d.engine.shard_holders import check_pieces, holder_of
+from mys3d.engine.sources import source_of
+from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message
+from mys3d.model.body import BlobRef, Unfound
+from mys3d.model.copies import CopyState
+from mys3d.model.digest import Digest
+from mys3d.model.names import NodeId
+from mys3d.model.shards import DirectoryId, Shard, shard_bytes
+from mys3d.ports import Bytes, Ports
+from mys3d.ports.asking import ask_all, is_within_reach
+from mys3d.registry import queries
+from mys3d.runtime.meters import Counter
+
+OBTAINED: Final = Counter(
+    "mys3d_repaired_shards_total", "Shards that this node lacked, and that were `copied` or `rebuilt`.", "way"
+)
+STORED_BYTES: Final = Counter("mys3d_repaired_shard_bytes_total", "Bytes of missing shards that were stored here.")
+FAILED: Final = Counter(
+    "mys3d_shard_repair_failures_total", "Attempts to restore the shards of a blob that failed, and are repeated."
+)
+
+Sources = Mapping[int, Sequence[NodeId]]  # the nodes that have a record of each shard of one blob
+
+
+class Outcome(NamedTuple):
+    """Of the repair of one blob."""
+
+    left: Gap  # what is still missing
+    refused: tuple[OwnSlot, ...]  # of those slots: the ones whose directory takes no shards
+    failure: str  # why the others could not be fetched
+
+
+class ShardFetcher:
+    """Remembers the blobs that it could not rebuild."""
+
+    def __init__(self, ports: Ports, throttle: Throttle) -> None:
+        self.throttle: Final = throttle  # the caller admits each blob
+        self.unfound: Final[dict[Digest, Unfound]] = {}  # at most `limits.unfound_listed_max`
+        self._ports: Final = ports
+
+    async def restore(self, gap: Gap, sources: Sources, refusals: dict[DirectoryId, str]) -> Outcome:
+        """Directories with a reason in `refusals` are left out, and those that fail now get one."""
+        blob, slots = gap.blob, [slot for slot in gap.slots if not refusals.get(slot.directory)]
+        shards, failure = await _obtain(
+            self._ports, blob, sorted({slot.number for slot in slots}), sources, self.throttle
+        )
+        stored: list[OwnSlot] = []
+
+        async def store(directory: DirectoryId) -> None:
+            its = [slot for slot in slots if slot.directory == directory and slot.number in shards]
+            if why := await self._put(directory, [shards[slot.number] for slot in its]):
+                refusals[directory] = why
+            else:
+                stored.extend(its)
+
+        async with trio.open_nursery() as nursery:
+            for directory in sorted({slot.directory for slot in slots if slot.number in shards}):
+                nursery.start_soon(store, directory)
+        left = tuple(slot for slot in gap.slots if slot not in stored)
+        STORED_BYTES.add(len(stored) * shard_bytes(blob.length))
+        FAILED.add(int(len(stored) < len(slots)))
+        if slots:
+            self._note(blob, is_unfound=bool(failure))
+        return Outcome(Gap(blob, left), tuple(slot for slot in left if refusals.get(slot.directory)), failure)
+
+    async def _put(self, directory: DirectoryId, shards: Sequence[Shard]) -> str:
+        """Returns why it failed."""
+        with trio.move_on_after(limits.push_deadline_seconds):
+            try:
+                touch = queries.gc_epoch(self._ports.registry.view())
+                await self._ports.shards.put([(directory, shard) for shard in shards], touch)
+            except Unavailable as error:
+                return str(error) or type(error).__name__
+            return ""
+        return str(Message("shards.slow-write", directory=directory, seconds=limits.push_deadline_seconds))
+
+    def _note(self, blob: BlobRef, *, is_unfound: bool) -> None:
+        with suppress(Unavailable):  # the next attempt decides
+            if not is_unfound:
+                self.unfound.pop(blob.digest, None)
+            elif len(self.unfound) < limits.unfound_listed_max and not is_cut_off(self._ports):
+                self.unfound.setdefault(blob.digest, Unfound(blob.digest, blob.length, self._ports.clock.now()))
+
+
+async def locate(ports: Ports, blobs: Sequence[BlobRef]) -> dict[Digest, Sources]:
+    """Ask the members within reach for the shards of up to `limits.form_blobs_max` blobs. This node comes first."""
+    digests = [blob.digest for blob in blobs]
+    members = [each.id for each in queries.members(ports.registry.view()) if not each.is_witness]
+    nodes = sorted((node for node in members if is_within_reach(ports, node)), key=lambda node: node != ports.node)
+    answers, _ = await ask_all(nodes, lambda node: holder_of(ports, node).find(digests))
+    found: dict[Digest, dict[int, list[NodeId]]] = {digest: {} for digest in digests}
+    for node in nodes:
+        for each in answers.get(node, ()):
+            if each.state is not CopyState.DAMAGED and each.at.digest in found:
+                found[each.at.digest].setdefault(each.at.number, []).append(node)
+    return dict(found)
+
+
+def fetched_bytes(blob: BlobRef, numbers: Collection[int], sources: Sources) -> int:
+    """What the repair of these shards is expected to read."""
+    return len(numbers) * shard_bytes(blob.length) if all(map(sources.__contains__, numbers)) else blob.length
+
+
+async def _obtain(
+    ports: Ports, blob: BlobRef, numbers: Sequence[int], sources: Sources, throttle: Throttle
+) -> tuple[dict[int, Shard], str]:
+    """Those of these shards that can be had, verified, and why the others cannot."""
+    shards: dict[int, Shard] = {}
+    are_all_found = all(map(sources.__contains__, numbers))
+    if are_all_found:
+        shards = await _copy(ports, blob, numbers, sources, throttle)
+    try:
+        if left := [number for number in numbers if number not in shards]:
+            await throttle.wait(blob.length)
+            began = trio.current_time()
+            data = await read_in_background(ports, blob)
+            throttle.fetched(blob.length, trio.current_time() - began)
+            shards |= {shard.number: shard for shard in await encode(blob, data, left)}
+            OBTAINED.add(len(left), "rebuilt")
+    except (Unavailable, Damaged) as error:
+        if not are_all_found:  # each shard that is saved may be the eighth one later
+            shards = await _copy(ports, blob, numbers, sources, throttle)
+        return shards, str(error) or type(error).__name__
+    return shards, ""
+
+
+async def _copy(
+    ports: Ports, blob: BlobRef, numbers: Iterable[int], sources: Sources, throttle: Throttle
+) -> dict[int, Shard]:
+    shards, size = {}, shard_bytes(blob.length)
+    for number in numbers:
+        for node in sources.get(number, ()):
+            await throttle.wait(size)
+            began = trio.current_time()
+            with suppress(Unavailable, Damaged):  # another node has it, or it is rebuilt
+                shard = await holder_of(ports, node).read_whole(blob.digest, number)
+                if shard is not None and (shard.digest, shard.number, len(shard.data)) == (blob.digest, number, size):
+                    throttle.fetched(size, trio.current_time() - began)
+                    await check_pieces([shard], node)
+                    shards[number] = shard
+                    OBTAINED.add(1, "copied")
+                    break
+    return shards
+
+
+async def read_in_background(ports: Ports, blob: BlobRef) -> Bytes:
+    """The verified blob, from a copy here or from either form elsewhere. Raises Unavailable."""
+    with suppress(Unavailable, Damaged):  # the other nodes are asked
+        data = await ports.blobs.read(blob.digest, 0, blob.length)
+        if data is not None and len(data) == blob.length:
+            return data
+    return await (await source_of(ports, blob, is_background=True)).read(0, blob.length)

@@ -1,0 +1,174 @@
+"""One walk through some partitions, for the shards that this node lacks.        Floor: duties. Called by: shard_repair.
+
+A directory that is full, has failed or hangs costs one attempt in a scan, and the other directories get their shards.
+"""
+
+from collections.abc import Awaitable, Callable, Collection, Sequence
+from functools import partial
+from itertools import groupby, islice
+from typing import Final
+
+import trio
+
+from mys3d import limits
+from mys3d.duties.cluster_load import ClusterLoad
+from mys3d.duties.repair.reference_walk import Interrupted, walk
+from mys3d.duties.repair.shard_backlog import Gap, ShardBacklog, Tallies, add_gap
+from mys3d.duties.repair.shard_fetching import Outcome, ShardFetcher, fetched_bytes, locate
+from mys3d.engine.survey import lost_for_good
+from mys3d.errors import Unavailable
+from mys3d.model.body import BlobRef
+from mys3d.model.digest import partition_of
+from mys3d.model.names import GcEpoch, Partition
+from mys3d.model.shards import DirectoryId, Form, ShardAt
+from mys3d.ports import Ports
+from mys3d.registry import queries
+
+
+class ShardScan:
+    """For one `count` or `repair`. Both raise Unavailable, and Interrupted after a reset of the backlog."""
+
+    def __init__(
+        self, ports: Ports, backlog: ShardBacklog, load: ClusterLoad, partitions: Sequence[Partition], rest_factor: int
+    ) -> None:
+        self.left: Final[Tallies] = {}  # what is missing afterwards
+        self.complete: Final[set[Partition]] = set()  # of the verified partitions: those that lack no target shard
+        self.obstacles: Final[dict[Partition, str]] = {}
+        self._ports: Final = ports
+        self._backlog: Final = backlog
+        self._load: Final = load
+        self.partitions: Final = partitions
+        self._rest_factor: Final = rest_factor
+        self._resets_count: Final = backlog.resets_count
+        self._rested_at = trio.current_time()
+        self._refusals: Final[dict[DirectoryId, str]] = {}  # nothing more is fetched for these directories
+        self._indexed: tuple[Partition, set[ShardAt]] | None = None  # what was held of the current partition
+
+    async def count(self) -> None:
+        """Compare the rows with the indexes."""
+
+        async def visit(blobs: list[BlobRef]) -> None:
+            for gap in await self._gaps(blobs):
+                add_gap(self.left, gap)
+
+        await self._walk(visit)
+
+    async def repair(self, fetcher: ShardFetcher, verified: Collection[Partition]) -> None:
+        """Restore what is missing. Of the `verified` partitions, the target shards that are held are read too."""
+
+        async def visit(blobs: list[BlobRef]) -> None:
+            gaps = await self._gaps(blobs)
+            for start in range(0, len(gaps), limits.form_blobs_max):
+                await self._note_failures(await self._restore(fetcher, gaps[start : start + limits.form_blobs_max]))
+
+        self.complete.update(verified)
+        await self._walk(visit)
+
+    async def _walk(self, visit: Callable[[list[BlobRef]], Awaitable[None]]) -> None:
+        found = None
+        self._backlog.begin_scan(self.partitions)
+        try:
+            if queries.coded_totals(self._ports.registry.view()).blobs_count:
+                await walk(self._ports, self.partitions, Form.SHARDS, visit)
+            await self._pause()
+            found = self.left
+        finally:
+            self._backlog.end_scan(found)
+
+    async def _pause(self) -> None:
+        """Let requests go first."""
+        worked_seconds = trio.current_time() - self._rested_at
+        if worked_seconds >= limits.shard_repair_slice_seconds:
+            await self._load.refresh()
+            await self._load.rest(worked_seconds, self._rest_factor)
+            self._rested_at = trio.current_time()
+        else:
+            await trio.lowlevel.checkpoint()
+        if self._resets_count != self._backlog.resets_count:
+            raise Interrupted
+
+    async def _gaps(self, blobs: Sequence[BlobRef]) -> list[Gap]:
+        """Those of `blobs` of which a shard is missing here."""
+        gaps = []
+        for partition, its in groupby(blobs, lambda blob: partition_of(blob.digest)):
+            if self._indexed is None or self._indexed[0] != partition:
+                self._indexed = (partition, await self._ports.registry.scan(partial(_held, self._ports, partition)))
+            own, indexed = self._backlog.slots(partition), self._indexed[1]
+            while some := list(islice(its, limits.shard_lookups_blobs)):
+                await self._pause()
+                every = [slot.of(blob.digest) for blob in some for slot in own.wanted]
+                held = {at for at in every if at in indexed or self._ports.shards.holds(at)}
+                if partition in self.complete:
+                    targets = [slot.of(blob.digest) for blob in some for slot in own.target]
+                    if any(at not in held and self._backlog.obstacle_of(at.directory) for at in targets):
+                        self.complete.discard(partition)  # it cannot be reported, so nothing is read for that
+                    else:
+                        held -= await self._rotten([at for at in targets if at in held])
+                found = (Gap(blob, tuple(s for s in own.wanted if s.of(blob.digest) not in held)) for blob in some)
+                gaps += [gap for gap in found if gap.slots]
+        return gaps
+
+    async def _rotten(self, held: Sequence[ShardAt]) -> set[ShardAt]:
+        """Without a touch: the plan keeps these shards, and so many touches would keep the surplus too."""
+        answers = await self._ports.shards.have(held, GcEpoch(0))
+        return {at for at, is_good in zip(held, answers, strict=True) if not is_good}
+
+    async def _restore(self, fetcher: ShardFetcher, gaps: Sequence[Gap]) -> list[Outcome]:
+        """Several blobs at a time, as many as the throttle admits."""
+        backlog, refusals, outcomes = self._backlog, self._refusals, []
+        backlog.look_at_disks()
+        for directory in sorted({slot.directory for gap in gaps for slot in gap.slots}):
+            refusals[directory] = refusals.get(directory) or backlog.obstacle_of(directory)
+        fetched = [gap.blob for gap in gaps if not all(refusals[slot.directory] for slot in gap.slots)]
+        sources = await locate(self._ports, fetched) if fetched else {}
+        stop: Exception | None = None
+
+        async def restore(gap: Gap, size: int) -> None:
+            try:
+                outcomes.append(outcome := await fetcher.restore(gap, sources[gap.blob.digest], refusals))
+                backlog.note_stored(gap.blob, [slot for slot in gap.slots if slot not in outcome.left.slots])
+            finally:
+                fetcher.throttle.release(size)
+
+        async with trio.open_nursery() as nursery:
+            for gap in gaps:
+                numbers = {slot.number for slot in gap.slots if not refusals[slot.directory]}
+                if not numbers:
+                    outcomes.append(Outcome(gap, gap.slots, ""))
+                    continue
+                try:
+                    await self._pause()
+                except (Interrupted, Unavailable) as error:  # the fetches that have begun are finished
+                    stop = error
+                    break
+                await fetcher.throttle.admit(size := fetched_bytes(gap.blob, numbers, sources[gap.blob.digest]))
+                nursery.start_soon(restore, gap, size)
+        if stop is not None:
+            raise stop
+        return outcomes
+
+    async def _note_failures(self, outcomes: Sequence[Outcome]) -> None:
+        """A report waits for every target shard, except those of blobs that no member can supply."""
+        view, unsupplied = self._ports.registry.view(), []
+        for (blob, slots), refused, failure in outcomes:
+            if not slots or queries.form_of(view, blob.digest) is not Form.SHARDS:
+                continue
+            add_gap(self.left, Gap(blob, slots))
+            target = self._backlog.slots(partition := partition_of(blob.digest)).target
+            refusals = [
+                self._refusals[slot.directory]
+                for slot in refused
+                if slot.directory in self._backlog.serving or (slot in target and partition in self._backlog.awaited)
+            ]
+            if failure or refusals:
+                self.obstacles[partition] = failure or refusals[0]
+            if any(slot in target for slot in refused):
+                self.complete.discard(partition)
+            elif partition in self.complete and any(slot in target for slot in slots):
+                unsupplied.append(blob)
+        lost = await lost_for_good(self._ports, unsupplied) if unsupplied else set()
+        self.complete.difference_update(partition_of(blob.digest) for blob in unsupplied if blob.digest not in lost)
+
+
+def _held(ports: Ports, partition: Partition, _reader: object) -> set[ShardAt]:
+    return {each.at for each in ports.shards.stored(partition) if each.is_held}

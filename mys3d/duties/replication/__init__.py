@@ -1,0 +1,1 @@
+"""Replicate buckets to other S3 stores."""

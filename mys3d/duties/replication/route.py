@@ -1,0 +1,159 @@
+"""What the jobs of one link share, and what is known of its target.        Floor: duties.
+
+Called by: copying, replication, admin. Law: a version id of the target is used only if the target has proven that it
+obeys them. Another store that has not is taken to hold only the version of each key that was sent last.
+"""
+
+from collections.abc import Iterator
+from itertools import accumulate, islice
+
+import msgspec
+
+from mys3d import limits
+from mys3d.auth.vault import Vault
+from mys3d.duties.replication import probing
+from mys3d.duties.replication.remote_bucket import RemoteBucket
+from mys3d.errors import Unavailable
+from mys3d.messages import Message
+from mys3d.model.capabilities import Capabilities, Feature, Support
+from mys3d.model.encryption import Method
+from mys3d.model.names import BucketId, Instant, ObjectKey, VersionId
+from mys3d.model.objects import Version
+from mys3d.model.replication import Replication
+from mys3d.objects.encrypted import open_key
+from mys3d.objects.read import OpenObject, open_object
+from mys3d.ports import Ports
+from mys3d.registry import faults, listing, replicas, replication, targets, versions
+from mys3d.registry.replication import CAPABILITIES, Copy, Link, State
+from mys3d.registry.transaction import Reader
+
+
+class Blocked(Unavailable):
+    """A job cannot run, for a reason that has nothing to do with the state of the target."""
+
+
+class Unsupported(Blocked):
+    """The target cannot hold a version as it is. Another attempt would end in the same way."""
+
+
+def has_customer_key(version: Version) -> bool:
+    return version.sealing is not None and version.sealing.method == Method.CUSTOMER
+
+
+def is_there(copy: Copy) -> bool:
+    """True for a version that the source still has, and that was sent."""
+    return copy.remote.state is State.PRESENT and not copy.is_deleted
+
+
+def is_covered(reader: Reader, bucket: BucketId, link: int, key: ObjectKey, version: VersionId) -> bool:
+    """True when the target has a newer version of the key from here."""
+    if any(is_there(copy) for _, copy in replication.neighbours(reader, link, key, version, older=False)):
+        return True
+    newest = versions.newest(reader, bucket, key)  # it may lie beyond the neighbours
+    copy = replication.copy_of(reader, link, key, newest.id) if newest and newest.id > version else None
+    return copy is not None and is_there(copy)
+
+
+def is_given_up(reader: Reader, link: int, copy: Copy) -> bool:
+    """True when its job was refused permanently."""
+    job = replication.job_of(reader, link, copy) if copy.has_failed else None
+    return job is not None and job.backoff is not None and job.backoff.retry_at is None
+
+
+class Route(msgspec.Struct, frozen=True):
+    ports: Ports
+    vault: Vault
+    bucket: BucketId
+    link: Link
+    rules: Replication
+    remote: RemoteBucket
+
+    def is_current(self) -> bool:
+        """False once the rules, the link or the target have changed."""
+        view = self.ports.registry.view()
+        found = replication.plan(view, self.bucket)
+        if found is None or found.link(self.link.id) is None:
+            return False
+        rules = replication.REPLICATION.of(view, self.bucket)
+        return rules == self.rules and targets.target(view, self.link.target) == self.remote.target
+
+    @property
+    def capabilities(self) -> Capabilities:
+        stored = CAPABILITIES.of(self.ports.registry.view(), self.bucket, self.link.target)
+        return stored or Capabilities(Instant(0), 0)
+
+    async def learn(self, feature: Feature, support: Support) -> None:
+        """Store what an answer has shown. Raises Unavailable, Rejected, OutcomeUnknown."""
+        known = self.capabilities
+        if not known.is_mys3d and known.of(feature) is not support:
+            await probing.store(self.ports, self.bucket, self.link.target, known.with_result(feature, support))
+
+    def lacks(self, feature: Feature) -> bool:
+        """True when a version that uses this feature cannot count as completed."""
+        return not self.capabilities.has(feature) and not self.remote.target.allows_without(feature)
+
+    def omits(self, feature: Feature) -> bool:
+        """True when requests leave this feature out."""
+        support = self.capabilities.of(feature)
+        return support is Support.NO or (support is Support.UNPROVEN and self.remote.target.allows_without(feature))
+
+    async def open(self, version: Version) -> OpenObject:
+        """With a customer's key, its bytes are read as they are stored."""
+        return open_object(self.ports, version, await open_key(self.ports, self.vault, version))
+
+    def neighbours(self, key: ObjectKey, version: int, *, older: bool) -> Iterator[tuple[VersionId, Copy]]:
+        return replication.neighbours(self.ports.registry.view(), self.link.id, key, version, older=older)
+
+    def is_covered(self, key: ObjectKey, version: VersionId) -> bool:
+        return is_covered(self.ports.registry.view(), self.bucket, self.link.id, key, version)
+
+    def version_id(self, key: ObjectKey, version: VersionId, copy: Copy) -> str:
+        """The id by which the target finds this copy. Empty: it has none that can be believed."""
+        if not self.capabilities.obeys_version_ids:
+            return ""
+        if copy.remote.version or self.remote.site or copy.remote.state is not State.PRESENT:
+            return copy.remote.version
+        newer = self.neighbours(key, version, older=False)  # it was sent while the other bucket kept no versions
+        return "" if any(is_there(each) and not each.remote.version for _, each in newer) else "null"
+
+    def top(self, key: ObjectKey) -> tuple[Version, Copy] | None:
+        """The version that has to be current at the target: the newest one here that was sent."""
+        view = self.ports.registry.view()
+        for version in islice(replicas.newest_first(view, self.bucket, key), limits.scan_rows_max):
+            copy = replication.copy_of(view, self.link.id, key, version.id)
+            if copy is not None and (copy.remote.state is State.PRESENT or copy.is_resent):
+                return version, copy
+        return None
+
+    def check_key(self, key: ObjectKey) -> None:
+        """Raise Blocked if storing this key could replace or hide another object at the target."""
+        capabilities = self.capabilities
+        if fault := capabilities.fault_of_key(key):
+            raise Unsupported(fault)
+        if capabilities.has(Feature.NESTED_KEYS) or self._occupies(key):
+            return
+        lack, view = capabilities.lack_of(Feature.NESTED_KEYS), self.ports.registry.view()
+        if self._has_children(key):
+            raise Unsupported(Message("replication.key-has-children", lack=lack))
+        for parent in accumulate(key.split("/")[:-1], lambda above, name: f"{above}/{name}"):
+            if self._occupies(ObjectKey(parent)):
+                raise Unsupported(Message("replication.key-has-parent", lack=lack, parent=parent))
+            copies = self.neighbours(ObjectKey(parent), faults.NUMBER_STOP, older=True)
+            if any(
+                each.remote.state is State.ABSENT and not is_given_up(view, self.link.id, each) for _, each in copies
+            ):
+                raise Blocked(Message("replication.waits-for-key", parent=parent))
+
+    def _occupies(self, key: ObjectKey) -> bool:
+        """True when the target holds something under this key."""
+        if self.capabilities.versioning != "Off":
+            copies = self.neighbours(key, faults.NUMBER_STOP, older=True)
+            return any(each.remote.state is State.PRESENT or each.is_resent for _, each in copies)
+        top = self.top(key)
+        return top is not None and not top[0].is_marker
+
+    def _has_children(self, key: ObjectKey) -> bool:
+        view, prefix = self.ports.registry.view(), f"{key}/"
+        if self.capabilities.versioning != "Off":
+            return bool(listing.list_versions(view, self.bucket, prefix, "", listing.Start(), 1).entries)
+        return bool(listing.list_objects(view, self.bucket, prefix, "", "", 1).entries)

@@ -1,0 +1,29 @@
+"""The status of the repair of shards is never too optimistic."""
+
+from mys3d.duties.repair.shard_backlog import Gap, ShardBacklog, add_gap
+from mys3d.model.digest import partition_of
+from mys3d.registry import queries
+from tests.coding import directory_id
+from tests.duties.coded_grid import coded_grid, plan_of
+
+
+async def test_a_scan_that_breaks_off_or_is_overtaken_by_a_loss_proves_nothing(make_grid):
+    grid, (blob,) = await coded_grid(make_grid, 4, blobs_count=1)
+    backlog, status, partition = ShardBacklog(grid[0].ports), grid[0].ports.coding, partition_of(blob.digest)
+    backlog.is_level = True
+    backlog.follow(plan_of(grid), queries.coded_totals(grid[0].ports.registry.view()))
+    backlog.begin_scan(set(backlog.stale))
+    backlog.end_scan(None)
+    assert status.is_checking
+    backlog.begin_scan(set(backlog.stale))
+    backlog.doubt([partition])
+    backlog.end_scan({})
+    assert status.is_checking and backlog.stale == {partition}
+
+    slots = tuple(slot for slot in backlog.slots(partition).base if slot.directory == directory_id(0))
+    add_gap(found := {}, Gap(blob, slots))
+    backlog.begin_scan([partition])
+    backlog.end_scan(found)
+    backlog.note_stored(blob, slots)
+    backlog.publish()
+    assert (status.is_checking, list(status.lacking), status.shards_missing) == (False, [directory_id(0)], 3)

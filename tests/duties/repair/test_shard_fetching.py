@@ -1,0 +1,50 @@
+"""A shard is copied if it exists, and else rebuilt."""
+
+import trio
+from msgspec.structs import replace
+
+from mys3d.duties.repair.shard_backlog import Gap, OwnSlot
+from mys3d.duties.repair.shard_fetching import OBTAINED, ShardFetcher, locate
+from mys3d.duties.repair.throttle import Throttle
+from mys3d.registry.commands import ChangeSettings
+from tests.coding import content, directory_id
+from tests.duties.coded_grid import coded_grid, shards_of, wipe
+
+
+async def restore(grid, blob, keys):
+    """Bring these shards to the third node. Returns the outcome, and how many were copied and rebuilt."""
+    ports, before = grid[2].ports, dict(OBTAINED.series)
+    gap = Gap(blob, tuple(OwnSlot(number, directory_id(2)) for _, number in keys))
+    outcome = await ShardFetcher(ports, Throttle(ports)).restore(gap, (await locate(ports, [blob]))[blob.digest], {})
+    return outcome, *(OBTAINED.series.get((way,), 0) - before.get((way,), 0) for way in ("copied", "rebuilt"))
+
+
+async def test_shards_that_exist_are_copied_at_the_rate_that_is_set(make_grid, autojump_clock):
+    grid, (blob,) = await coded_grid(make_grid, 1, 1, 1, blobs_count=1)
+    await grid[0].ports.registry.propose(ChangeSettings(repair_bytes_per_second=65_536))
+    outcome, copied, rebuilt = await restore(grid, blob, shards_of(grid, 0))
+    assert (outcome.left.slots, copied, rebuilt) == ((), 4, 0) and 3 <= trio.current_time() < 4
+    assert shards_of(grid, 0).items() <= shards_of(grid, 2).items()
+
+
+async def test_a_shard_that_changes_on_its_way_is_rebuilt(make_grid, autojump_clock, monkeypatch):
+    grid, (blob,) = await coded_grid(make_grid, 1, 1, 1, blobs_count=1)
+    key, shard = next(iter(shards_of(grid, 0).items()))
+
+    async def garbled(digest, number):
+        return replace(shard, data=bytes(len(shard.data)))
+
+    monkeypatch.setattr(grid[0].service.shards, "read_whole", garbled)
+    assert (await restore(grid, blob, [key]))[1:] == (0, 1)
+    assert shards_of(grid, 2)[key] == shard
+
+
+async def test_without_eight_shards_those_that_exist_are_saved_and_a_copy_gives_the_rest(make_grid, autojump_clock):
+    grid, (blob,) = await coded_grid(make_grid, 1, 1, 1, blobs_count=1)
+    keys = [*shards_of(grid, 0), *shards_of(grid, 1)]
+    wipe(grid, 1)
+    wipe(grid, 2)
+    outcome, copied, _ = await restore(grid, blob, keys)
+    assert (len(outcome.left.slots), copied) == (4, 4) and outcome.failure
+    await grid.hold(content(0)[1], [1])
+    assert (await restore(grid, blob, keys))[0].left.slots == ()
