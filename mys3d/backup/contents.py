@@ -23,7 +23,7 @@ from mys3d.messages.units import counted
 from mys3d.model.body import BlobRef
 from mys3d.model.names import BucketId, ObjectKey, VersionId
 from mys3d.model.objects import Version
-from mys3d.node import stopped
+from mys3d.node.offline import stopped
 from mys3d.registry import buckets, carried, deleted_buckets, keys, naming, references, snapshots
 from mys3d.registry.transaction import Reader, Transaction
 from mys3d.s3 import version_ids

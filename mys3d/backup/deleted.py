@@ -10,7 +10,7 @@ from typing import Final
 
 from mys3d.backup.files import Renew
 from mys3d.model.names import BodyId, LogIndex
-from mys3d.node import refounding
+from mys3d.node.offline import refounding
 from mys3d.registry import bodies, entries, keys, references, snapshots
 from mys3d.registry.outcomes import Applied, Moment
 from mys3d.registry.transaction import Reader, Transaction

@@ -22,7 +22,7 @@ from mys3d.model.access import Credential
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import LogIndex, Term
-from mys3d.node import refounding, stopped
+from mys3d.node.offline import refounding, stopped
 from mys3d.ports import Clock, Entropy
 from mys3d.registry import keys, queries
 from mys3d.registry.memory import MemoryRows

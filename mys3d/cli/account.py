@@ -13,7 +13,7 @@ from typing import Final
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.output import echo
 from mys3d.config import NodeConfig
-from mys3d.node import belongings
+from mys3d.node.identity import belongings
 from mys3d.node.mirror_lists.finding import NOTE_SUFFIX
 from mys3d.node.ownership import stamps
 from mys3d.node.ownership.survey import survey_for

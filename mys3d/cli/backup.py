@@ -40,7 +40,7 @@ from mys3d.cli.verify import verify
 from mys3d.errors import Unavailable
 from mys3d.messages.units import counted, size
 from mys3d.model.body import BlobRef
-from mys3d.node import stopped
+from mys3d.node.offline import stopped
 from mys3d.registry import queries
 
 _READ_SECONDS: Final = 120.0

@@ -184,7 +184,7 @@ def _place_of(disk: Path, state: Path | None) -> Path:
     place = best_place(disk, state)
     if state is None or finding.node_in(place) or is_dev_directory(place):
         return place
-    from mys3d.node.known_directories import owner_of
+    from mys3d.node.identity.known_directories import owner_of
 
     owner = owner_of(disk, state)
     return place if owner is None else best_place(owner, state)
@@ -194,7 +194,7 @@ def _data_in_image(config: NodeConfig) -> Path:
     """A container runs one node, and the arguments of its first process may name another directory than usual."""
     if (config.data / IDENTITY_NAME).exists():
         return config.data
-    from mys3d.node.known_directories import nodes_here  # loads the whole node: a second of CPU
+    from mys3d.node.identity.known_directories import nodes_here  # loads the whole node: a second of CPU
 
     found = nodes_here(config)
     found = [data for data in found if other_node(data) is not None] or found  # one for tests may have been killed

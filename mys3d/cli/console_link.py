@@ -16,7 +16,7 @@ from mys3d.cli.failure import Failure
 from mys3d.cli.output import echo
 from mys3d.cli.suggestions import data_words
 from mys3d.config import NodeConfig
-from mys3d.node.founding import console_address
+from mys3d.node.identity.founding import console_address
 
 
 def console_line(config: NodeConfig) -> str:

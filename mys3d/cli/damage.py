@@ -79,7 +79,7 @@ def _queried(directory: Path) -> tuple[list[str], list[str], Sequence[LostObject
 def _read(directory: Path, named_max: int) -> tuple[list[str], list[str]]:
     if not (directory / IDENTITY_NAME).exists():
         raise Failure(f"{directory} belongs to no node", "name the node's directory: --data DIR", Exit.NOT_FOUND)
-    from mys3d.node.doctor import advice, examine
+    from mys3d.node.offline.doctor import advice, examine
 
     config = config_of({"data": str(directory)})
     with as_failures(Unavailable, OSError):

@@ -42,9 +42,9 @@ from mys3d.cli.restore import choose_backup, open_secrets
 from mys3d.config import NodeConfig
 from mys3d.filesystem import modes
 from mys3d.messages.units import size
-from mys3d.node import offline
 from mys3d.node.logs import set_up_logging
 from mys3d.node.mirror_lists import finding
+from mys3d.node.offline import cluster
 from mys3d.registry.codec import RowDamaged
 from mys3d.s3.dates import iso_date
 from mys3d.web.client import HttpClient
@@ -131,9 +131,9 @@ def _explaining(root: Path) -> Iterator[None]:
     """Give each way in which an export ends early its message and exit code."""
     try:
         yield
-    except offline.Refused as error:
+    except cluster.Refused as error:
         raise Failure(str(error), error.remedy, Exit.REFUSED) from error
-    except (offline.NoNode, NoSuchBucket) as error:
+    except (cluster.NoNode, NoSuchBucket) as error:
         raise Failure(str(error), code=Exit.NOT_FOUND) from error
     except OtherExport as error:
         hint = "choose an empty directory, or continue from the same source: for a backup, --backup NAME"
@@ -160,7 +160,7 @@ def _open_source(stack: ExitStack, inventory: Inventory, texts: Sequence[str], r
         return _Input(sources.load_backup(inventory, place, manifest, _warn), config, manifest.secrets)
     paths = [Path(text).expanduser().absolute() for text in texts]
     disks = [(disk, config_of({"data": str(disk), "config": options.config})) for disk in _disks_in(paths)]
-    nodes = stack.enter_context(closing(offline.StoppedNodes(disks, _warn)))
+    nodes = stack.enter_context(closing(cluster.StoppedNodes(disks, _warn)))
     if options.which is not None or options.at is not None:
         raise Failure(f"--backup and --at choose among backups, but {texts[0]} belongs to a node", code=Exit.USAGE)
     _refuse_overlap(root, [*paths, *nodes.directories])

@@ -24,10 +24,11 @@ from mys3d.config import NodeConfig
 from mys3d.errors import Unavailable, Unproven
 from mys3d.filesystem import modes
 from mys3d.messages.units import counted, size
-from mys3d.node import recovering, refounding, rejoining
+from mys3d.node.identity import rejoining
 from mys3d.node.mirrors import starting
+from mys3d.node.offline import recovering, refounding
+from mys3d.node.offline.recovering import Holdings
 from mys3d.node.ownership import objections
-from mys3d.node.recovering import Holdings
 from mys3d.node.world import MachineClock, MachineEntropy
 
 _DIAL_SECONDS: Final = 3.0

@@ -34,7 +34,8 @@ from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.filesystem import modes
 from mys3d.messages.units import counted, span
-from mys3d.node import bootstrap, refounding
+from mys3d.node import bootstrap
+from mys3d.node.offline import refounding
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.placement.copies import default_survive
 

@@ -21,7 +21,7 @@ from mys3d.cli.temporary import temporary_option
 from mys3d.config import NodeConfig
 from mys3d.config.minio_server import OPTIONS, Option, Reading, read_options, volumes
 from mys3d.model.names import parse_bucket_name
-from mys3d.node import belongings
+from mys3d.node.identity import belongings
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 

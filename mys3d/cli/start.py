@@ -220,8 +220,8 @@ def _refuse_beginning(config: NodeConfig, is_member: bool, is_new: bool) -> None
         raise Failure(message, "move the directory away first, or name another one: --data DIR", Exit.REFUSED)
     if has_node or is_new:
         return
-    from mys3d.node.founding import owners_of_blobs
-    from mys3d.node.known_directories import doubt_of
+    from mys3d.node.identity.founding import owners_of_blobs
+    from mys3d.node.identity.known_directories import doubt_of
 
     doubt = doubt_of(config)
     if doubt is not None:
@@ -257,7 +257,7 @@ def _steps_from_minio(path: Path) -> str:
 
 def _refuse_missing_disk(config: NodeConfig) -> None:
     """Refuse an empty mount point: files written there are hidden once the disk is mounted."""
-    from mys3d.node.known_directories import missing_disk
+    from mys3d.node.identity.known_directories import missing_disk
 
     missing = missing_disk(config)
     if missing is not None:
@@ -267,7 +267,7 @@ def _refuse_missing_disk(config: NodeConfig) -> None:
 
 def _refuse_empty_hands(config: NodeConfig) -> None:
     """The operator expects blobs here: a join without them would look as if they were gone."""
-    from mys3d.node.founding import owners_of_blobs
+    from mys3d.node.identity.founding import owners_of_blobs
 
     if not owners_of_blobs(config):
         without = f"to join without them: mys3d join - {data_words(config.data)}"
@@ -340,7 +340,7 @@ async def _join(
     config: NodeConfig, token: str, replaces: str, is_rejoin: bool, is_witness: bool = False, writes_alone: bool = False
 ) -> NodeConfig:
     """Join; if that fails, say what to do."""
-    from mys3d.node.joining import join_cluster
+    from mys3d.node.offline.joining import join_cluster
 
     try:
         return await join_cluster(

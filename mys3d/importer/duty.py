@@ -19,7 +19,7 @@ from mys3d.api.services import Services
 from mys3d.duties.duty import Duty, is_in_charge
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.importer.job import Job
-from mys3d.importer.live import open_store
+from mys3d.importer.live.store import open_store
 from mys3d.importer.progress import Progress, shortened
 from mys3d.importer.setup import Setup, forget_setup
 from mys3d.importer.source import Source, Unusable

@@ -22,7 +22,7 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.consensus.mirrors import Place
+from mys3d.consensus.mirrors.mirror_set import Place
 from mys3d.messages import Message
 from mys3d.model.schedules import Report, Result, Schedule, Task
 from mys3d.ports.backups import Lease

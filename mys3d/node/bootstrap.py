@@ -29,8 +29,8 @@ from mys3d.filesystem import devices
 from mys3d.messages import Message
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import AccessKey, BucketName, UserId, parse_bucket_name
-from mys3d.node import founding
-from mys3d.node.acquaintances import Acquaintances
+from mys3d.node.identity import founding
+from mys3d.node.identity.acquaintances import Acquaintances
 from mys3d.peers.identity import Identity
 from mys3d.placement.copies import default_survive
 from mys3d.ports import Ports

@@ -83,20 +83,20 @@ from mys3d.minio.metrics import PAGES
 from mys3d.model.access import Authority
 from mys3d.model.admin_calls import RUN_BYTES
 from mys3d.model.names import NodeId
-from mys3d.node import founding, rejoining
-from mys3d.node.acquaintances import Acquaintances
 from mys3d.node.backup_processes import BackupProcesses, Directories
 from mys3d.node.bootstrap import become_ready
 from mys3d.node.declaring import add_declared, add_webhooks, enforce_settings, sources_of, without_declared
-from mys3d.node.doctor import advice
 from mys3d.node.files import ALERTS_FILE, CHARTS_FILE, CONVERSION_FILE, FILLING_FILE, SCRUB_FILE, NoteFile, announced
 from mys3d.node.gateways import machine
 from mys3d.node.gateways.desk import Parts
 from mys3d.node.gateways.pool import Pool
+from mys3d.node.identity import founding, rejoining
+from mys3d.node.identity.acquaintances import Acquaintances
 from mys3d.node.inbound import Inbound
 from mys3d.node.marking import Marking
 from mys3d.node.mirrors.metadata import Metadata
 from mys3d.node.mirrors.placing import Placing
+from mys3d.node.offline.doctor import advice
 from mys3d.node.services import issuers_of, services_of, settings_of
 from mys3d.node.verdicts import Verdicts
 from mys3d.node.world import MachineClock, MachineEntropy

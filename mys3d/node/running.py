@@ -22,7 +22,7 @@ from mys3d.consensus.identity import JournalForgot, VoteRenounced
 from mys3d.consensus.segments import JournalDamaged, JournalForeign
 from mys3d.consensus.store_faults import StoreDamaged, StoreStuck
 from mys3d.errors import Unavailable
-from mys3d.node import founding, rebirth, rejoining
+from mys3d.node.identity import founding, rebirth, rejoining
 from mys3d.node.life import Node, Ready, Restarting, RunningNode
 from mys3d.node.logs import set_up_logging
 from mys3d.node.mirror_lists import finding

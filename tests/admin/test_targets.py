@@ -12,7 +12,7 @@ from mys3d.auth.vault import Vault, opener_of
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable
 from mys3d.model.authors import Author
 from mys3d.model.targets import Kind
-from mys3d.node.refounding import with_targets
+from mys3d.node.offline.refounding import with_targets
 from mys3d.ports import Ports
 from mys3d.registry import keys, targets
 

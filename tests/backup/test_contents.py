@@ -12,7 +12,7 @@ from mys3d.backup.manifests import backups_in, rows_in
 from mys3d.backup.packs import packs_in
 from mys3d.model.digest import digest_of
 from mys3d.model.names import Instant, LogIndex
-from mys3d.node import refounding
+from mys3d.node.offline import refounding
 from mys3d.registry import carried, keys
 from mys3d.registry.outcomes import Moment
 from mys3d.registry.transaction import Overlay

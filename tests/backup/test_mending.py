@@ -3,7 +3,7 @@
 import pytest
 
 from mys3d.backup import mending
-from mys3d.node import refounding
+from mys3d.node.offline import refounding
 from mys3d.registry import invariants, keys, versions
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.transaction import Overlay

@@ -21,8 +21,9 @@ from mys3d.errors import Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import Instant, LogIndex
-from mys3d.node import founding, stopped
-from mys3d.node.doctor import examine
+from mys3d.node.identity import founding
+from mys3d.node.offline import stopped
+from mys3d.node.offline.doctor import examine
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
 from mys3d.policy.language import Request

@@ -14,7 +14,7 @@ import msgspec
 import pytest
 import trio
 
-from mys3d.importer.live import open_store
+from mys3d.importer.live.store import open_store
 from mys3d.importer.source import Source, Unreadable, Unusable
 from mys3d.importer.volume.drive import recognise
 from mys3d.node.world import MachineClock

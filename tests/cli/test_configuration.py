@@ -160,7 +160,7 @@ def test_in_a_container_a_command_finds_the_usual_directory_without_loading_the_
     )
     found, *modules = done.stdout.split()
     assert found == str(tmp_path)
-    assert not {"mys3d.node.known_directories", "mys3d.peers", "trio"} & set(modules)
+    assert not {"mys3d.node.identity.known_directories", "mys3d.peers", "trio"} & set(modules)
 
 
 @pytest.mark.parametrize(("value", "ending"), [("24700", '"24700": remove the quotes'), ("many", '"many"')])

@@ -77,8 +77,8 @@ def test_an_open_directory_of_a_dev_cluster_is_named(
 def test_a_stopped_node_is_warned_of_as_a_running_one(
     mys3d: Any, stopped: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("mys3d.node.doctor.examine", lambda *_: iter(()))
-    monkeypatch.setattr("mys3d.node.doctor.advice", lambda config: [f"somebody reads {config.data}"])
+    monkeypatch.setattr("mys3d.node.offline.doctor.examine", lambda *_: iter(()))
+    monkeypatch.setattr("mys3d.node.offline.doctor.advice", lambda config: [f"somebody reads {config.data}"])
     result = mys3d("doctor", "--data", stopped)
     assert (result.exit_code, result.stdout) == (0, "nothing is wrong\n")
     assert result.stderr == f"warning: somebody reads {stopped}\n"
@@ -100,7 +100,7 @@ def test_the_files_of_a_stopped_node_are_read(
         seen.append(config.data)
         yield "the registry is damaged"
 
-    monkeypatch.setattr("mys3d.node.doctor.examine", examine)
+    monkeypatch.setattr("mys3d.node.offline.doctor.examine", examine)
     result = mys3d("doctor", *words, "--data", stopped)
     assert (result.exit_code, result.stdout) == (1, "the registry is damaged\n")
     assert seen == [stopped]
@@ -110,7 +110,7 @@ def test_files_that_cannot_be_read_are_one_sentence(mys3d: Any, stopped: Path, m
     def examine(*_: Any) -> Any:
         raise Unavailable("another process runs on it")
 
-    monkeypatch.setattr("mys3d.node.doctor.examine", examine)
+    monkeypatch.setattr("mys3d.node.offline.doctor.examine", examine)
     result = mys3d("doctor", "--data", stopped)
     assert result.exit_code == 4
     assert "another process runs on it" in result.stderr

@@ -11,7 +11,7 @@ import pytest
 from mys3d.cli import recover
 from mys3d.cli.failure import Exit
 from mys3d.model.names import Instant
-from mys3d.node.recovering import Holdings
+from mys3d.node.offline.recovering import Holdings
 
 
 @pytest.fixture

@@ -16,7 +16,8 @@ from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.start import BYTES_MAX, _join, read_token
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.messages import Message
-from mys3d.node import joining, known_directories
+from mys3d.node.identity import known_directories
+from mys3d.node.offline import joining
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
 from tests.free_ports import free_port_run
@@ -58,7 +59,7 @@ def test_an_empty_directory_that_held_a_node_begins_no_cluster(
 def test_a_node_does_not_join_beneath_a_missing_disk(
     mys3d: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("mys3d.node.known_directories.missing_mount", lambda _: tmp_path)
+    monkeypatch.setattr("mys3d.node.identity.known_directories.missing_mount", lambda _: tmp_path)
     refused = mys3d("join", "MYS1.x", "--data", tmp_path / "new")
     assert refused.exit_code == 7
     assert f"nothing is mounted at {tmp_path}, where the disk for {tmp_path / 'new'} belongs" in refused.stderr

@@ -8,10 +8,11 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.consensus import append, mirrors
+from mys3d.consensus import append
 from mys3d.consensus.applier import Machine
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.disk import FileDisk
+from mys3d.consensus.mirrors import mirror_set
 from mys3d.consensus.store import RocksStore
 from mys3d.errors import Reason, Rejected, Unavailable
 from mys3d.filesystem import durable
@@ -301,7 +302,9 @@ def disks(tmp_path, monkeypatch):
     """The empty disks of a node with mirrors. Nothing waits for a real disk."""
     monkeypatch.setattr(durable, "_is_temporary", True)
     monkeypatch.setattr(limits, "mirror_wait_seconds", 0.01)
-    monkeypatch.setattr(mirrors, "gc", types.SimpleNamespace(collect=lambda: gc.collect(1)))  # a full one is slow here
+    monkeypatch.setattr(
+        mirror_set, "gc", types.SimpleNamespace(collect=lambda: gc.collect(1))
+    )  # a full one is slow here
     machine = mirrored.Machine(tmp_path)
     yield machine
     machine.stop()

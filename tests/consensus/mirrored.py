@@ -7,7 +7,7 @@ from pathlib import Path
 from mys3d.consensus import segments
 from mys3d.consensus.disk import FileDisk, Work
 from mys3d.consensus.generations import GenerationStore
-from mys3d.consensus.mirrors import MirrorSet, Place
+from mys3d.consensus.mirrors.mirror_set import MirrorSet, Place
 from mys3d.registry import entries, keys
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.queries import applied

@@ -11,7 +11,7 @@ import yaml
 from mys3d import __version__, limits
 from mys3d.cli.kubernetes.rollout import REMOVED_EXIT_CODE
 from mys3d.config.settings import BY_VARIABLE, OTHER_VARIABLES
-from mys3d.node.rejoining import REMOVED_NAME
+from mys3d.node.identity.rejoining import REMOVED_NAME
 from mys3d.web.health import HEALTH_PATH
 from tests.docker.chart import CHART, VALUES, helm, objects
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.importer.live import open_store
+from mys3d.importer.live.store import open_store
 from mys3d.importer.source import Download, History, Source
 from mys3d.ports import HttpAnswer, HttpRequest
 from mys3d.remote.address import Address, Credentials

@@ -13,7 +13,8 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 from mys3d.config import BlobsFolder, NodeConfig
-from mys3d.node import founding, rebirth, running
+from mys3d.node import running
+from mys3d.node.identity import founding, rebirth
 from mys3d.node.life import Node
 from mys3d.node.mirrors import starting
 from mys3d.node.mirrors.keeper import Keeper

@@ -8,7 +8,7 @@ import trio
 
 from mys3d import limits
 from mys3d.backup.format import manifest_file
-from mys3d.consensus.mirrors import Place
+from mys3d.consensus.mirrors.mirror_set import Place
 from mys3d.model.schedules import Result, Schedule, Task
 from mys3d.node.backup_processes import FOLDER, BackupProcesses, Directories
 from mys3d.ports.backups import Lease

@@ -11,9 +11,9 @@ from mys3d import limits
 from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.config import BlobsFolder
 from mys3d.model.schedules import Schedule
-from mys3d.node import recovering
-from mys3d.node.joining import join_cluster
-from mys3d.node.offline import StoppedNodes
+from mys3d.node.offline import recovering
+from mys3d.node.offline.cluster import StoppedNodes
+from mys3d.node.offline.joining import join_cluster
 from mys3d.node.ownership.stamps import read_history
 from mys3d.node.running import run_node
 from mys3d.node.world import MachineClock, MachineEntropy

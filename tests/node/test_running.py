@@ -28,8 +28,8 @@ from mys3d.duties.monitoring.request_history import History
 from mys3d.errors import Unavailable
 from mys3d.filesystem import devices
 from mys3d.node.files import CHARTS_FILE, NODE_FILE
-from mys3d.node.joining import join_cluster
 from mys3d.node.life import RunningNode
+from mys3d.node.offline.joining import join_cluster
 from mys3d.node.running import files_can_be_opened, is_lack_of_files, log_remarks, run_node
 from mys3d.node.world import MachineClock
 from mys3d.registry import keys, queries
@@ -328,7 +328,7 @@ def opened(monkeypatch: pytest.MonkeyPatch) -> list[GenerationStore]:
         stores.append(GenerationStore(path))
         return stores[-1]
 
-    monkeypatch.setattr("mys3d.consensus.mirror_list.GenerationStore", remembered)
+    monkeypatch.setattr("mys3d.consensus.mirrors.mirror_list.GenerationStore", remembered)
     return stores
 
 

@@ -14,7 +14,7 @@ from botocore.exceptions import ClientError
 
 from mys3d import limits
 from mys3d.errors import Unavailable
-from mys3d.importer.live import open_store
+from mys3d.importer.live.store import open_store
 from mys3d.importer.source import Changed, Unreadable, Unusable
 from mys3d.importer.volume.reader import open_volume
 from mys3d.node.world import MachineClock

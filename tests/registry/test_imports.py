@@ -4,7 +4,7 @@ from mys3d import limits
 from mys3d.admin import import_control
 from mys3d.errors import Reason, Rejected
 from mys3d.model.imports import Finding, Options, Phase, Verdict
-from mys3d.node.refounding import with_targets
+from mys3d.node.offline.refounding import with_targets
 from mys3d.objects.proposals import propose_all
 from mys3d.registry import imports, keys
 from mys3d.registry.commands import ForgetImport, UpdateImport

@@ -35,14 +35,15 @@ from mys3d.blobs.index import Index
 from mys3d.blobs.store import BlobStore
 from mys3d.consensus import store
 from mys3d.consensus.disk import Loaded, Work
-from mys3d.consensus.mirror_threads import Worker
-from mys3d.consensus.mirrored_journal import MirroredJournal
+from mys3d.consensus.mirrors.journal import MirroredJournal
+from mys3d.consensus.mirrors.threads import Worker
 from mys3d.consensus.ticker import in_thread
 from mys3d.consensus.writer import own_thread
 from mys3d.filesystem import devices
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch
-from mys3d.node import life, rebirth, running
+from mys3d.node import life, running
+from mys3d.node.identity import rebirth
 from mys3d.node.mirrors import stamping
 from mys3d.objects import compressed
 from mys3d.peers import identity as identities

@@ -20,7 +20,7 @@ from mys3d.consensus.segments import JournalDamaged
 from mys3d.errors import Unavailable
 from mys3d.model.digest import DIGEST_BYTES, Digest, digest_of
 from mys3d.node import running
-from mys3d.node.known_directories import doubt_of
+from mys3d.node.identity.known_directories import doubt_of
 from mys3d.node.mirrors.starting import Unproven, choose
 from mys3d.peers import identity as identities
 from mys3d.placement.copies import copies_per_node, default_survive, mirrors_per_node, replicas_of

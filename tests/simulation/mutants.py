@@ -23,8 +23,8 @@ from mys3d.consensus import segments, transport
 from mys3d.consensus.compaction import Compaction
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.disk import FileDisk
-from mys3d.consensus.mirror_list import MirrorList
-from mys3d.consensus.mirrored_store import MirroredStore
+from mys3d.consensus.mirrors.mirror_list import MirrorList
+from mys3d.consensus.mirrors.store import MirroredStore
 from mys3d.consensus.raft import Raft
 from mys3d.duties.erasure import converter
 from mys3d.duties.erasure.converter import Batch, Converter

@@ -15,7 +15,7 @@ from mys3d.erasure.shards import Buffer, decode
 from mys3d.errors import Damaged, Unavailable
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
-from mys3d.node.offline import read_shard
+from mys3d.node.offline.cluster import read_shard
 from mys3d.registry import queries
 
 

@@ -20,7 +20,7 @@ from mys3d.backup.places import Folder, Place
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
 from mys3d.model.names import Instant
-from mys3d.node.offline import Record, StoppedNodes
+from mys3d.node.offline.cluster import Record, StoppedNodes
 from mys3d.registry import keys
 from mys3d.registry.transaction import Reader
 

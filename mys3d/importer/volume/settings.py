@@ -9,8 +9,8 @@ from typing import Final
 
 import msgspec
 
-from mys3d.importer.live_requests import parse
-from mys3d.importer.live_settings import is_unset
+from mys3d.importer.live.requests import parse
+from mys3d.importer.live.settings import is_unset
 from mys3d.messages import Message
 from mys3d.model.imports import BucketSetup
 from mys3d.model.names import Instant

@@ -23,7 +23,7 @@ import trio
 from mys3d import limits
 from mys3d.config import NodeConfig
 from mys3d.consensus.generations import GenerationStore
-from mys3d.consensus.mirrored_store import MirroredStore
+from mys3d.consensus.mirrors.store import MirroredStore
 from mys3d.errors import Unavailable
 from mys3d.model.names import NodeId
 from mys3d.node.gateways import balance, machine

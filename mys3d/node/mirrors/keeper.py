@@ -21,11 +21,11 @@ from mys3d import limits
 from mys3d.audit.log import AUDIT_NAME
 from mys3d.blobs.volume import SCARCE
 from mys3d.config.sources import IDENTITY_NAME
-from mys3d.consensus.mirror_snapshots import INSTALLING
-from mys3d.consensus.mirrors import Place
+from mys3d.consensus.mirrors.mirror_set import Place
+from mys3d.consensus.mirrors.snapshots import INSTALLING
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import require_mounted, sync_folder, write_aside
-from mys3d.node import founding
+from mys3d.node.identity import founding
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirror_lists.lists import FORMAT, Changes, MirrorList, Record, TooFewDisks

@@ -15,8 +15,8 @@ from mys3d import limits
 from mys3d.blobs.identity import refuse_in_use
 from mys3d.config import NodeConfig
 from mys3d.consensus.generations import GenerationStore
-from mys3d.consensus.mirrors import MirrorDamaged, MirrorSet
-from mys3d.node import founding, rebirth
+from mys3d.consensus.mirrors.mirror_set import MirrorDamaged, MirrorSet
+from mys3d.node.identity import founding, rebirth
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors import starting

@@ -16,7 +16,7 @@ import trio
 
 from mys3d import limits
 from mys3d.blobs.identity import is_there
-from mys3d.consensus.mirrors import MirrorSet
+from mys3d.consensus.mirrors.mirror_set import MirrorSet
 from mys3d.duties.duty import NEVER, Duty
 from mys3d.errors import Unavailable
 from mys3d.filesystem import devices

@@ -23,7 +23,7 @@ from mys3d.filesystem import devices
 from mys3d.filesystem.durable import write_aside
 from mys3d.model.lineage import Mark
 from mys3d.model.names import NodeId
-from mys3d.node import founding
+from mys3d.node.identity import founding
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.at_once import at_once
 from mys3d.node.mirrors.keeper import Keeper

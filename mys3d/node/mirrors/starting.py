@@ -19,7 +19,7 @@ from mys3d.errors import Unavailable, Unproven
 from mys3d.filesystem import devices
 from mys3d.filesystem.durable import Folder
 from mys3d.messages import Message
-from mys3d.node import founding, rebirth
+from mys3d.node.identity import founding, rebirth
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirror_lists.finding import Found
 from mys3d.node.mirror_lists.lists import evidence_of

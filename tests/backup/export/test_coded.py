@@ -12,7 +12,7 @@ from mys3d.backup.export.sources import load_nodes
 from mys3d.cli.configuration import config_of
 from mys3d.errors import Unavailable
 from mys3d.model.names import Instant
-from mys3d.node.offline import Metadata, StoppedNodes
+from mys3d.node.offline.cluster import Metadata, StoppedNodes
 from tests.node.coded_disks import CodedDisks, coded_disks, damage_first_shard
 
 

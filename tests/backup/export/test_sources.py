@@ -1,4 +1,4 @@
-"""A backup as the source of an export. Stopped nodes: tests/node/test_offline.py."""
+"""A backup as the source of an export. Stopped nodes: tests/node/offline/test_cluster.py."""
 
 from contextlib import closing
 from pathlib import Path

@@ -11,7 +11,7 @@ from mys3d.admin.warnings import cluster_warnings
 from mys3d.duties.buckets import restores as duty
 from mys3d.duties.duty import run_duties
 from mys3d.model.usage import Quota
-from mys3d.node.refounding import with_targets
+from mys3d.node.offline.refounding import with_targets
 from mys3d.registry import commands, counters, keys, restores
 from mys3d.registry.transaction import Overlay
 from tests.restoring import ENCRYPT, Photos

@@ -2,7 +2,7 @@
 
 import pytest
 
-from mys3d.node import belongings
+from mys3d.node.identity import belongings
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import files
 

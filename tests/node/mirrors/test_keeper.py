@@ -10,7 +10,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.filesystem.durable import write_aside
-from mys3d.node import founding, rejoining
+from mys3d.node.identity import founding, rejoining
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import files
 from mys3d.node.mirrors.placing import tolerated_in_cluster

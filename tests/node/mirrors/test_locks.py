@@ -3,11 +3,11 @@
 import pytest
 
 from mys3d.errors import Unavailable
-from mys3d.node import recovering, refounding
 from mys3d.node.mirrors.keeper import Keeper
 from mys3d.node.mirrors.locks import Locks
 from mys3d.node.mirrors.metadata import Metadata
 from mys3d.node.mirrors.starting import choose
+from mys3d.node.offline import recovering, refounding
 from mys3d.node.ownership.survey import survey_for
 from mys3d.node.world import MachineClock, MachineEntropy
 

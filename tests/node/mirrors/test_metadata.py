@@ -5,18 +5,20 @@ import shutil
 import pytest
 
 from mys3d.errors import Unavailable
-from mys3d.node import recovering, refounding, rejoining, running
-from mys3d.node.joining import join_cluster
+from mys3d.node import running
+from mys3d.node.identity import rejoining
 from mys3d.node.mirror_lists import finding
 from mys3d.node.mirrors import files
 from mys3d.node.mirrors.metadata import only_mirror
 from mys3d.node.mirrors.starting import Unproven, choose
+from mys3d.node.offline import recovering, refounding
+from mys3d.node.offline.joining import join_cluster
 from mys3d.node.ownership.survey import survey_for
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
 from mys3d.registry import keys
 from tests.node.box import until
-from tests.node.test_joining import UNREACHABLE
+from tests.node.offline.test_joining import UNREACHABLE
 
 
 def test_after_a_change_of_identity_the_other_mirrors_do_not_start(make_box) -> None:

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from mys3d.blobs import identity
-from mys3d.consensus.mirror_filling import Filling
+from mys3d.consensus.mirrors.filling import Filling
 from mys3d.errors import Rejected, Unavailable
 from mys3d.filesystem import devices
 from mys3d.node.mirror_lists import finding

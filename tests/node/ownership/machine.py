@@ -22,7 +22,8 @@ from mys3d.cli.start import _refuse_beginning
 from mys3d.config.minio_server import volumes
 from mys3d.errors import Unavailable
 from mys3d.filesystem import devices
-from mys3d.node import founding, rebirth, running
+from mys3d.node import running
+from mys3d.node.identity import founding, rebirth
 from mys3d.node.mirrors import files, metadata, starting
 from mys3d.node.mirrors.metadata import Metadata
 

@@ -1,6 +1,6 @@
 """The nodes that a machine has now."""
 
-from mys3d.node import known_directories
+from mys3d.node.identity import known_directories
 from mys3d.node.ownership.local_nodes import existing_nodes
 
 

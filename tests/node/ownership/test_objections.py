@@ -7,8 +7,8 @@ import pytest
 
 from mys3d.cli.configuration import config_of
 from mys3d.filesystem import devices
-from mys3d.node import doctor
 from mys3d.node.mirrors.metadata import only_mirror
+from mys3d.node.offline import doctor
 from tests.node.ownership.machine import listing
 
 

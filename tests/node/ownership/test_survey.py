@@ -12,7 +12,7 @@ from mys3d.cli.nodes import read_node
 from mys3d.cli.temporary import keeping_nothing
 from mys3d.errors import Rejected
 from mys3d.node.mirrors.starting import choose
-from mys3d.node.offline import StoppedNodes
+from mys3d.node.offline.cluster import StoppedNodes
 from mys3d.node.ownership import objections
 from mys3d.node.ownership.probing import Directory
 from tests.node.ownership import histories

@@ -1,0 +1,1 @@
+"""Keep the journal and the registry on several disks of one node."""

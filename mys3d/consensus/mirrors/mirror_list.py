@@ -1,0 +1,259 @@
+"""Which mirrors of journal and registry are in use.        Floor: driver. Called by: mirrors and its parts.
+
+Law: the last mirror is never lost, and when all fail together none is: their errors are the node's. A mirror is lost in
+memory at once, from any thread, and is not used again. The loss is recorded under the journal's lock, before any write
+of the journal returns. A mirror is closed only after its last job has ended, which on a hung disk may be never.
+"""
+
+import errno
+import math
+import threading
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Final, TypeVar
+
+import structlog
+
+from mys3d.consensus.applier import Writes
+from mys3d.consensus.disk import FileDisk
+from mys3d.consensus.generations import GenerationStore
+from mys3d.consensus.mirrors.threads import Results, Worker, in_background
+from mys3d.consensus.segments import JournalDamaged
+from mys3d.consensus.store_faults import StoreBusy, StoreOutOfFiles
+from mys3d.errors import Unavailable
+from mys3d.registry.codec import RowDamaged
+
+T = TypeVar("T")
+
+log = structlog.get_logger("mys3d.consensus")
+
+_OF_THE_PROCESS: Final = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
+
+
+@dataclass(frozen=True)
+class Place:
+    """The two directories of one mirror."""
+
+    journal: Path
+    registry: Path
+
+
+# The current mirrors, and those just lost with the reason. Blocking, and durable on return.
+Record = Callable[[tuple[Place, ...], Mapping[Place, str]], None]
+
+
+@dataclass(slots=True, eq=False)
+class Mirror:
+    """A journal and a store on one disk."""
+
+    place: Place
+    store: GenerationStore = field(init=False)  # once `has_store`
+    disk: FileDisk = field(init=False)  # once `has_disk`
+    has_store: bool = False
+    has_disk: bool = False
+    worker: Worker | None = None  # writes the journal; None: not needed so far
+    jobs: list[None] = field(default_factory=list)  # one item for each job under way: a count that needs no lock
+    loss: str = ""  # why it is not used any more
+    is_level: bool = True  # its rows are those of the last write, so they may be read
+    ahead_index: int = 0  # at the start its rows ended with this entry, which the others have not reached; 0: no
+    backlog: deque[tuple[Writes, int]] = field(default_factory=deque)  # batches that it lacks, and their bytes
+    backlog_bytes: int = 0
+    stalled_seconds: float = 0.0  # for so long it has accepted nothing of its backlog
+
+    def open_store(self) -> None:
+        self.store, self.has_store = GenerationStore(self.place.registry), True
+
+    def use_disk(self, disk: FileDisk) -> None:
+        self.close_disk()
+        self.disk, self.has_disk = disk, True
+
+    def close_disk(self) -> None:
+        if self.has_disk:
+            self.has_disk = False
+            self.disk.close()
+
+    def close(self) -> None:
+        """Waits for the disk."""
+        if self.worker is not None:
+            self.worker.stop()
+            self.worker = None
+        self.backlog.clear()
+        try:
+            self.close_disk()
+        finally:
+            if self.has_store:
+                self.has_store = False
+                self.store.close()
+
+
+def is_fault_of_disk(error: Exception) -> bool:
+    """False for what concerns the whole process or will pass, and for faults of our own code."""
+    if isinstance(error, OSError):
+        return error.errno not in _OF_THE_PROCESS
+    if isinstance(error, Unavailable):
+        return not isinstance(error, (StoreBusy, StoreOutOfFiles))
+    return isinstance(error, (JournalDamaged, RowDamaged))
+
+
+class MirrorList:
+    """The mirrors of one node, for any thread."""
+
+    def __init__(self, places: Sequence[Place], record: Record) -> None:
+        assert places, "a node has at least one mirror"
+        self.current = tuple(Mirror(place) for place in places)  # in the order of preference
+        self.joining: Mirror | None = None  # it is being filled
+        self.written = self.current  # the current ones, and the joining one once it receives batches
+        self.is_installing = False  # a snapshot is about to replace the rows of the only mirror
+        self.unrecorded: Final[dict[Place, str]] = {}
+        self.unclosed: Final[list[Mirror]] = []  # lost ones
+        self.journal_lock: Final = threading.Lock()  # may be held while a disk is waited for: never take it on the loop
+        self._record: Final = record
+        self._lock: Final = threading.RLock()
+
+    def lose(self, mirror: Mirror, why: str) -> bool:
+        """Stop using a mirror. False: it is the last one, and stays."""
+        with self._lock:
+            if mirror.loss:
+                return True
+            if self.current == (mirror,):
+                return False
+            mirror.loss, mirror.is_level = why or "it failed", False
+            is_listed = mirror in self.current
+            if is_listed:
+                self.unrecorded[mirror.place] = mirror.loss  # before `current` changes: a write reads them in turn
+            self.current = tuple(each for each in self.current if each is not mirror)
+            self.written = tuple(each for each in self.written if each is not mirror)
+            self.unclosed.append(mirror)
+        if is_listed:
+            log.debug("a mirror is not used any more", journal=str(mirror.place.journal), why=why)
+        return True
+
+    def judge(
+        self, errors: Mapping[Mirror, Exception], is_fault: Callable[[Exception], bool] = is_fault_of_disk
+    ) -> None:
+        """Lose the mirrors that failed. Raises an error that is no fault of a disk, or that of the first if all did."""
+        with self._lock:
+            for mirror, error in errors.items():
+                if mirror not in self.current:
+                    self.lose(mirror, str(error))
+            failed = [mirror for mirror in self.current if mirror in errors]
+            for mirror in failed:
+                if not is_fault(errors[mirror]):
+                    raise errors[mirror]
+            if len(failed) == len(self.current):
+                raise errors[failed[0]]
+            for mirror in failed:
+                self.lose(mirror, _cause_of(mirror, errors[mirror]))
+
+    def keep_only(self, kept: Mirror, why: str, *, is_installing: bool = False) -> None:
+        """Lose all other mirrors, and record that. Blocking. Raises Unavailable: `kept` itself is lost."""
+        with self.journal_lock:
+            with self._lock:
+                _refuse_lost(kept)
+                self.is_installing = is_installing
+                for mirror in (*self.current, self.joining):
+                    if mirror is not None and mirror is not kept:
+                        self.lose(mirror, why)
+            self.record_losses()
+
+    def begin_joining(self, mirror: Mirror) -> None:
+        """Raises Unavailable."""
+        with self._lock:
+            if self.is_installing:
+                raise Unavailable("a snapshot of another node is being installed")
+            self.joining = mirror
+
+    def follow(self, mirror: Mirror) -> None:
+        """Give the joining mirror every batch from now on. Raises Unavailable."""
+        with self._lock:
+            _refuse_lost(mirror)
+            self.written = (*self.written, mirror)
+
+    def admit(self, mirror: Mirror) -> None:
+        """Make the joining mirror a current one, and record that. The journal's lock is held. Raises Unavailable."""
+        self.record_losses()
+        with self._lock:
+            _refuse_lost(mirror)
+            places = (*(each.place for each in self.current), mirror.place)
+        try:
+            self._record(places, {})
+        except BaseException:
+            self.unrecorded[mirror.place] = "it could not be listed"  # some disks may have the new list
+            raise
+        with self._lock:
+            if mirror.loss:
+                self.unrecorded[mirror.place] = mirror.loss
+            _refuse_lost(mirror)
+            self.current, self.joining = (*self.current, mirror), None
+
+    def record_losses(self) -> None:
+        """Blocking. The journal's lock is held."""
+        while self.unrecorded:
+            with self._lock:
+                places, lost = tuple(mirror.place for mirror in self.current), dict(self.unrecorded)
+            self._record(places, lost)
+            for place in lost:
+                del self.unrecorded[place]
+
+    def each(
+        self, mirrors: Sequence[Mirror], job: Callable[[Mirror], T], seconds: float, *, is_frequent: bool = False
+    ) -> tuple[dict[Mirror, T], dict[Mirror, Exception]]:
+        """Run `job` for these mirrors at once; return what it returned and what it raised. Blocking.
+
+        A job counts as failed when it takes `seconds` longer than one that succeeded, or its mirror is lost meanwhile.
+        """
+        results = Results[Mirror, T](len(mirrors))
+        for mirror in mirrors:
+            mirror.jobs.append(None)
+            if is_frequent and mirror.worker is None:
+                mirror.worker = Worker()
+            start = mirror.worker.submit if is_frequent and mirror.worker is not None else in_background
+            start(partial(results.run, mirror, partial(_counted, job)))
+        results.wait(
+            lambda: any(results.is_open(mirror) and not mirror.loss for mirror in mirrors),
+            lambda: any(mirror in results.values or mirror not in mirrors for mirror in self.current),
+            seconds,
+        )
+        values, errors = dict(results.values), dict(results.errors)
+        for mirror in mirrors:
+            if mirror not in values and mirror not in errors:
+                why = mirror.loss or f"the disk has not answered for {seconds:g} s"
+                errors[mirror] = OSError(errno.ETIMEDOUT, why, str(mirror.place.journal))
+        return values, errors
+
+    def on(self, mirror: Mirror, job: Callable[[], T], seconds: float = math.inf) -> T:
+        """Run a job that needs the disk of one mirror. Blocking. Raises its error, or OSError as `each` reports it."""
+        if self.current == (mirror,) and self.joining is None:
+            return _counted(lambda _: job(), _begun(mirror))
+        values, errors = self.each((mirror,), lambda _: job(), seconds)
+        if errors:
+            raise errors.pop(mirror)
+        return values[mirror]
+
+
+def _cause_of(mirror: Mirror, error: Exception) -> str:
+    """A journal explains its errors as the end of the node, which the loss of one mirror is not."""
+    if isinstance(error, OSError) and isinstance(error.__cause__, OSError):
+        return f"the journal in {mirror.place.journal} cannot be written: {error.__cause__.strerror}"
+    return str(error)
+
+
+def _begun(mirror: Mirror) -> Mirror:
+    mirror.jobs.append(None)
+    return mirror
+
+
+def _counted(job: Callable[[Mirror], T], mirror: Mirror) -> T:
+    try:
+        _refuse_lost(mirror)
+        return job(mirror)
+    finally:
+        mirror.jobs.pop()
+
+
+def _refuse_lost(mirror: Mirror) -> None:
+    if mirror.loss:
+        raise Unavailable(mirror.loss)

@@ -1,0 +1,1 @@
+"""Create, replace and protect the identity of a data directory."""

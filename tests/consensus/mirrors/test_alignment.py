@@ -1,0 +1,147 @@
+"""A start finds mirrors that differ: by a write that was under way, by damage, or because one is empty."""
+
+import shutil
+
+import pytest
+
+from mys3d.consensus import segments
+from mys3d.consensus.disk import Work
+from mys3d.consensus.mirrors.mirror_set import MirrorDamaged, MirrorSet
+from mys3d.consensus.segments import JournalDamaged
+from mys3d.errors import Unavailable
+from mys3d.registry.queries import applied
+from tests.consensus.mirrored import CLUSTER, VOTER, entry, rows_at, rows_of, work
+
+OTHER = "b" * 32
+
+
+@pytest.fixture
+async def stopped(two):
+    two.append()
+    two.stop()
+    return two
+
+
+def damage_journal(place):
+    for name in ("term-a", "term-b"):
+        (place.journal / name).write_bytes(b"rot")
+
+
+def damage_rows(place):
+    (place.registry / "GENERATION").write_bytes(b"rot")
+
+
+async def test_a_crash_between_mirrors_leaves_a_tail_and_a_vote_that_all_get(three):
+    three.stop()
+    three.write_to(three.a, Work(b"", (3, None), entry(5)))
+    three.write_to(three.b, work(6, 7, term=(2, VOTER), entry_term=2))
+    three.write_to(three.c, Work(b"", (3, OTHER), entry(5)))
+    loaded = three.start().loaded
+    assert (loaded.entries[-2:], loaded.term, loaded.vote) == ([entry(6, 2), entry(7, 2)], 3, OTHER)
+    three.stop()
+    assert [three.alone(place) for place in three.listed] == [loaded] * 3
+
+
+async def test_entries_that_one_mirror_has_replaced_are_replaced_in_all(stopped):
+    for place in stopped.listed:
+        stopped.write_to(place, work(7, 8, 9))
+    body = segments.pack_truncate(8) + segments.pack_entry(entry(8, 2))
+    stopped.write_to(stopped.b, Work(body, (2, None), entry(8, 2), 8))
+    assert stopped.start().loaded.entries[-2:] == [entry(7), entry(8, 2)]
+    stopped.stop()
+    assert stopped.alone(stopped.a) == stopped.alone(stopped.b) == stopped.loaded
+
+
+async def test_a_damaged_last_batch_which_looks_torn_is_restored_from_another_mirror(stopped):
+    (path,) = stopped.a.journal.glob("*.log")
+    path.write_bytes(path.read_bytes()[:-1] + b"?")
+    assert stopped.start().last == 6
+    stopped.assert_whole(stopped.a, stopped.b)
+
+
+@pytest.mark.parametrize(
+    "harm",
+    [
+        damage_journal,
+        damage_rows,
+        lambda place: shutil.rmtree(place.journal),
+        lambda place: shutil.rmtree(place.registry / "g-00000001"),
+        lambda place: shutil.rmtree(place.journal.parent),
+    ],
+)
+async def test_a_harmed_first_mirror_is_lost_and_nothing_is_created_in_it(stopped, harm):
+    harm(stopped.a)
+    before = [path.exists() for path in (stopped.a.journal, stopped.a.registry / "g-00000001")]
+    assert rows_of(stopped.start().store.reader()) == rows_at(6) and stopped.last == 6
+    stopped.assert_whole(stopped.b)
+    assert [path.exists() for path in (stopped.a.journal, stopped.a.registry / "g-00000001")] == before
+
+
+async def test_a_journal_without_the_incarnation_that_another_has_is_lost(stopped):
+    (stopped.b.journal / "incarnation").write_bytes(b"mine")
+    stopped.start().assert_whole(stopped.b)
+
+
+async def test_a_crash_during_a_trim_leaves_journals_that_begin_apart_and_the_longest_is_read(stopped):
+    stopped.write_to(stopped.a, Work(b"", None, entry(6), None, 6))
+    stopped.set_rows(stopped.b, 3)
+    assert stopped.start().loaded.entries[0][1] == stopped.disk.first_index == 1
+    assert applied(stopped.store.reader())[0] == 3
+    stopped.assert_whole(stopped.a, stopped.b)
+
+
+async def test_rows_that_end_before_their_journal_begins_cost_their_mirror(stopped):
+    stopped.write_to(stopped.a, Work(b"", None, entry(6), None, 6))
+    stopped.set_rows(stopped.a, 3)
+    stopped.start().assert_whole(stopped.b)
+    assert "ends with entry 3" in stopped.lost[stopped.a]
+
+
+async def test_a_journal_that_ends_before_the_best_one_begins_is_lost(stopped):
+    stopped.write_to(stopped.b, work(7, 8, floor=8))
+    stopped.set_rows(stopped.b, 8)
+    stopped.start().assert_whole(stopped.b)
+    assert "does not match" in stopped.lost[stopped.a]
+
+
+async def test_an_empty_journal_is_not_new_beside_a_damaged_one_and_nothing_is_recorded(stopped):
+    shutil.rmtree(stopped.a.journal)
+    damage_journal(stopped.b)
+    with pytest.raises(JournalDamaged, match="both copies"):
+        stopped.start()
+    stopped.stop()
+    assert not stopped.a.journal.exists() and stopped.lost == {}
+    damage_rows(stopped.b)
+    with pytest.raises(Unavailable, match="no mirror can be used"):
+        stopped.start()
+    assert not stopped.a.journal.exists() and stopped.lost == {}
+
+
+async def test_when_all_registries_are_damaged_one_is_named_and_begins_empty_once_it_is_put_aside(stopped):
+    for place in stopped.listed:
+        damage_rows(place)
+    with pytest.raises(MirrorDamaged) as raised:
+        stopped.start()
+    assert raised.value.place == stopped.a
+    shutil.rmtree(stopped.a.registry)
+    assert stopped.start().set.places == (stopped.a,) and rows_of(stopped.store.reader()) == []
+    assert stopped.lost == {}  # the node may still refuse to start
+    stopped.disk.write(work(7))
+    assert stopped.listed == (stopped.a,)
+
+
+async def test_rows_beyond_every_journal_keep_an_older_mirror_from_rolling_the_node_back(stopped):
+    stopped.set_rows(stopped.b, 8)
+    damage_journal(stopped.b)
+    with pytest.raises(JournalDamaged):
+        stopped.start()
+    assert stopped.set.places == (stopped.b,) and stopped.lost == {}
+
+
+async def test_when_all_journals_are_missing_the_most_advanced_rows_are_kept(stopped):
+    for place in stopped.listed:
+        shutil.rmtree(place.journal)
+    stopped.set_rows(stopped.a, 3)
+    found = MirrorSet(stopped.listed, CLUSTER, stopped.record)
+    assert found.places == (stopped.b,)
+    found.close()

@@ -1,0 +1,69 @@
+"""A survivor becomes a cluster of one with everything that it holds."""
+
+from collections.abc import Callable
+from contextlib import closing
+
+import pytest
+import trio
+
+from mys3d.admin.backup_status import backup_warnings
+from mys3d.auth.schedules import seal, secret_of
+from mys3d.auth.vault import Vault
+from mys3d.config import NodeConfig
+from mys3d.consensus.generations import GenerationStore
+from mys3d.model.names import AccessKey
+from mys3d.model.schedules import Run, Runs, Schedule, Task
+from mys3d.node.offline import recovering
+from mys3d.node.offline.doctor import examine
+from mys3d.node.world import MachineClock, MachineEntropy
+from mys3d.peers import identity as identities
+from mys3d.registry import keys, queries, schedules
+from mys3d.registry.codec import encode
+from mys3d.registry.memory import MemoryRows
+from tests.node.test_running import started
+
+
+async def test_its_data_is_there_under_new_keys_without_other_members(config_of: Callable[..., NodeConfig]) -> None:
+    config = config_of(bucket="kept")
+    async with trio.open_nursery() as nursery:
+        life = await started(nursery, config)
+        await life.stop()
+    before = identities.load(config.data)
+    held = await recovering.look(config)
+    assert (held.others, held.objects_count, held.missing_count) == ({}, 0, 0)
+    replayed = recovering.replayed(config, before, MemoryRows())  # as after a power cut: the journal has it all
+    node = recovering.recover(config, MachineClock(), MachineEntropy())
+    after = identities.load(config.data, before.cluster_id)
+    assert after.node == node != before.node
+    assert after.cluster_key != before.cluster_key and after.authority != before.authority
+    assert list(examine(config)) == []
+    store = GenerationStore(config.registry_path)
+    try:
+        rows = store.reader()
+        buckets = keys.stretch(keys.BUCKETS)
+        assert list(rows.scan(*buckets)) == list(replayed.scan(*buckets)) != []
+        assert queries.voters(rows) == (node,)
+        found = queries.credential(rows, AccessKey("ROOTKEY"))
+        assert found is not None
+        assert Vault(after.cluster_key).open(AccessKey("ROOTKEY"), found.sealed_secret) == "root-secret-key"
+    finally:
+        store.close()
+
+
+@pytest.mark.slow
+async def test_a_backup_schedule_is_paused_and_keeps_its_secret(config_of: Callable[..., NodeConfig]) -> None:
+    config, entropy = config_of(), MachineEntropy()
+    async with trio.open_nursery() as nursery:
+        await (await started(nursery, config)).stop()
+    sealed = seal(Vault(identities.load(config.data).cluster_key), entropy, "offsite", "hush")
+    schedule = Schedule(1, "offsite", "http://127.0.0.1:1/b", 600, 0, sealed_secret=sealed)
+    runs = Runs(1, 5, Run(Task.BACKUP, "f" * 32, "n2", 0, 1, 1))
+    with closing(GenerationStore(config.registry_path)) as store:
+        store.write([(keys.schedule("offsite"), encode(schedule)), (keys.backup_runs("offsite"), encode(runs))])
+    recovering.recover(config, MachineClock(), entropy)
+    assert list(examine(config)) == []
+    with closing(GenerationStore(config.registry_path)) as store:
+        (kept,) = schedules.schedules(store.reader())
+        assert schedules.runs(store.reader(), "offsite").running is None
+        assert [each.template for each in backup_warnings(store.reader(), 0)] == ["backup-restored"]
+    assert (kept.is_paused, secret_of(Vault(identities.load(config.data).cluster_key), kept)) == (True, "hush")
