@@ -7,8 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from mys3d.admin import calls
-from mys3d.admin import imports as import_calls
-from mys3d.admin.status import cluster_status
+from mys3d.admin.monitoring.status import cluster_status
+from mys3d.admin.transfer import imports as import_calls
 from mys3d.auth.vault import Vault
 from mys3d.model.imports import Finding, Import, Options, Phase, Totals, Verdict
 from mys3d.model.lifecycle import Lifecycle

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from mys3d.admin import import_control
+from mys3d.admin.transfer import import_control
 from mys3d.importer.duty import Importing
 from mys3d.importer.source import NULL, Changed, Details, Download, History, SourceVersion, Unreadable
 from mys3d.model.imports import BucketSetup, Import, Options, Phase

@@ -5,7 +5,8 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin import calls, restores
+from mys3d.admin import calls
+from mys3d.admin.buckets import restores
 from mys3d.duties.buckets.restores import advance
 from mys3d.model.authors import Author
 from mys3d.registry import invariants, keys, queries, versions

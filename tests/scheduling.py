@@ -7,10 +7,10 @@ import trio
 from click.testing import Result as Typed
 
 from mys3d.admin import calls
-from mys3d.admin.backup_status import backup_states
 from mys3d.admin.calls import BackupState
-from mys3d.admin.schedules import set_schedule
-from mys3d.admin.warnings import cluster_warnings
+from mys3d.admin.monitoring.warnings import cluster_warnings
+from mys3d.admin.transfer.backup_status import backup_states
+from mys3d.admin.transfer.schedules import set_schedule
 from mys3d.auth.vault import Vault
 from mys3d.duties.buckets.backups import ScheduledBackups
 from mys3d.model.problems import Problem

@@ -10,7 +10,7 @@ import trio
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin import replication as admin
+from mys3d.admin.transfer import replication as admin
 from mys3d.duties.replication.probing import PROBE_NAME
 from mys3d.duties.replication.scheduler import Replicator
 from mys3d.errors import Unavailable

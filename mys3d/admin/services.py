@@ -8,42 +8,18 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final, TypeVar
 
-from mys3d.admin import (  # noqa: F401 # their handlers register themselves
-    access,
-    alerts,
-    apply,
-    audit,
-    backup,
-    cluster,
-    console,
-    contents,
-    damage,
-    disk_changes,
-    encryption_keys,
-    handover,
-    imports,
-    lifecycle,
-    live,
-    members,
-    objects,
-    passwords,
-    reclaim,
-    replica_verification,
-    replication,
-    restores,
-    rights,
-    schedules,
-    snapshots,
-    status,
-    survive,
-    targets,
-    trash,
-)
+from mys3d.admin.access import console_links, encryption_keys, passwords, rights, users  # noqa: F401 # their handlers register themselves
+from mys3d.admin.access.console_links import Links
+from mys3d.admin.buckets import contents, handover, lifecycle, restores, snapshots, trash  # noqa: F401 # their handlers register themselves
 from mys3d.admin.calls import Request
-from mys3d.admin.capacity import Configured
-from mys3d.admin.console import Links
-from mys3d.admin.disk_changes import UseData
+from mys3d.admin.declared import apply  # noqa: F401 # their handlers register themselves
 from mys3d.admin.handlers import handler_of
+from mys3d.admin.integrity import damage, reclaim, xray  # noqa: F401 # their handlers register themselves
+from mys3d.admin.monitoring import alerts, audit, live, status  # noqa: F401 # their handlers register themselves
+from mys3d.admin.topology import cluster, disk_changes, members, survive  # noqa: F401 # their handlers register themselves
+from mys3d.admin.topology.capacity import Configured
+from mys3d.admin.topology.disk_changes import UseData
+from mys3d.admin.transfer import backup, imports, replica_verification, replication, schedules, targets  # noqa: F401 # their handlers register themselves
 from mys3d.auth.keychain import Keychain
 from mys3d.auth.vault import Vault
 from mys3d.duties.gc.reclaim import Reclaimer

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from typing import Final
 
-from mys3d.admin.access import new_secret
+from mys3d.admin.access.users import new_secret
 from mys3d.auth.data_keys import taken_over
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.backup.catalog import Catalog

@@ -137,7 +137,7 @@ class StoreDisks:
     def _check_rest(self, leaving: Depot, new: NewDisk | None) -> None:
         """Raise Rejected unless the directories that stay can hold all copies.
 
-        Shards may go to other nodes, so their room is judged for the whole cluster (admin/replanning.py)."""
+        Shards may go to other nodes, so their room is judged for the whole cluster (admin/topology/replanning.py)."""
         lineup, folder = self._depots.lineup(), leaving.directory.folder
         staying = [depot for depot in lineup.serving if depot is not leaving and not depot.is_leaving]
         sizes: Counter[str] = Counter({} if new is None else {new.disk: new.room_bytes})

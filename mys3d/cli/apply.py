@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.declared import Key
-from mys3d.admin.declared_file import DeclaredFile
+from mys3d.admin.declared.file import DeclaredFile
+from mys3d.admin.declared.state import Key
 from mys3d.cli.calling import data_option
 from mys3d.cli.client import call
 from mys3d.cli.configuration import checked_declaration, data_directory, declaration_failure

@@ -31,7 +31,7 @@ from mys3d.node.ownership.local_nodes import existing_nodes
 from mys3d.node.ownership.survey import best_place, survey_for
 
 if TYPE_CHECKING:
-    from mys3d.admin.declared_file import DeclaredFile
+    from mys3d.admin.declared.file import DeclaredFile
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 
@@ -203,7 +203,7 @@ def _data_in_image(config: NodeConfig) -> Path:
 
 def checked_declaration(file: Path) -> "DeclaredFile":
     """Read a file of buckets and users; end the command with all its faults."""
-    from mys3d.admin.declared_file import read_declared
+    from mys3d.admin.declared.file import read_declared
 
     declared = read_declared(file, os.environ)
     if declared.problems:

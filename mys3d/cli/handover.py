@@ -4,7 +4,7 @@ import click
 import msgspec
 
 from mys3d.admin import calls
-from mys3d.admin.snippets import PROGRAMS, Access, snippets_of
+from mys3d.admin.access.snippets import PROGRAMS, Access, snippets_of
 from mys3d.cli.access import endpoint_of
 from mys3d.cli.calling import data_option
 from mys3d.cli.client import call

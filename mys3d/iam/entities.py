@@ -13,7 +13,7 @@ import msgspec
 from msgspec import UNSET, Meta, UnsetType
 
 from mys3d import limits
-from mys3d.admin.policy_sizes import propose_within_limit
+from mys3d.admin.access.policy_sizes import propose_within_limit
 from mys3d.api.restrictions import Granted, ToAccount, ToIdentity
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, arn_of_policy, find, look_up

@@ -8,7 +8,8 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
-from mys3d.admin import access, calls
+from mys3d.admin import calls
+from mys3d.admin.access import users
 from mys3d.api.restrictions import Granted
 from mys3d.errors import S3Error
 from mys3d.iam.account import arn, is_in, of_person
@@ -65,7 +66,7 @@ async def create_access_key(call: Call, request: CreateAccessKey) -> Tree:
     owner, name = owner_of(call, request.user_name)
     if queries.user(call.services.ports.registry.view(), owner) is None:
         raise S3Error("LimitExceeded", Message("minio.one-root-key"))
-    made = await access.create_key(call.services.ports, call.services.vault, calls.CreateKey(owner))
+    made = await users.create_key(call.services.ports, call.services.vault, calls.CreateKey(owner))
     found = queries.credential(call.services.ports.registry.view(), AccessKey(made.access_key))
     if found is None:
         raise S3Error("NoSuchEntity", f"The access key {made.access_key} was deleted at the same time.")

@@ -9,8 +9,8 @@ from typing import Annotated, NamedTuple
 
 from msgspec import Meta
 
-from mys3d.admin.access import new_secret
-from mys3d.admin.passwords import put_password
+from mys3d.admin.access.passwords import put_password
+from mys3d.admin.access.users import new_secret
 from mys3d.api.services import Services
 from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import acting_as, identified

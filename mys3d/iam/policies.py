@@ -10,7 +10,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.admin.policy_sizes import propose_within_limit
+from mys3d.admin.access.policy_sizes import propose_within_limit
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, arn_of_policy, everyone, is_in, of_holder
 from mys3d.iam.actions import IAM, action

@@ -10,8 +10,8 @@ import msgspec
 from msgspec import Meta
 
 from mys3d import limits
-from mys3d.admin.access import new_secret
-from mys3d.admin.policy_sizes import check_understood
+from mys3d.admin.access.policy_sizes import check_understood
+from mys3d.admin.access.users import new_secret
 from mys3d.auth.sessions import mark_of, new_access_key, seal
 from mys3d.auth.vault import NONCE_BYTES
 from mys3d.errors import S3Error, Unavailable

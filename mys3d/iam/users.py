@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec import UNSET, UnsetType
 
-from mys3d.admin import access
+from mys3d.admin.access import users
 from mys3d.api.restrictions import Granted, ToIdentity
 from mys3d.errors import S3Error
 from mys3d.iam.account import Entity, Kind, arn, caller_name, everyone, find, of_person
@@ -100,7 +100,7 @@ def _all(call: Call, request: ListUsers) -> str:
 @action(IAM, CreateUser, Impact.GRANT, on=_new, said=lambda _, request: said_by(request), grants=new_identity)
 async def create_user(call: Call, request: CreateUser) -> Tree:
     limit = stored_policy(call, request.permissions_boundary) if request.permissions_boundary else ""
-    user = await access.add_user(
+    user = await users.add_user(
         call.services.ports,
         scoped(call.caller.user, request.user_name),
         account=call.caller.user,

@@ -14,7 +14,7 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.admin import import_control
+from mys3d.admin.transfer import import_control
 from mys3d.api.services import Services
 from mys3d.duties.duty import Duty, is_in_charge
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.admin import import_control
+from mys3d.admin.transfer import import_control
 from mys3d.errors import message_of
 from mys3d.importer.keys import Keys
 from mys3d.importer.progress import Progress

@@ -12,7 +12,8 @@ from itertools import islice
 from typing import Final
 
 from mys3d import limits
-from mys3d.admin import access, calls, rights
+from mys3d.admin import calls
+from mys3d.admin.access import rights, users
 from mys3d.errors import S3Error
 from mys3d.minio import errors
 from mys3d.minio.calls import Desk
@@ -48,7 +49,7 @@ def look_up(desk: Desk, name: str) -> User | None:
 async def add_member(ports: ObjectPorts, name: str, root: UserId) -> User:
     """Create a user of root's account, also `bob` beside `Bob`. Raises as `access.add_user`."""
     has_namesake = queries.user_named(ports.registry.view(), name.lower()) is not None
-    return await access.add_user(ports, name, account=root, is_case_sensitive=has_namesake)
+    return await users.add_user(ports, name, account=root, is_case_sensitive=has_namesake)
 
 
 def check_roots(desk: Desk, user: User) -> None:

@@ -4,7 +4,8 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
-from mys3d.admin import calls, rights
+from mys3d.admin import calls
+from mys3d.admin.access import rights
 from mys3d.errors import S3Error
 from mys3d.minio import errors
 from mys3d.minio.account import enable, find, groups_of, is_enabled, names_of, rights_of

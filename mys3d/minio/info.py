@@ -6,7 +6,7 @@ that may fail, in a set whose size gives about the same share of usable space as
 """
 
 from mys3d.admin.calls import ClusterStatus, NodeState
-from mys3d.admin.status import cluster_status
+from mys3d.admin.monitoring.status import cluster_status
 from mys3d.minio.calls import Desk, Fields, Nothing, call
 from mys3d.model.declarations import Impact
 from mys3d.model.targets import Kind

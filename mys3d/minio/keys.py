@@ -10,7 +10,9 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Final, Literal
 
-from mys3d.admin import access, calls, minio_policies, rights
+from mys3d.admin import calls
+from mys3d.admin.access import minio_policies, rights
+from mys3d.admin.access import users as access
 from mys3d.api.restrictions import Granted, ToIdentity, Unspecified
 from mys3d.errors import S3Error
 from mys3d.minio import errors

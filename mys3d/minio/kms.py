@@ -9,7 +9,8 @@ from typing import Annotated, Final
 import msgspec
 from msgspec import Meta
 
-from mys3d.admin import calls, encryption_keys
+from mys3d.admin import calls
+from mys3d.admin.access import encryption_keys
 from mys3d.admin.calls.encryption import EncryptionKeyName
 from mys3d.auth import data_keys
 from mys3d.errors import Reason, Rejected, S3Error, Unavailable

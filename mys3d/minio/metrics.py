@@ -13,8 +13,8 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.calls import ClusterStatus, NodeState
+from mys3d.admin.monitoring.status import cluster_status
 from mys3d.admin.services import Services as Parts
-from mys3d.admin.status import cluster_status
 from mys3d.errors import Unavailable
 from mys3d.minio.info import directories_of, set_of
 from mys3d.minio.usage import ranges_of

@@ -12,7 +12,8 @@ import msgspec
 from msgspec import Meta
 
 from mys3d import limits
-from mys3d.admin import calls, minio_policies, rights
+from mys3d.admin import calls
+from mys3d.admin.access import minio_policies, rights
 from mys3d.errors import S3Error
 from mys3d.minio import errors
 from mys3d.minio.account import ROOTS, everyone, find, groups_of, names_of, rights_of

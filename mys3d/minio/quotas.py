@@ -7,8 +7,8 @@ of 0 without a type; with a type, 0 was typed by someone, and is refused. Source
 from typing import Final
 
 from mys3d.admin import calls
+from mys3d.admin.buckets.usage import set_quota, used_by
 from mys3d.admin.calls.space import Used
-from mys3d.admin.usage import set_quota, used_by
 from mys3d.errors import S3Error
 from mys3d.minio import errors
 from mys3d.minio.calls import Body, Desk, Fields, call

@@ -9,7 +9,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from mys3d.admin.calls import AddReplication
-from mys3d.admin.replication import connect
+from mys3d.admin.transfer.replication import connect
 from mys3d.errors import S3Error
 from mys3d.messages import Message
 from mys3d.minio.calls import Body, Desk, Fields, call

@@ -8,7 +8,7 @@ from typing import Final, Literal
 
 import msgspec
 
-from mys3d.admin.status import cluster_status
+from mys3d.admin.monitoring.status import cluster_status
 from mys3d.errors import S3Error
 from mys3d.messages import Message
 from mys3d.minio.calls import Desk, Fields, call

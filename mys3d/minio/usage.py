@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from mys3d.admin.status import cluster_status
+from mys3d.admin.monitoring.status import cluster_status
 from mys3d.errors import Unavailable
 from mys3d.minio.calls import Desk, Fields, call
 from mys3d.minio.info import set_of

@@ -9,7 +9,8 @@ from typing import Annotated, Final, Literal
 from msgspec import Meta
 from msgspec.structs import replace
 
-from mys3d.admin import access, calls, minio_policies, rights
+from mys3d.admin import calls
+from mys3d.admin.access import minio_policies, rights, users
 from mys3d.api.restrictions import Granted, Unspecified
 from mys3d.errors import S3Error
 from mys3d.messages import Message
@@ -77,7 +78,7 @@ async def add_user(desk: Desk, request: AddUser) -> None:
     if not is_name(name) or name == ROOTS:
         raise S3Error(errors.INVALID, f"expected {NAME_RULE}, other than {ROOTS}; found {name}")
     wanted = calls.CreateKey(name, access_key=name, secret_key=request.secret_key)
-    access.check_key(wanted)
+    users.check_key(wanted)
     found = look_up(desk, name)
     if known is not None and (found is None or known.user != found.id):
         raise S3Error(errors.KEY_EXISTS, f"{name} is an access key of another user.")
@@ -87,9 +88,9 @@ async def add_user(desk: Desk, request: AddUser) -> None:
         await add_member(desk.ports, name, desk.call.caller.user)
     user = find(desk, name)
     if known is None:
-        await access.create_key(desk.ports, desk.parts.vault, replace(wanted, user=user.id))
+        await users.create_key(desk.ports, desk.parts.vault, replace(wanted, user=user.id))
     elif request.secret_key:
-        await access.change_secret(desk.ports, desk.parts.vault, known.access_key, request.secret_key)
+        await users.change_secret(desk.ports, desk.parts.vault, known.access_key, request.secret_key)
     if request.policy:
         chosen = tuple(filter(None, request.policy.split(",")))
         await minio_policies.prepare_attaching(desk.ports, chosen)
@@ -124,7 +125,7 @@ def _own_name(desk: Desk) -> str | None:
 
 @call("DELETE", "remove-user", OfUser, "admin:DeleteUser", Impact.CHANGE)
 async def remove_user(desk: Desk, request: OfUser) -> None:
-    await access.delete_user(desk.ports, calls.DeleteUser(find(desk, request.access_key).id))
+    await users.delete_user(desk.ports, calls.DeleteUser(find(desk, request.access_key).id))
 
 
 def _granted_by_status(_: Desk, request: SetStatus) -> Granted:

@@ -9,7 +9,7 @@ import re
 from typing import Final
 
 from mys3d.admin import calls
-from mys3d.admin.targets import ensure_webhook, remove
+from mys3d.admin.transfer.targets import ensure_webhook, remove
 from mys3d.auth.targets import secret_of
 from mys3d.errors import S3Error
 from mys3d.messages import Message

@@ -15,10 +15,10 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.admin.apply import add_missing
-from mys3d.admin.declared import Bucket, Key, State, read_state
-from mys3d.admin.declared_file import DeclaredFile, read_declared
-from mys3d.admin.targets import ensure_webhook
+from mys3d.admin.declared.apply import add_missing
+from mys3d.admin.declared.file import DeclaredFile, read_declared
+from mys3d.admin.declared.state import Bucket, Key, State, read_state
+from mys3d.admin.transfer.targets import ensure_webhook
 from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig
 from mys3d.config.record import Webhook

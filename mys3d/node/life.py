@@ -17,13 +17,13 @@ import structlog
 import trio
 
 from mys3d import limits
-from mys3d.admin.alerts import ProblemMetrics, survey
-from mys3d.admin.backup_status import measure_backups
-from mys3d.admin.capacity import Configured
-from mys3d.admin.console import Links
-from mys3d.admin.greeting import greeting
-from mys3d.admin.live import own_part
+from mys3d.admin.access.console_links import Links
+from mys3d.admin.monitoring.alerts import ProblemMetrics, survey
+from mys3d.admin.monitoring.live import own_part
 from mys3d.admin.services import Services as AdminServices
+from mys3d.admin.topology.capacity import Configured
+from mys3d.admin.topology.greeting import greeting
+from mys3d.admin.transfer.backup_status import measure_backups
 from mys3d.api.services import Services
 from mys3d.audit.log import AuditLog
 from mys3d.auth.admission import announce_machine

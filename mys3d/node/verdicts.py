@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 import trio
 
 from mys3d import limits
-from mys3d.admin.members import stop_verdict
+from mys3d.admin.topology.members import stop_verdict
 from mys3d.duties.membership.changes import holds_nothing
 from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.scrub import Scrub

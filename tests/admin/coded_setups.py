@@ -3,8 +3,8 @@
 from dataclasses import replace
 from functools import cache
 
-from mys3d.admin.plans import Stored, setup_of
-from mys3d.admin.replanning import replanned
+from mys3d.admin.topology.plans import Stored, setup_of
+from mys3d.admin.topology.replanning import replanned
 from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.model.shards import CodedTotals, CodingPlan, Goal
 from mys3d.ports.shards import CodingStatus

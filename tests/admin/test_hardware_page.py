@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from mys3d.admin.plans import Setup
+from mys3d.admin.topology.plans import Setup
 from mys3d.config.cluster_settings import ClusterSettings, SingleMachineWrites
 
 PAGE = Path(__file__).parents[2] / "docs" / "deploy" / "hardware.md"

@@ -30,7 +30,7 @@ from mys3d.registry import codec, keys, queries
 from mys3d.registry.cluster import GcHoldRow
 from mys3d.registry.commands import ChangeSettings, DeleteObject, JoinMember, UpdateMember
 from mys3d.registry.levels import LEVEL
-from tests.admin.test_damage import put
+from tests.admin.integrity.test_damage import put
 from tests.duties import town as towns
 from tests.duties.town import MakeTown, Town
 from tests.grid import add_node, addresses, join, node_id

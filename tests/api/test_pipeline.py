@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from mys3d.admin import calls
-from mys3d.admin.access import create_key
+from mys3d.admin.access.users import create_key
 from mys3d.admin.services import Services as Calls
 from mys3d.errors import Reason, Rejected
 from mys3d.minio.frames import PBKDF2, seal

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from mys3d.admin import calls
-from mys3d.admin.access import create_key, delete_key
-from mys3d.admin.rights import change_rights, put_policy
+from mys3d.admin.access.rights import change_rights, put_policy
+from mys3d.admin.access.users import create_key, delete_key
 from mys3d.auth.authors import author_of, check
 from mys3d.auth.sessions import principal_of, unseal
 from mys3d.errors import S3Error

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.access import create_key, create_user
+from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import BackupHold
 from mys3d.auth.keychain import openers_of
 from mys3d.backup import sealing, taking

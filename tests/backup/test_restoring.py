@@ -7,7 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
-from mys3d.admin.tag_warnings import all_policies
+from mys3d.admin.access.tag_warnings import all_policies
 from mys3d.auth.vault import Vault
 from mys3d.backup import restoring, sealing
 from mys3d.backup.catalog import Catalog

@@ -13,7 +13,7 @@ from threading import Event
 
 import pytest
 
-from mys3d.admin import growth
+from mys3d.admin.topology import growth
 from tests.campaigns.checks import sweep
 from tests.campaigns.cluster import HEAL_SECONDS, Place
 from tests.campaigns.machine import DISK_BYTES, Machine, loop_disk, place_on

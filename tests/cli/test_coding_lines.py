@@ -2,7 +2,7 @@
 
 import pytest
 
-from mys3d.admin.survive import plan_survive, protection_of
+from mys3d.admin.topology.survive import plan_survive, protection_of
 from mys3d.cli.disks import plan_lines, state_lines
 from mys3d.ports.shards import CodingStatus
 from tests.admin.coded_setups import OFF, TB, all_coded, planned, with_answer, with_directory

@@ -9,8 +9,8 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin.calls import DiskList, NodeDisks, StorageProgress
-from mys3d.admin.plans import Stored
-from mys3d.admin.survive import plan_survive, protection_of
+from mys3d.admin.topology.plans import Stored
+from mys3d.admin.topology.survive import plan_survive, protection_of
 from mys3d.cli import admin_client
 from mys3d.cli.disks import _result_lines, progress_line
 from mys3d.cli.failure import Exit, Failure

@@ -14,8 +14,8 @@ from click.testing import Result
 from msgspec.structs import replace
 
 from mys3d.admin import calls
-from mys3d.admin.plans import Stored
-from mys3d.admin.survive import plan_survive, protection_of
+from mys3d.admin.topology.plans import Stored
+from mys3d.admin.topology.survive import plan_survive, protection_of
 from mys3d.cli import admin_client, following
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.root import root

@@ -9,8 +9,9 @@ import trio
 import tests.grid
 import tests.import_jobs
 from mys3d import limits
-from mys3d.admin import calls, import_control
-from mys3d.admin.imports import show_import
+from mys3d.admin import calls
+from mys3d.admin.transfer import import_control
+from mys3d.admin.transfer.imports import show_import
 from mys3d.cli import admin_client
 from mys3d.cli.failure import Exit, Failure
 from mys3d.messages.wire import to_plain

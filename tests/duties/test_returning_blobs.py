@@ -9,7 +9,7 @@ from trio.testing import MockClock
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
-from mys3d.admin.damage import find_lost, lost_objects
+from mys3d.admin.integrity.damage import find_lost, lost_objects
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc.collector import Collector, Epochs
 from mys3d.duties.membership.layouts import nodes_of
@@ -19,7 +19,7 @@ from mys3d.model.digest import partition_of
 from mys3d.model.members import Layout
 from mys3d.registry import queries
 from mys3d.registry.commands import BeginLayout, ChangeSettings
-from tests.admin.test_damage import put
+from tests.admin.integrity.test_damage import put
 from tests.duties.town import MakeTown, Town
 from tests.grid import add_node, join
 

@@ -11,8 +11,8 @@ import trio
 
 from mys3d.admin import calls
 from mys3d.admin.calls import Act, ClusterStatus
-from mys3d.admin.members import INSIST, depart, remove_member
-from mys3d.admin.status import cluster_status
+from mys3d.admin.monitoring.status import cluster_status
+from mys3d.admin.topology.members import INSIST, depart, remove_member
 from mys3d.duties.duty import run_duties
 from mys3d.duties.membership.changes import Membership
 from mys3d.duties.membership.layouts import nodes_of

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from mys3d.admin.plans import progress_of
+from mys3d.admin.topology.plans import progress_of
 from mys3d.health.coding_progress import coding_obstacles, coding_work, shard_bytes_left
 from mys3d.health.problems import problems_of
 from mys3d.model.body import Unfound

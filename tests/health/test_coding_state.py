@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
-from mys3d.admin.members import stop_verdict
-from mys3d.admin.status import cluster_status, sentence_of
+from mys3d.admin.monitoring.status import cluster_status, sentence_of
+from mys3d.admin.topology.members import stop_verdict
 from mys3d.health.reports import machines_survived, tolerance_of
 from mys3d.health.troubles import Trouble
 from mys3d.model.shards import CodedTotals, Goal

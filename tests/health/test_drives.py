@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from mys3d.admin.plans import Stored, plan_of, setup_of
-from mys3d.admin.status import sentence_of
+from mys3d.admin.monitoring.status import sentence_of
+from mys3d.admin.topology.plans import Stored, plan_of, setup_of
 from mys3d.duties.erasure.planner import places_of_node
 from mys3d.health.drives import drive_problems
 from mys3d.health.problems import problems_of, troubles_of

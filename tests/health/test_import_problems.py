@@ -7,7 +7,9 @@ import trio
 
 import tests.import_jobs
 from mys3d import limits
-from mys3d.admin import calls, import_control, imports, lifecycle
+from mys3d.admin import calls
+from mys3d.admin.buckets import lifecycle
+from mys3d.admin.transfer import import_control, imports
 from mys3d.health import import_problems
 from mys3d.model.imports import Options
 from mys3d.model.problems import Template

@@ -8,12 +8,12 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.calls import MayStop
-from mys3d.admin.members import may_stop
-from mys3d.admin.status import cluster_status
+from mys3d.admin.monitoring.status import cluster_status
+from mys3d.admin.topology.members import may_stop
 from mys3d.health.reports import collect_reports
 from mys3d.health.troubles import Trouble
 from mys3d.node.verdicts import Verdicts
-from tests.admin.test_damage import put
+from tests.admin.integrity.test_damage import put
 from tests.reports import names, reports
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from mys3d.admin.members import stop_verdict
+from mys3d.admin.topology.members import stop_verdict
 from mys3d.config.cluster_settings import ClusterSettings, WriteQuorum
 from mys3d.health.disks import disk_states
 from mys3d.health.problems import problems_of, troubles_of

@@ -6,8 +6,8 @@ from collections.abc import Callable
 import pytest
 
 from mys3d import limits
+from mys3d.admin.access.rights import change_rights
 from mys3d.admin.calls import ChangeRights
-from mys3d.admin.rights import change_rights
 from tests.iam.conftest import Caller, make_key, refused
 from tests.iam.test_attached import POLICY
 

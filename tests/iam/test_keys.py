@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from mys3d.admin import calls
-from mys3d.admin.access import create_key
+from mys3d.admin.access.users import create_key
 from tests.iam.conftest import Caller, refused
 
 

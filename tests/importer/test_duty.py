@@ -3,7 +3,7 @@ import trio
 
 import tests.importing
 from mys3d import limits
-from mys3d.admin import import_control
+from mys3d.admin.transfer import import_control
 from mys3d.errors import Unavailable
 from mys3d.importer import transfer
 from mys3d.importer.duty import Importing

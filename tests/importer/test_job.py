@@ -3,7 +3,7 @@ from msgspec.structs import replace
 
 import tests.importing
 from mys3d import limits
-from mys3d.admin import import_control
+from mys3d.admin.transfer import import_control
 from mys3d.duties.buckets.lifecycle import run_due
 from mys3d.model.changes import Stream
 from mys3d.model.imports import Phase

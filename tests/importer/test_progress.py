@@ -1,7 +1,7 @@
 import pytest
 
 import tests.importing
-from mys3d.admin import import_control
+from mys3d.admin.transfer import import_control
 from mys3d.importer.progress import Progress
 from mys3d.model.imports import Finding, Options, Position, Totals, Verdict
 from mys3d.registry import imports

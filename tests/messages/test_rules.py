@@ -16,14 +16,14 @@ FRONT_ENDS = ("cli/", "console/", "web/", "bench/", "testing")
 COMMAND = re.compile(rf"(?<![\w/.-])mys3d (?:{'|'.join(COMMANDS)})\b|(?<![\w-])--[a-z][a-z-]+")
 # The exceptions, with what names a command there.
 NOT_ADVICE = {
-    "admin/alerts.py": "the help of a metric",
+    "admin/monitoring/alerts.py": "the help of a metric",
     "duties/events/delivery.py": "the help of a metric",
     "registry/snapshots.py": "a refusal that released nodes store in a row",
     "config/cluster_settings.py": "the help of each setting, for the reference",
     "config/settings.py": "the default of a setting, for the reference",
     "model/admin_calls.py": "contexts of a key derivation",
     "model/names.py": "suffixes that S3 reserves",
-    "admin/snippets.py": "examples for other programs",
+    "admin/access/snippets.py": "examples for other programs",
 }
 # Functions that read the text of an error, with whose text that is, or why nothing is decided by it.
 FOREIGN_TEXT = {

@@ -1,6 +1,6 @@
 """MinIO has one account, which is root's."""
 
-from mys3d.admin.access import create_user
+from mys3d.admin.access.users import create_user
 from mys3d.admin.calls import CreateUser
 from mys3d.registry.commands import CreateUser as Creation
 from tests.minio.conftest import Caller

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from mys3d.admin.access import create_key, create_user
+from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import CreateKey, CreateUser
 from tests.minio.conftest import Attach, Caller
 from tests.operations.conftest import with_session

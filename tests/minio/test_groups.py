@@ -1,6 +1,6 @@
 """`mc admin group`."""
 
-from mys3d.admin.rights import list_groups
+from mys3d.admin.access.rights import list_groups
 from tests.minio.conftest import Caller
 
 

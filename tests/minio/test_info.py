@@ -4,7 +4,7 @@ from typing import Any
 
 import msgspec
 
-from mys3d.admin.status import cluster_status
+from mys3d.admin.monitoring.status import cluster_status
 from mys3d.minio.info import directories_of, set_of
 from tests.coding import add_disks, rotating, set_plan
 from tests.grid import join

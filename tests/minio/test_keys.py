@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from mys3d.admin.access import list_users
+from mys3d.admin.access.users import list_users
+from mys3d.admin.buckets.snapshots import create_snapshot
 from mys3d.admin.calls import CreateSnapshot, ListUsers
-from mys3d.admin.snapshots import create_snapshot
 from mys3d.model.names import AccessKey
 from mys3d.policy.ready_made import text_of
 from mys3d.registry.commands import PutCredential

@@ -8,7 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from mys3d.admin import calls, rights
+from mys3d.admin import calls
+from mys3d.admin.access import rights
 from mys3d.errors import Unavailable
 from mys3d.operations.dispatch import dispatch
 from mys3d.policy import minio

@@ -2,7 +2,7 @@
 
 import json
 
-from mys3d.admin.rights import list_policies
+from mys3d.admin.access.rights import list_policies
 from tests.minio.conftest import Attach, Caller
 
 ADMIN = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ["admin:ListUsers"]}]}

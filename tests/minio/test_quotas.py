@@ -1,7 +1,7 @@
 """What `mc quota` sends."""
 
 from mys3d.admin import calls
-from mys3d.admin.usage import of_buckets, set_quota
+from mys3d.admin.buckets.usage import of_buckets, set_quota
 from mys3d.minio import errors, metrics
 from tests.minio.conftest import Caller
 

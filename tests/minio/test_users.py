@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin import access
-from mys3d.admin.access import list_users
+from mys3d.admin.access import users
+from mys3d.admin.access.users import list_users
 from mys3d.admin.calls import ListUsers
 from mys3d.minio.account import ROOTS
 from mys3d.policy.ready_made import text_of
@@ -156,12 +156,12 @@ async def test_a_user_replaces_its_own_secret_only_with_its_own_key(root: Caller
 async def test_a_user_that_is_disabled_while_it_replaces_its_secret_stays_disabled(
     root: Caller, ann: Caller, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    change_secret = access.change_secret
+    change_secret = users.change_secret
 
     async def disable_meanwhile(*arguments: Any) -> None:
         await change_secret(*arguments)
         await root("PUT", "set-user-status", accessKey="ann", status="disabled")
 
-    monkeypatch.setattr(access, "change_secret", disable_meanwhile)
+    monkeypatch.setattr(users, "change_secret", disable_meanwhile)
     await ann("POST", "change-my-password", {"secretKey": "second secret"})
     assert (await root("GET", "user-info", accessKey="ann"))["status"] == "disabled"

@@ -3,7 +3,7 @@
 import pytest
 
 from mys3d.admin import calls
-from mys3d.admin.targets import add
+from mys3d.admin.transfer.targets import add
 from mys3d.auth.targets import secret_of
 from mys3d.minio.frames import unseal
 from mys3d.model.targets import Kind

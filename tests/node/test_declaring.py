@@ -10,7 +10,7 @@ import trio
 from structlog.testing import capture_logs
 
 from mys3d.admin import calls
-from mys3d.admin.access import delete_key
+from mys3d.admin.access.users import delete_key
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.config import NodeConfig
 from mys3d.config.cluster_settings import AutoEncryption

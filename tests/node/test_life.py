@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 import trio
 
-from mys3d.admin.greeting import greeting
+from mys3d.admin.topology.greeting import greeting
 from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig
 from mys3d.engine.budget import BufferBudget

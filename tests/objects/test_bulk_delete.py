@@ -17,7 +17,7 @@ from mys3d.registry import commands, queries
 from mys3d.registry.commands import DeleteObjects, Precondition, Proposal, SetVersioning, Wanted
 from mys3d.registry.contents import Page, Removal
 from mys3d.registry.events import NOTIFICATION
-from tests.admin.test_contents import put
+from tests.admin.buckets.test_contents import put
 from tests.registry.conftest import Machine, delete_many
 from tests.registry.conftest import put as put_blobs
 from tests.registry.test_dropped_events import Feed

@@ -11,7 +11,7 @@ import tests.restoring
 import tests.sites
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.restores import show_restore
+from mys3d.admin.buckets.restores import show_restore
 from mys3d.auth.authors import author_of
 from mys3d.auth.transit import Transit
 from mys3d.auth.vault import Vault

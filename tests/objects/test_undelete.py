@@ -4,8 +4,8 @@ from typing import Any
 
 from mys3d.objects.undelete import undo_all, undo_of
 from mys3d.registry import queries, trash
-from tests.admin.test_contents import put
-from tests.admin.test_trash import trashed
+from tests.admin.buckets.test_contents import put
+from tests.admin.buckets.test_trash import trashed
 
 
 async def test_a_key_that_changed_meanwhile_is_refused_and_the_others_come_back(make_grid: Any) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 import tests.sites
 from mys3d.admin import calls
-from mys3d.admin import replication as admin
+from mys3d.admin.transfer import replication as admin
 from mys3d.duties.buckets.inventories import INVENTORIES, RUNS, make_due
 from mys3d.engine.budget import BufferBudget
 from mys3d.model.names import AccessKey, UserId

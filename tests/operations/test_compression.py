@@ -9,7 +9,8 @@ from random import Random
 import pytest
 
 from mys3d import limits
-from mys3d.admin import calls, contents, trash, usage
+from mys3d.admin import calls
+from mys3d.admin.buckets import contents, trash, usage
 from mys3d.backup.export.reading import Keys, ObjectReader
 from mys3d.model.body import PartsBody
 from mys3d.objects.compressed import FRAME_BYTES

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from mys3d import limits
-from mys3d.admin import calls, contents
+from mys3d.admin import calls
+from mys3d.admin.buckets import contents
 from mys3d.auth.transit import Transit
 from mys3d.errors import Unavailable
 from mys3d.model.sealing import sealed_length

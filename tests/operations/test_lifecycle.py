@@ -3,7 +3,7 @@
 from typing import Any
 
 from mys3d.admin import calls
-from mys3d.admin.lifecycle import status
+from mys3d.admin.buckets.lifecycle import status
 from mys3d.duties.buckets.lifecycle import ACTIONS
 from tests import aging
 from tests.aging import DAY, EXPIRY, MIDNIGHT, Store, el

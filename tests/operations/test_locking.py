@@ -5,7 +5,8 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin import calls, contents
+from mys3d.admin import calls
+from mys3d.admin.buckets import contents
 from tests.operations.test_posting import made, request_of
 
 UNTIL = "2099-01-01T00:00:00.000Z"

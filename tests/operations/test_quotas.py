@@ -4,9 +4,9 @@ from typing import Any
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.snapshots import create_snapshot
-from mys3d.admin.trash import set_trash, undo_object
-from mys3d.admin.usage import of_buckets, set_quota
+from mys3d.admin.buckets.snapshots import create_snapshot
+from mys3d.admin.buckets.trash import set_trash, undo_object
+from mys3d.admin.buckets.usage import of_buckets, set_quota
 
 LARGE = bytes(limits.quota_early_bytes_min)
 

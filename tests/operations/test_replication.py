@@ -5,7 +5,8 @@ from dataclasses import replace
 import trio
 
 import tests.sites
-from mys3d.admin import calls, targets
+from mys3d.admin import calls
+from mys3d.admin.transfer import targets
 from mys3d.model.targets import Kind
 from tests.sites import LOCKING, VERSIONED, configuration
 

@@ -9,7 +9,7 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.snapshots import delete_snapshot
+from mys3d.admin.buckets.snapshots import delete_snapshot
 from mys3d.auth.transit import Transit
 from mys3d.registry import queries, snapshots
 from tests.auth.test_transit import WITH_TOKEN, MemoryVault

@@ -9,8 +9,8 @@ import pytest
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.audit import simulate
-from mys3d.admin.snapshots import create_snapshot, delete_snapshot
+from mys3d.admin.buckets.snapshots import create_snapshot, delete_snapshot
+from mys3d.admin.monitoring.audit import simulate
 from mys3d.errors import Rejected
 from mys3d.policy.ready_made import text_of
 from mys3d.policy.reasons import explain

@@ -4,7 +4,7 @@ import pytest
 from msgspec import structs
 
 from mys3d.admin import calls
-from mys3d.admin.members import depart, remove_member
+from mys3d.admin.topology.members import depart, remove_member
 from mys3d.auth.admission import refuse_loss_of_shards
 from mys3d.errors import Rejected
 from mys3d.ports.last_shards import needed_share

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 import tests.restoring
-from mys3d.admin import import_control
+from mys3d.admin.transfer import import_control
 from mys3d.errors import Reason, Rejected
 from mys3d.model.imports import Claim, Imported, Options, Phase
 from mys3d.model.objects import Content

@@ -1,7 +1,7 @@
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.admin import import_control
+from mys3d.admin.transfer import import_control
 from mys3d.errors import Reason, Rejected
 from mys3d.model.imports import Finding, Options, Phase, Verdict
 from mys3d.node.offline.refounding import with_targets

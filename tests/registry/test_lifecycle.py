@@ -6,7 +6,7 @@ from msgspec.structs import replace
 import tests.sites
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.lifecycle import status
+from mys3d.admin.buckets.lifecycle import status
 from mys3d.duties.buckets.lifecycle import run_due
 from mys3d.errors import Rejected
 from mys3d.model.lifecycle import Action, Form, Lifecycle, Rule

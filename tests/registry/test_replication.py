@@ -5,7 +5,7 @@ import pytest
 import tests.sites
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.replication import resync
+from mys3d.admin.transfer.replication import resync
 from mys3d.duties.buckets.lifecycle import run_due
 from mys3d.model.replication import Replication
 from mys3d.objects.undelete import undo_of

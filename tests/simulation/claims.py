@@ -19,8 +19,10 @@ from typing import TYPE_CHECKING, TypeVar
 import trio
 
 from mys3d import limits
-from mys3d.admin import calls, members, status
+from mys3d.admin import calls
 from mys3d.admin.calls import ClusterStatus
+from mys3d.admin.monitoring import status
+from mys3d.admin.topology import members
 from mys3d.api.services import Services
 from mys3d.model.digest import Digest
 from mys3d.registry import queries

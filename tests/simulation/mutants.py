@@ -15,7 +15,7 @@ import msgspec
 import trio
 
 from mys3d import limits
-from mys3d.admin import status
+from mys3d.admin.monitoring import status
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.store import BlobStore
 from mys3d.blobs.writer import Writer

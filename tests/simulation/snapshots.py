@@ -15,7 +15,7 @@ from unittest.mock import patch
 import trio
 
 from mys3d.admin import calls
-from mys3d.admin.snapshots import create_snapshot, delete_snapshot, list_snapshots
+from mys3d.admin.buckets.snapshots import create_snapshot, delete_snapshot, list_snapshots
 from mys3d.api.services import Services
 from mys3d.errors import S3Error
 from mys3d.model.digest import Digest

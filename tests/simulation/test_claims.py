@@ -5,7 +5,7 @@ from collections import Counter
 import msgspec
 import pytest
 
-from mys3d.admin import status
+from mys3d.admin.monitoring import status
 from tests.simulation import claims
 from tests.simulation.claims import Claims, full_tolerance
 from tests.simulation.run import simulate

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin.snippets import PROGRAMS
+from mys3d.admin.access.snippets import PROGRAMS
 from tests.clients.cache import CACHE
 from tests.system.conftest import clean_environment
 

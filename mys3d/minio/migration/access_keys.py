@@ -12,7 +12,7 @@ from typing import Final
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.access import check_key
+from mys3d.admin.access.users import check_key
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.errors import Rejected, Unavailable, message_of
 from mys3d.messages import Message

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from mys3d import limits
-from mys3d.admin.policy_sizes import check_sizes
+from mys3d.admin.access.policy_sizes import check_sizes
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.messages import Message
 from mys3d.model.imports import Finding, Verdict

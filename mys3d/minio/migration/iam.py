@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from mys3d import limits
-from mys3d.admin.minio_policies import check_unused
-from mys3d.admin.rights import NONE
+from mys3d.admin.access.minio_policies import check_unused
+from mys3d.admin.access.rights import NONE
 from mys3d.auth.vault import Vault
 from mys3d.errors import Rejected, Unavailable, message_of
 from mys3d.messages import Message

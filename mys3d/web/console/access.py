@@ -12,7 +12,7 @@ from typing import Final, NamedTuple, TypeVar
 from quart import Response
 
 from mys3d import limits
-from mys3d.admin.access import check_user
+from mys3d.admin.access.users import check_user
 from mys3d.admin.calls import (
     ChangePassword,
     ChangeRights,

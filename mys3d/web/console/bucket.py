@@ -7,7 +7,7 @@ from functools import partial
 from quart import Response
 
 from mys3d.admin import calls
-from mys3d.admin.usage import used_by
+from mys3d.admin.buckets.usage import used_by
 from mys3d.model.usage import Point, Trend
 from mys3d.web.console import drawing
 from mys3d.web.console.bucket_documents import named_bucket, read_to_edit, read_to_show, saved, tags_in, write

@@ -6,7 +6,7 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.usage import used_by
+from mys3d.admin.buckets.usage import used_by
 from mys3d.model.buckets import Versioning
 from mys3d.model.locks import LockRules, Mode
 from mys3d.s3.dates import iso_date

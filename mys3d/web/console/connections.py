@@ -10,7 +10,7 @@ from typing import Final
 
 from quart import Response
 
-from mys3d.admin.targets import mistake_in_authority
+from mys3d.admin.transfer.targets import mistake_in_authority
 from mys3d.errors import Reason, Rejected, message_of
 from mys3d.messages import Message
 from mys3d.model.targets import FORMS, NAME, Kind, Target, mistake_in_address

@@ -8,7 +8,7 @@ from http import HTTPStatus
 from quart import Response
 
 from mys3d.admin.calls import Act, Depart, NodeState, Remove, Status
-from mys3d.admin.members import INSIST
+from mys3d.admin.topology.members import INSIST
 from mys3d.auth.admission import member_called
 from mys3d.errors import NO_MAJORITY, Rejected, Unavailable, message_of
 from mys3d.registry import queries

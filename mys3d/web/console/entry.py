@@ -16,7 +16,7 @@ from cryptography.exceptions import InvalidTag
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.admin.access import new_secret
+from mys3d.admin.access.users import new_secret
 from mys3d.auth import sessions
 from mys3d.auth.identities import principal_of
 from mys3d.auth.vault import NONCE_BYTES

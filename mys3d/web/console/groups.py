@@ -6,8 +6,8 @@ from http import HTTPStatus
 from quart import Response
 
 from mys3d import limits
+from mys3d.admin.access.rights import not_found
 from mys3d.admin.calls import ChangeRights, CreateGroup, DeleteGroup, ListGroups, RightsInfo
-from mys3d.admin.rights import not_found
 from mys3d.errors import Reason
 from mys3d.web.console.access import asked, bucket_names, policies_by_name, user_names
 from mys3d.web.console.forms import FieldError

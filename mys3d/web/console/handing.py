@@ -10,8 +10,8 @@ from typing import Final
 
 from quart import Response
 
+from mys3d.admin.access.snippets import Access
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, HandedOver, HandOver, NewKey
-from mys3d.admin.snippets import Access
 from mys3d.model.access import ReadyMade
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketName

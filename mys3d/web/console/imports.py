@@ -14,7 +14,7 @@ from quart import Response
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.calls import ImportFindings, ImportState
-from mys3d.admin.targets import mistake_in_authority
+from mys3d.admin.transfer.targets import mistake_in_authority
 from mys3d.duties.duty import own_name
 from mys3d.errors import Reason, Rejected
 from mys3d.model.imports import Phase

@@ -11,8 +11,8 @@ from typing import Final, TypeVar
 from quart import Response
 
 from mys3d import limits
+from mys3d.admin.access.snippets import Access, snippets_of
 from mys3d.admin.calls import ChangeKey, CreateKey, DeleteKey, KeyState, ListUsers, Request, UserInfo
-from mys3d.admin.snippets import Access, snippets_of
 from mys3d.api.restrictions import restrictions_of
 from mys3d.errors import S3Error
 from mys3d.policy.work import Budget

@@ -5,8 +5,8 @@ from http import HTTPStatus
 import msgspec
 from quart import Response
 
+from mys3d.admin.access.snippets import Access, snippets_of
 from mys3d.admin.calls import Forecast, History, Status
-from mys3d.admin.snippets import Access, snippets_of
 from mys3d.web.console.frame import Visit, page
 from mys3d.web.console.keys import TITLES
 from mys3d.web.console.problems import notices_of

@@ -12,9 +12,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from mys3d.admin.access.rights import not_found
 from mys3d.admin.calls import ChangeKey, CreateKey, DeleteKey, ListUsers, Request
 from mys3d.admin.exchange import AdminExchange
-from mys3d.admin.rights import not_found
 from mys3d.api.restrictions import Granted, ToIdentity
 from mys3d.auth.decisions import decide_now
 from mys3d.auth.identities import without_policies

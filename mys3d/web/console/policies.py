@@ -11,8 +11,8 @@ from typing import Final, NamedTuple
 from quart import Response
 
 from mys3d import limits
+from mys3d.admin.access.rights import not_found
 from mys3d.admin.calls import ChangeRights, DeletePolicy, ListGroups, ListPolicies, ListUsers, PutPolicy
-from mys3d.admin.rights import not_found
 from mys3d.errors import Reason, message_of
 from mys3d.model.access import Rights
 from mys3d.model.names import UserId

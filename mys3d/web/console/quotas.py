@@ -2,9 +2,9 @@
 
 from quart import Response
 
+from mys3d.admin.buckets.usage import used_by
 from mys3d.admin.calls import SetQuota, UserUsage
 from mys3d.admin.calls.space import Used
-from mys3d.admin.usage import used_by
 from mys3d.web.console import drawing
 from mys3d.web.console.frame import Visit, page
 

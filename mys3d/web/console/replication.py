@@ -6,9 +6,9 @@ from quart import Response
 
 from mys3d import limits
 from mys3d.admin import calls
+from mys3d.admin.buckets.usage import used_by
 from mys3d.admin.calls.replication import LinkProgress
 from mys3d.admin.calls.targets import TargetInfo
-from mys3d.admin.usage import used_by
 from mys3d.errors import Reason, Rejected, Unavailable, message_of
 from mys3d.model.targets import Kind
 from mys3d.registry import targets

@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from quart import Response
 
 from mys3d import limits
+from mys3d.admin.buckets.usage import used_by
 from mys3d.admin.calls import AddReplication, AddTarget
 from mys3d.admin.calls.replication import AddedLink
-from mys3d.admin.usage import used_by
 from mys3d.errors import Reason, Rejected
 from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.capabilities import OPTIONAL

@@ -7,7 +7,7 @@ import trio
 
 import tests.restoring
 from mys3d import limits
-from mys3d.admin.warnings import cluster_warnings
+from mys3d.admin.monitoring.warnings import cluster_warnings
 from mys3d.duties.buckets import restores as duty
 from mys3d.duties.duty import run_duties
 from mys3d.model.usage import Quota

@@ -5,7 +5,7 @@ from typing import Any
 import trio
 
 from mys3d import limits
-from mys3d.admin.warnings import cluster_warnings
+from mys3d.admin.monitoring.warnings import cluster_warnings
 from mys3d.duties.buckets.snapshot_schedules import SnapshotSchedules
 from mys3d.duties.duty import run_duties
 from mys3d.duties.monitoring.registry_warnings import Watchlist

@@ -10,7 +10,7 @@ from mys3d.duties.duty import run_duties
 from mys3d.model.names import BucketName
 from mys3d.registry import deleted_buckets, invariants, trash
 from mys3d.registry.commands import ChangeSettings, DeleteBucket
-from tests.admin.test_trash import trashed
+from tests.admin.buckets.test_trash import trashed
 
 
 async def test_objects_and_their_bucket_go_after_their_days(

@@ -12,8 +12,9 @@ import trio
 from structlog.testing import capture_logs
 
 from mys3d import limits
-from mys3d.admin import calls, targets
-from mys3d.admin.warnings import cluster_warnings
+from mys3d.admin import calls
+from mys3d.admin.monitoring.warnings import cluster_warnings
+from mys3d.admin.transfer import targets
 from mys3d.duties.duty import run_duties
 from mys3d.duties.events.delivery import DROPPED, WAITING, Events
 from mys3d.errors import Unavailable

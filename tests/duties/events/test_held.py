@@ -5,7 +5,7 @@ import trio
 
 import tests.duties.events.test_delivery
 from mys3d import limits
-from mys3d.admin import targets
+from mys3d.admin.transfer import targets
 from tests.duties.events.test_delivery import BOTH, RECOVERY_SECONDS
 from tests.operations.test_authoring import eve_of, only
 from tests.s3.test_notification import document, entry

@@ -10,7 +10,7 @@ from mys3d.duties.gc.snapshot_sweeping import sweeping
 from mys3d.model.buckets import BucketConfiguration
 from mys3d.model.names import BucketName, ObjectKey
 from mys3d.registry import commands, invariants, keys, queries, snapshots
-from tests.admin.test_trash import put
+from tests.admin.buckets.test_trash import put
 
 
 async def snapshot_of_deleted(grid: Any, names: str) -> commands.DeleteSnapshot:

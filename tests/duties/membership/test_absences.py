@@ -8,8 +8,8 @@ from trio.testing import MockClock
 
 from mys3d.admin import calls
 from mys3d.admin.calls import Act
-from mys3d.admin.damage import find_lost
-from mys3d.admin.members import depart, remove_member
+from mys3d.admin.integrity.damage import find_lost
+from mys3d.admin.topology.members import depart, remove_member
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc.collector import Collector, Epochs
 from mys3d.duties.membership.absences import Watched, absence_step

@@ -10,7 +10,8 @@ import trio
 from structlog.testing import capture_logs
 from trio.testing import MockClock
 
-from mys3d.admin import calls, targets
+from mys3d.admin import calls
+from mys3d.admin.transfer import targets
 from mys3d.auth import data_keys
 from mys3d.auth import schedules as schedule_secrets
 from mys3d.auth.keychain import Keychain

@@ -8,7 +8,7 @@ import trio
 
 from mys3d import limits
 from mys3d.admin.calls import Act, Depart
-from mys3d.admin.members import depart
+from mys3d.admin.topology.members import depart
 from mys3d.config.cluster_settings import SingleMachineWrites, WriteQuorum
 from mys3d.duties.membership.single_machine import CatchUp
 from mys3d.engine.budget import BufferBudget

@@ -1,4 +1,4 @@
-"""The row of the webhook for problems. tests/admin/test_alerts.py has its storage and its requests."""
+"""The row of the webhook for problems. tests/admin/monitoring/test_alerts.py has its storage and its requests."""
 
 from msgspec.structs import replace
 

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 import trio
 
-from mys3d.admin import alerts as admin
 from mys3d.admin import calls
+from mys3d.admin.monitoring import alerts as admin
 from mys3d.auth.vault import Vault
 from mys3d.duties.duty import run_duties
 from mys3d.duties.monitoring.alerts import Alerts, Survey

@@ -9,7 +9,7 @@ import trio
 import tests.duties.events.test_delivery
 import tests.sites
 from mys3d import limits
-from mys3d.admin.warnings import cluster_warnings
+from mys3d.admin.monitoring.warnings import cluster_warnings
 from mys3d.auth.vault import Vault
 from mys3d.duties.buckets.inventories import INVENTORIES, make_due
 from mys3d.duties.duty import run_duties

@@ -11,7 +11,7 @@ from mys3d.errors import Unavailable
 from mys3d.model.names import BucketName, Instant
 from mys3d.model.usage import Quota
 from mys3d.registry.commands import LimitBucket
-from tests.admin.test_contents import put
+from tests.admin.buckets.test_contents import put
 
 
 async def test_a_scrape_has_the_present_figures_or_none(make_grid: Any, monkeypatch: Any) -> None:

@@ -6,7 +6,7 @@ from msgspec import structs
 
 from mys3d import limits
 from mys3d.admin import calls
-from mys3d.admin.objects import xray
+from mys3d.admin.integrity.xray import xray
 from mys3d.duties.repair import wrong_shards
 from mys3d.duties.repair.scrub import Scrub
 from mys3d.duties.repair.wrong_shards import blob_to_check, check_shards, with_suspects

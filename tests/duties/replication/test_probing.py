@@ -4,7 +4,8 @@ import pytest
 
 import tests.sites
 from mys3d import limits
-from mys3d.admin import calls, targets
+from mys3d.admin import calls
+from mys3d.admin.transfer import targets
 from mys3d.duties.replication.probing import PROBE_NAME
 from mys3d.errors import Rejected, Unavailable
 from mys3d.model.targets import Kind

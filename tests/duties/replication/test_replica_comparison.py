@@ -3,7 +3,7 @@
 import pytest
 
 import tests.sites
-from mys3d.admin.replication import route_to
+from mys3d.admin.transfer.replication import route_to
 from mys3d.duties.replication.replica_comparison import compare, compare_bytes
 from tests.sites import ENCRYPTED
 

@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 import trio
 
-from mys3d.admin.backup_status import backup_warnings
+from mys3d.admin.transfer.backup_status import backup_warnings
 from mys3d.auth.schedules import seal, secret_of
 from mys3d.auth.vault import Vault
 from mys3d.config import NodeConfig

@@ -15,9 +15,9 @@ from quart_trio import QuartTrio
 from trio.testing import MockClock
 
 import mys3d.web.console.pages  # noqa: F401 (it fills the table of pages)
-from mys3d.admin.capacity import Configured
-from mys3d.admin.console import Links
+from mys3d.admin.access.console_links import Links
 from mys3d.admin.services import Services as Calls
+from mys3d.admin.topology.capacity import Configured
 from mys3d.api.services import Services
 from mys3d.audit.log import AuditLog
 from mys3d.auth.issuers import Issuers

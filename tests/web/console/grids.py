@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin.access import create_key, create_user
+from mys3d.admin.access.rights import change_rights
+from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser
-from mys3d.admin.rights import change_rights
 from tests import grid
 
 base_grid = grid.make_grid

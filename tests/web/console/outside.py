@@ -9,7 +9,7 @@ import pytest
 import trio
 from quart_trio import QuartTrio
 
-from mys3d.admin.access import create_key, create_user
+from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, PutPolicy
 from mys3d.errors import Unavailable
 from mys3d.ports import HttpAnswer, HttpRequest

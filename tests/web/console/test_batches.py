@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from mys3d import limits
-from mys3d.admin.access import create_key, create_user
+from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import CreateKey, CreateUser
 from mys3d.errors import Unavailable
 from mys3d.web.console import listing

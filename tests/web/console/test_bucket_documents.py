@@ -3,9 +3,9 @@
 import re
 from typing import Any
 
-from mys3d.admin.access import create_key, create_user
+from mys3d.admin.access.rights import change_rights
+from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser
-from mys3d.admin.rights import change_rights
 from mys3d.web.console import documents
 from mys3d.web.console.bucket_documents import read
 from mys3d.web.console.documents import Document

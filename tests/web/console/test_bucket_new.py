@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin.access import create_key, create_user
+from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import CreateKey, CreateUser
 from mys3d.model.locks import LockRules, Mode
 from tests.web.console.test_trash import sign_in_with

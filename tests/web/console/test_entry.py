@@ -6,7 +6,7 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from mys3d import limits
-from mys3d.admin.access import change_key, create_key, create_user
+from mys3d.admin.access.users import change_key, create_key, create_user
 from mys3d.admin.calls import ChangeKey, CreateKey, CreateUser, KeyState
 from mys3d.registry import queries
 from mys3d.registry.commands import Replacement, ReplaceSecrets

@@ -7,7 +7,8 @@ import pytest
 import trio
 
 from mys3d import limits
-from mys3d.admin import calls, imports
+from mys3d.admin import calls
+from mys3d.admin.transfer import imports
 from mys3d.importer.duty import Importing
 from mys3d.importer.source import Unusable
 from mys3d.messages import Message

@@ -9,7 +9,7 @@ from urllib.parse import parse_qsl
 import pytest
 
 from mys3d import limits
-from mys3d.admin.access import create_key, create_user
+from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import CreateKey, CreateUser
 from mys3d.web.console.objects import icon_of
 from mys3d.web.console.visitor import Visitor

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
+from mys3d.admin.access.console_links import new_link
 from mys3d.admin.calls import BucketUsage
-from mys3d.admin.console import new_link
 from mys3d.config.cluster_settings import ErasureCoding
 from mys3d.errors import Unavailable
 from mys3d.model.schedules import Attempt, Report, Result, Run, Schedule, Task

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.admin.access import add_user
+from mys3d.admin.access.users import add_user
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, ListUsers, PutPolicy
 from mys3d.model.access import ROOTS, scoped
 from mys3d.web.console.own_keys import owner_of

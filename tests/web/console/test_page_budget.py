@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from mys3d import limits
-from mys3d.admin.access import create_key, create_user
+from mys3d.admin.access.rights import change_rights
+from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, Status
-from mys3d.admin.rights import change_rights
 from mys3d.web.console import entry
 from mys3d.web.console.visitor import Visitor
 

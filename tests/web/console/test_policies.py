@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from mys3d.admin.access.rights import list_policies
 from mys3d.admin.calls import ChangeRights, PutPolicy
-from mys3d.admin.rights import list_policies
 from mys3d.policy.ready_made import ACTIONS
 from mys3d.web.console.clicks import Clicks, text_of
 from mys3d.web.console.visitor import Visitor

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin.access import create_user
+from mys3d.admin.access.users import create_user
 from mys3d.admin.calls import CreateUser
 from mys3d.model.names import BucketName
 from mys3d.policy import minio

@@ -5,9 +5,9 @@ import re
 from html import unescape
 from typing import Any
 
-from mys3d.admin.access import create_key, create_user, rotate_secrets
+from mys3d.admin.access.rights import change_rights
+from mys3d.admin.access.users import create_key, create_user, rotate_secrets
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, RotateSecrets
-from mys3d.admin.rights import change_rights
 from mys3d.s3.message import Request
 from mys3d.web.console.named import Named
 from mys3d.web.console.replies import Given

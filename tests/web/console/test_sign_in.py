@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from mys3d import limits
-from mys3d.admin.access import add_user, create_user
+from mys3d.admin.access.console_links import new_link
+from mys3d.admin.access.passwords import change_password
+from mys3d.admin.access.users import add_user, create_user
 from mys3d.admin.calls import ChangePassword, CreateUser
-from mys3d.admin.console import new_link
-from mys3d.admin.passwords import change_password
 from mys3d.errors import Unavailable
 from mys3d.registry import queries
 from mys3d.registry.rights import changed, of_user

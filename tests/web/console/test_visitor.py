@@ -4,7 +4,8 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin.access import change_key, create_key, create_user
+from mys3d.admin.access.rights import change_rights
+from mys3d.admin.access.users import change_key, create_key, create_user
 from mys3d.admin.calls import (
     ChangeKey,
     ChangeRights,
@@ -19,7 +20,6 @@ from mys3d.admin.calls import (
     Settings,
     Status,
 )
-from mys3d.admin.rights import change_rights
 from mys3d.errors import OutcomeUnknown, Rejected, S3Error
 from mys3d.web.console import entry
 from mys3d.web.console.replies import Refusal

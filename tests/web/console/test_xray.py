@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from mys3d.admin import objects
 from mys3d.admin.calls import BlobCopies, NodeCopy
+from mys3d.admin.integrity import xray
 from mys3d.health.states import NodeShard
 from mys3d.model.copies import CopyState
 from mys3d.web.console.visitor import Visitor
@@ -34,7 +34,7 @@ def test_copies_are_sorted_by_their_nodes() -> None:
 async def test_a_coded_blob_shows_its_shards(root: Any, visitor: Visitor, monkeypatch: pytest.MonkeyPatch) -> None:
     states = [CopyState.GOOD] * 11 + [CopyState.DAMAGED]
     shards = tuple(NodeShard(n, f"n{n % 3}", "/srv/d1", "d" * 32, state, True) for n, state in enumerate(states))
-    monkeypatch.setattr(objects, "_shown", lambda *_: BlobCopies("aa", 0, 5, (), True, shards, 3))
+    monkeypatch.setattr(xray, "_shown", lambda *_: BlobCopies("aa", 0, 5, (), True, shards, 3))
     await visitor.s3("PUT", "pictures", "a", body=b"hello")
     text = (await root.get("xray?bucket=pictures&key=a", **{"hx-request": "true"})).text
     assert "can lose 3 more shards" in text and "3 good shards" in text and "good cop" not in text

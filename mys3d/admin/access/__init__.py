@@ -1,0 +1,1 @@
+"""Calls about users, groups, keys and policies."""

@@ -1,0 +1,1 @@
+"""Calls about buckets: contents, usage, trash and snapshots."""

@@ -1,0 +1,1 @@
+"""Apply a file that declares buckets, users, keys and policies."""

@@ -1,0 +1,137 @@
+"""Where the cluster differs from what a document declares.        Floor: admin (pure). Called by: apply.
+
+Law: only what the document says is compared, in its own words. No secret is ever a part of an answer.
+"""
+
+import json
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from mys3d.admin import calls
+from mys3d.admin.access.rights import name_of
+from mys3d.admin.declared.state import PUBLIC, Bucket, Group, Key, Policy, Thing, User
+from mys3d.auth.vault import Vault
+from mys3d.model.access import Rights
+from mys3d.model.buckets import Versioning
+from mys3d.model.names import AccessKey, UserId
+from mys3d.model.snapshot_schedules import Schedule
+from mys3d.policy.language import VERSIONS
+from mys3d.registry import queries
+from mys3d.registry.documents import POLICY
+from mys3d.registry.rights import READY_MADE, of_group, of_user
+from mys3d.registry.snapshots import SCHEDULE
+from mys3d.registry.transaction import Reader
+
+# As `mc anonymous set` writes them, to the letter: each of the two knows what the other wrote.
+_ALWAYS: Final = {"": ("s3:GetBucketLocation",), "/*": ()}
+_ON_BUCKETS: Final = {"read": ("s3:ListBucket",), "write": ("s3:ListBucketMultipartUploads",)}
+_ON_OBJECTS: Final = {
+    "read": ("s3:GetObject",),
+    "write": ("s3:AbortMultipartUpload", "s3:DeleteObject", "s3:ListMultipartUploadParts", "s3:PutObject"),
+}
+
+
+def access_text(bucket: str, public: str) -> str:
+    """The policy that lets everyone do in a bucket what a word of `PUBLIC` means. Empty: nothing."""
+    words = [] if public == "none" else public.split("-")
+    if not words:
+        return ""
+    places = (("", _ON_BUCKETS), ("/*", _ON_OBJECTS))
+    statements = [
+        {
+            "Action": sorted([*_ALWAYS[rest], *(action for word in words for action in actions[word])]),
+            "Effect": "Allow",
+            "Principal": {"AWS": ["*"]},
+            "Resource": [f"arn:aws:s3:::{bucket}{rest}"],
+            "Sid": "",
+        }
+        for rest, actions in places
+    ]
+    return json.dumps({"Statement": statements, "Version": VERSIONS[0]}, separators=(",", ":"))
+
+
+def found(reader: Reader, thing: Thing) -> object | None:
+    """What the cluster has under the name of a thing. None: nothing."""
+    match thing:
+        case Bucket():
+            return queries.bucket(reader, thing.name)
+        case Policy():
+            return queries.policy(reader, thing.name)
+        case Group():
+            return queries.rights(reader, of_group(thing.name))
+        case User():
+            return queries.user_named(reader, thing.name)
+        case Key():
+            return queries.credential(reader, AccessKey(thing.name))
+
+
+def differences(reader: Reader, vault: Vault, thing: Thing) -> Iterator[calls.DeclaredDifference]:
+    """Each field of an existing thing in which the cluster differs."""
+    for name, here, declared in _compared(reader, vault, thing):
+        if here != declared:
+            yield calls.DeclaredDifference(thing=thing.name, field=name, here=here, declared=declared)
+
+
+def _compared(reader: Reader, vault: Vault, thing: Thing) -> Iterator[tuple[str, str, str]]:
+    match thing:
+        case Bucket():
+            yield from _of_bucket(reader, thing)
+        case Policy():
+            stored = queries.policy(reader, thing.name)
+            is_same = stored is not None and json.loads(stored.text) == json.loads(thing.text)
+            yield "text", "the same" if is_same else "another one", "the same"
+        case Group():
+            yield "policies", *_lists(_policies(queries.rights(reader, of_group(thing.name))), thing.policies)
+        case User():
+            user = queries.user_named(reader, thing.name)
+            rights = None if user is None else queries.rights(reader, of_user(user))
+            yield "policies", *_lists(_policies(rights), thing.policies)
+            yield "groups", *_lists([] if rights is None else rights.groups, thing.groups)
+        case Key():
+            stored_key = queries.credential(reader, AccessKey(thing.name))
+            assert stored_key is not None, "only what exists is compared"
+            yield "user", "root" if stored_key.is_root else name_of(reader, UserId(stored_key.user)), thing.user
+            if thing.secret:
+                is_same = vault.open(stored_key.access_key, stored_key.sealed_secret) == thing.secret
+                yield "secret", "the same" if is_same else "another one", "the same"
+
+
+def _of_bucket(reader: Reader, thing: Bucket) -> Iterator[tuple[str, str, str]]:
+    bucket = queries.bucket(reader, thing.name)
+    assert bucket is not None, "only what exists is compared"
+    policy = POLICY.of(reader, bucket.id)
+    text = "" if policy is None else policy.text
+    if thing.policy is not None:
+        is_same = text != "" and json.loads(text) == json.loads(thing.policy)
+        yield "policy", "the same" if is_same else "another one" if text else "none", "the same"
+    if thing.public is not None:
+        known = {access_text(thing.name, word): word for word in dict.fromkeys(PUBLIC.values())}
+        yield "public", known.get(text, "what its policy says"), thing.public
+    if thing.versioning is not None:
+        yield "versioning", _word(bucket.versioning is Versioning.ENABLED), _word(thing.versioning)
+    if thing.compression is not None:
+        yield "compression", _word(bucket.compresses), _word(thing.compression)
+    if thing.tags is not None:
+        yield "tags", _tags(bucket.configuration.tags), _tags(thing.tags)
+    if thing.snapshots is not None:
+        yield "snapshots", str((SCHEDULE.of(reader, bucket.id) or Schedule()).retention), str(thing.snapshots)
+
+
+def _word(value: bool) -> str:
+    return "true" if value else "false"
+
+
+def _tags(tags: Sequence[tuple[str, str]]) -> str:
+    return ", ".join(f"{key}={value}" for key, value in tags) or "none"
+
+
+def _policies(rights: Rights | None) -> list[str]:
+    if rights is None:
+        return []
+    return [*(name.removeprefix(READY_MADE) for name in rights.policies), *(name for name, _ in rights.inline)]
+
+
+def _lists(here: Sequence[str], declared: Sequence[str]) -> tuple[str, str]:
+    """Both as text, equal when the cluster has all that is declared: it may have more."""
+    wanted = ", ".join(declared) or "none"
+    return (wanted if set(declared) <= set(here) else ", ".join(here) or "none"), wanted

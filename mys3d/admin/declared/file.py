@@ -1,0 +1,130 @@
+"""Reads the file that declares buckets and users, and the files and variables it names.     Floor: admin.
+
+Called by: cli, node. Law: every fault is reported at once, with its line; no secret is ever a part of one. A secret
+that cannot be read is no fault here: it is needed only while its key is missing.
+"""
+
+import json
+import tomllib
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from mys3d import limits
+from mys3d.admin.calls import DeclaredFault
+from mys3d.admin.declared.state import Document, State, read_state
+from mys3d.config import Problem
+from mys3d.config.saved_text import decode
+from mys3d.config.toml_text import place_of, problem_in, syntax_problem
+from mys3d.messages import Message
+
+
+@dataclass(frozen=True, slots=True)
+class DeclaredFile:
+    """What a file says, with the content of others in place, and what is wrong with it."""
+
+    name: str
+    lines: tuple[str, ...]  # empty: it is JSON, whose lines are not known
+    document: Document
+    state: State
+    problems: tuple[Problem, ...]
+
+    def problem_of(self, fault: DeclaredFault) -> Problem:
+        return _problem(self.name, self.lines, fault)
+
+
+def read_declared(path: Path, environ: Mapping[str, str]) -> DeclaredFile:
+    """Read TOML, or JSON with the same content. Files that it names lie beside it."""
+    name = str(path)
+    try:
+        text = decode(_content(path))
+    except OSError as error:
+        return _broken(name, Problem(name, f"cannot be read: {error.strerror or error}"))
+    except UnicodeDecodeError as error:
+        found = f"byte {error.start} is not {error.encoding.upper()}"
+        return _broken(name, Problem(name, f"cannot be read as text: {found}; save it as UTF-8"))
+    lines = () if text.lstrip().startswith("{") else tuple(text.splitlines())
+    try:
+        document = tomllib.loads(text) if lines else json.loads(text or "{}")
+    except tomllib.TOMLDecodeError as error:
+        return _broken(name, syntax_problem(name, lines, error))
+    except json.JSONDecodeError as error:
+        return _broken(name, Problem(f"{name}:{error.lineno}:{error.colno}", f"this is not JSON: {error.msg}"))
+    faults = _gather(document, path.parent, environ)
+    state = read_state(document)
+    broken = {fault.path for fault in faults}
+    faults += [fault for fault in state.faults if fault.path not in broken]
+    problems = [_problem(name, lines, fault) for fault in faults[: limits.declared_faults_max]]
+    if len(faults) > len(problems):
+        problems.append(Problem(name, f"and {len(faults) - len(problems)} more faults"))
+    return DeclaredFile(name, lines, document, state, tuple(problems))
+
+
+def _broken(name: str, problem: Problem) -> DeclaredFile:
+    return DeclaredFile(name, (), {}, State(), (problem,))
+
+
+def _problem(name: str, lines: tuple[str, ...], fault: DeclaredFault) -> Problem:
+    if not lines:
+        return Problem(f"{name}: {'.'.join(fault.path)}", str(fault.message))
+    return problem_in(name, lines, *place_of(lines, fault.path), str(fault.message))
+
+
+def _content(path: Path) -> bytes:
+    """Raises OSError, also for a file that is too long."""
+    with path.open("rb") as file:
+        data = file.read(limits.declared_bytes_max + 1)
+    if len(data) > limits.declared_bytes_max:
+        raise OSError(f"expected at most {limits.declared_bytes_max} bytes")
+    return data
+
+
+def _gather(document: dict[str, Any], folder: Path, environ: Mapping[str, str]) -> list[DeclaredFault]:
+    """Put the content of files and variables where they are named. Values of a wrong type are left to `read_state`."""
+    faults = []
+    policies, buckets = _table(document, "policies"), _table(document, "buckets")
+    places: list[tuple[dict[str, Any], str, tuple[str, ...]]] = [
+        *((policies, name, ("policies", name)) for name in policies),
+        *((_table(buckets, name), "policy", ("buckets", name, "policy")) for name in buckets),
+    ]
+    for table, name, path in places:
+        value = table.get(name)
+        if isinstance(value, str):
+            try:
+                table[name] = json.loads(decode(_content(folder / value)))
+            except (OSError, ValueError) as error:
+                why = (
+                    error.strerror or str(error)
+                    if isinstance(error, OSError)
+                    else Message("declared.file-not-json", error=str(error))
+                )
+                faults.append(DeclaredFault(path, Message("declared.unreadable-file", file=value, cause=why)))
+    for user in _table(document, "users").values():
+        for table in (user, *_table(user, "keys").values()):
+            _put_secret(table, folder, environ)
+    return faults
+
+
+def _put_secret(table: object, folder: Path, environ: Mapping[str, str]) -> None:
+    if not isinstance(table, dict):
+        return
+    file, variable = table.get(_FILE), table.get(_VARIABLE)
+    if isinstance(file, str) and "secret" not in table:
+        try:
+            table["secret"] = decode(_content(folder / file)).strip("\n")
+        except (OSError, UnicodeDecodeError):
+            return
+        del table[_FILE]
+    elif isinstance(variable, str) and environ.get(variable) and "secret" not in table:
+        table["secret"] = environ[variable]
+        del table[_VARIABLE]
+
+
+_FILE: Final = "secret_file"
+_VARIABLE: Final = "secret_env"
+
+
+def _table(parent: object, name: str) -> dict[str, Any]:
+    found = parent.get(name) if isinstance(parent, dict) else None
+    return found if isinstance(found, dict) else {}

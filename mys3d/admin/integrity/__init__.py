@@ -1,0 +1,1 @@
+"""Calls that verify stored data, and reclaim its space."""

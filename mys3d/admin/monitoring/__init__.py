@@ -1,0 +1,1 @@
+"""Calls that show the status, alerts and requests."""

@@ -1,0 +1,1 @@
+"""Calls that change members, disks and the fault tolerance, and their plans."""

@@ -1,0 +1,73 @@
+"""What holds for the whole cluster: settings, join tokens, its own keys.        Floor: admin. Called by: the calls.
+
+Law: what is answered was applied: a change after its own commit, a question after a barrier.
+"""
+
+from collections.abc import Callable
+
+import msgspec
+
+from mys3d.admin import calls
+from mys3d.admin.handlers import handles
+from mys3d.admin.topology.growth import joining_notes
+from mys3d.admin.topology.survive import refuse_without_plan
+from mys3d.auth.admission import create_token, refuse_if_reached, replaceable
+from mys3d.auth.keychain import Keychain
+from mys3d.config.cluster_settings import CLUSTER_SETTINGS
+from mys3d.duties.membership.key_rotation import renew
+from mys3d.duties.repair.copies import MissingCopies
+from mys3d.duties.repair.scrub import Scrub
+from mys3d.model.access import Authority
+from mys3d.ports import Ports
+from mys3d.registry import queries
+from mys3d.registry.commands import ChangeSettings
+
+
+@handles(calls.Settings)
+async def settings(
+    ports: Ports, missing: MissingCopies, scrub: Scrub, request: calls.Request[object]
+) -> calls.SettingValues:
+    """As `change_settings`. Raises Rejected DISKS_UNFIT too: `survive` and `erasure_coding` may need a plan."""
+    given = msgspec.structs.asdict(request)
+    if given["survive"] is not None or given["erasure_coding"] is not None:
+        await refuse_without_plan(ports, missing, scrub, given["survive"], given["erasure_coding"])
+    return await change_settings(ports, request)
+
+
+async def change_settings(ports: Ports, request: calls.Request[object]) -> calls.SettingValues:
+    """Change those that are given; return all. Raises Rejected (out of bounds), Unavailable, OutcomeUnknown."""
+    if request == calls.Settings():
+        await ports.registry.barrier()
+    else:
+        await ports.registry.propose(ChangeSettings(**msgspec.structs.asdict(request)))
+    found = queries.settings(ports.registry.view())
+    return {name: getattr(found, name) for name in CLUSTER_SETTINGS}
+
+
+@handles(calls.NewToken)
+async def new_token(
+    ports: Ports, keys: Keychain, join_token: Callable[[bytes], str], request: calls.NewToken
+) -> calls.NewJoinToken:
+    """Raises Rejected (the member to replace is unknown, or answers), Unavailable, OutcomeUnknown."""
+    replaces = None
+    if request.replace:
+        await ports.registry.barrier()
+        member = replaceable(ports, request.replace)
+        await refuse_if_reached(ports, member)
+        replaces = member.id
+    secret, expires_at = await create_token(ports, replaces=replaces)
+    keys.check(queries.keyring(ports.registry.view()))
+    notes = () if replaces else joining_notes(ports.registry.view())
+    return calls.NewJoinToken(join_token(secret), expires_at, notes)
+
+
+@handles(calls.RotateKeys)
+async def rotate_keys(ports: Ports, keys: Keychain, new_authority: Callable[[], Authority]) -> calls.RotatedClusterKeys:
+    """Raises as `renew`."""
+    generation = await renew(ports, keys, new_authority)
+    away = [
+        member.name
+        for member in queries.members(ports.registry.view())
+        if member.id != ports.node and not ports.peers.reachable(member.id)
+    ]
+    return calls.RotatedClusterKeys(generation, tuple(away))

@@ -1,0 +1,1 @@
+"""Calls that move data in and out: backups, imports, replication and its targets."""

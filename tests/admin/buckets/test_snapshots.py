@@ -1,0 +1,35 @@
+"""Snapshots are taken, listed and deleted through the admin API."""
+
+from typing import Any
+
+from mys3d import limits
+from mys3d.admin import calls
+from mys3d.admin.buckets import snapshots
+from mys3d.errors import Reason
+from mys3d.model.names import ObjectKey
+from mys3d.registry.commands import DeleteObjects
+from tests.admin.buckets.test_contents import put, refused
+
+
+async def test_a_snapshot_is_listed_with_what_only_it_holds(make_grid: Any, monkeypatch: Any) -> None:
+    grid = await make_grid(1)
+    ports = grid[0].ports
+    assert await snapshots.list_snapshots(ports, calls.ListSnapshots()) == snapshots.SnapshotPage([])
+    await put(grid, "a", "b")
+    taken = await snapshots.create_snapshot(ports, calls.CreateSnapshot("photos", "first"))
+    await ports.registry.propose(DeleteObjects(grid.bucket, (ObjectKey("a"),)))
+    (own,) = (await snapshots.list_snapshots(ports, calls.ListSnapshots("photos"))).buckets
+    assert (own.snapshots, taken.objects_count, own.snapshot_count) == ([taken], 2, 1)
+    monkeypatch.setattr(limits, "snapshots_listed_max", 1)
+    assert await snapshots.list_snapshots(ports, calls.ListSnapshots()) == snapshots.SnapshotPage([own], "photos")
+    assert await snapshots.list_snapshots(ports, calls.ListSnapshots(after="photos")) == snapshots.SnapshotPage([])
+
+
+async def test_a_repeated_call_takes_and_deletes_no_second_snapshot(make_grid: Any) -> None:
+    ports = (await make_grid(1))[0].ports
+    create = calls.CreateSnapshot("photos", "first")
+    delete = calls.DeleteSnapshot("photos", "first", (await snapshots.create_snapshot(ports, create)).id)
+    assert (await refused(snapshots.create_snapshot(ports, create))).reason is Reason.NAME_TAKEN
+    await snapshots.delete_snapshot(ports, delete)
+    await snapshots.create_snapshot(ports, create)
+    assert (await refused(snapshots.delete_snapshot(ports, delete))).reason is Reason.NO_SUCH_SNAPSHOT
