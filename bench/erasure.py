@@ -12,7 +12,7 @@ from functools import partial
 
 from pyeclib.ec_iface import ECDriver
 
-from mys3d.cli.serving import bound_heaps
+from mys3d.cli.run.serving import bound_heaps
 from mys3d.erasure import isal, reference
 from mys3d.erasure.shards import encode
 from mys3d.model.body import BlobRef

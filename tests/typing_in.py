@@ -43,7 +43,7 @@ async def type_in(command: str, given: str = "", **parts: Any) -> Result:
             patch.setattr(admin_client, "ask_any", ask_any)
             patch.setattr("click.testing._NamedTextIOWrapper.isatty", lambda _: True)
             patch.setattr(calling, "ask_yes", lambda *_, **__: True)
-            patch.setattr("mys3d.cli.alerts.ask", lambda *_, **__: given)
+            patch.setattr("mys3d.cli.cluster.alerts.ask", lambda *_, **__: given)
             patch.setattr("mys3d.limits.reclaim_poll_seconds", 0)
             patch.setattr("mys3d.limits.restore_poll_seconds", 0)
             patch.setattr("mys3d.limits.import_poll_seconds", 0)

@@ -16,7 +16,7 @@ def main() -> None:
 
     prepare_imports()
     with uncollected():
-        from mys3d.cli.serving import run_child
+        from mys3d.cli.run.serving import run_child
         from mys3d.engine.hashing import crt
         from mys3d.errors import Unavailable
         from mys3d.node.gateways.process import run_gateway

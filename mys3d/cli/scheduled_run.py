@@ -30,8 +30,8 @@ from mys3d.backup import directories, taking
 from mys3d.backup.files import Problem
 from mys3d.backup.places import Bucket, Folder, Place
 from mys3d.backup.verifying import State
-from mys3d.cli.backup import backup
-from mys3d.cli.destinations import Scheduled, failing_plainly
+from mys3d.cli.backup.commands import backup
+from mys3d.cli.backup.destinations import Scheduled, failing_plainly
 from mys3d.cli.failure import Exit
 from mys3d.config.sources import IDENTITY_NAME
 from mys3d.errors import Unavailable

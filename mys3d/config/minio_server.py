@@ -1,4 +1,4 @@
-"""The arguments of `minio server`, as settings of ours.        Floor: config (pure). Called by: minio, cli/server.
+"""The arguments of `minio server`, as settings of ours.        Floor: config (pure). Called by: minio, cli/run/server.
 
 Law: what MinIO takes is read by the reader of the setting that it stands for, or refused with a reason; what changes
 nothing here leaves a remark. Source: MinIO's documentation, "minio server".

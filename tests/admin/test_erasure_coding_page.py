@@ -7,7 +7,7 @@ import pytest
 
 from mys3d.admin.topology.plans import Stored
 from mys3d.admin.topology.survive import plan_survive
-from mys3d.cli.disks import plan_lines
+from mys3d.cli.cluster.disks import plan_lines
 from mys3d.duties.erasure.planner import places_of_members
 from mys3d.messages.units import odds
 from mys3d.model.shards import Goal

@@ -13,8 +13,8 @@ from trio.testing import MockClock
 
 from mys3d.admin.calls import Act
 from mys3d.auth.admission import admit
-from mys3d.cli import damage
-from mys3d.cli.start import join as join_command
+from mys3d.cli.cluster import damage
+from mys3d.cli.run.start import join as join_command
 from mys3d.config.cluster_settings import SingleMachineWrites, WriteQuorum
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc.collector import Collector, Epochs

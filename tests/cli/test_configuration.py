@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
-from mys3d.cli import configuration, start
+from mys3d.cli import configuration
 from mys3d.cli.configuration import config_of, data_directory
 from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.run import start
 from tests.node.test_machine_notes import note_node
 
 

@@ -26,7 +26,7 @@ from mys3d.model import restores, schedules
 from mys3d.model.imports import Phase
 from mys3d.model.reclaim import ReclaimPhase, ReclaimProgress
 from mys3d.model.snapshot_schedules import Retention
-from tests.cli import test_snapshot_restore
+from tests.cli.buckets import test_snapshot_restore
 from tests.cli.departures import NODE, status_with
 from tests.import_jobs import import_state
 from tests.reports import machine, reports

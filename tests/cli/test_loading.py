@@ -20,7 +20,7 @@ def report():
 
 prepare_imports()
 with uncollected():
-    import mys3d.cli.server, mys3d.node.running
+    import mys3d.cli.run.server, mys3d.node.running
     report()
     import_postponed()
     report()

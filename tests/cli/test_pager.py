@@ -6,7 +6,7 @@ from typing import Any
 from mys3d.admin import calls
 from mys3d.cli.pager import pages
 from mys3d.messages.wire import to_plain
-from tests.cli import test_bucket
+from tests.cli.buckets import test_bucket
 
 answering = test_bucket.answering
 

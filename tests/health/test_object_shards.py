@@ -5,7 +5,7 @@ from typing import Any
 from mys3d.admin import calls
 from mys3d.admin.calls import BlobCopies
 from mys3d.admin.integrity.xray import xray
-from mys3d.cli.xray import lines_of, shard_lines
+from mys3d.cli.cluster.xray import lines_of, shard_lines
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import partition_of
 from mys3d.model.shards import Shard

@@ -29,7 +29,7 @@ NOT_ADVICE = {
 FOREIGN_TEXT = {
     "admin/fields.py refusal": "msgspec's",
     "auth/issuers.py _ask": "only puts it on one line",
-    "cli/start.py _refusal_of": "only completes the commands in a hint",
+    "cli/run/start.py _refusal_of": "only completes the commands in a hint",
     "config/toml_text.py syntax_problem": "tomllib's",
     "iam/wire.py bind": "msgspec's",
     "importer/live/details.py _document": "another store's",

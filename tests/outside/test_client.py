@@ -9,8 +9,8 @@ from contextlib import aclosing
 import boto3
 import pytest
 
+from mys3d.cli.backup.destinations import place_of
 from mys3d.cli.bench.targets import answers
-from mys3d.cli.destinations import place_of
 from mys3d.errors import Unavailable
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.remote.address import Address, Credentials

@@ -22,8 +22,8 @@ from mys3d.cli.bench.options import SIZE, Parsed, listed, parse_concurrency, par
 from mys3d.cli.bench.others import launched, program_of
 from mys3d.cli.bench.targets import OWN_CHECKOUT, checkout_of, refuse_same_names
 from mys3d.cli.failure import Exit, Failure, as_failures
-from mys3d.cli.lifeline import ending_in_order
 from mys3d.cli.output import echo, echo_document, json_option
+from mys3d.cli.run.lifeline import ending_in_order
 from mys3d.errors import Unavailable
 
 _NODES: Final = ("1", "3", "5")

@@ -26,12 +26,12 @@ from mys3d import __version__
 from mys3d.bench import guard
 from mys3d.bench.sign import Keys
 from mys3d.bench.target import SYSTEM, Target, Trust, places_of, read_ready_file
-from mys3d.cli.access import root_key
-from mys3d.cli.busy_ports import listeners_on
+from mys3d.cli.access.users import root_key
 from mys3d.cli.dev.plan import HOST, PORT_STEP
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.lifeline import ending_in_order
 from mys3d.cli.nodes import running_nodes
+from mys3d.cli.run.busy_ports import listeners_on
+from mys3d.cli.run.lifeline import ending_in_order
 
 LOOPBACK = ("127.0.0.1", "localhost", "[::1]")
 START_SECONDS: Final = 120.0

@@ -14,12 +14,12 @@ from typing import Any
 import click
 
 from mys3d import __version__
-from mys3d.cli.busy_ports import refuse_busy_ports
 from mys3d.cli.configuration import config_of
 from mys3d.cli.dev.plan import BUCKET, NODES_MAX, OURS, PORT_MAX, DevPlan, plan_nodes, read_dev_file
 from mys3d.cli.failure import Exit, Failure, failure_of
 from mys3d.cli.nodes import is_dev_directory
 from mys3d.cli.output import echo, echo_document, echo_result, json_option
+from mys3d.cli.run.busy_ports import refuse_busy_ports
 from mys3d.config import Credentials, NodeConfig, generate_credentials, read_credentials, write_credentials
 from mys3d.filesystem import modes
 
@@ -150,9 +150,9 @@ def run_dev(plan: DevPlan, ready_file: Path | None, until_stdin_closes: bool = F
     """Run the supervisor to its end."""
     import trio
 
-    from mys3d.cli.console_link import sign_in_link
     from mys3d.cli.dev.process import end_leftovers, only_supervisor
     from mys3d.cli.dev.supervisor import Supervisor
+    from mys3d.cli.run.console_link import sign_in_link
 
     def say(sentence: str) -> None:
         echo(f"mys3d: {sentence}", err=True)

@@ -22,8 +22,8 @@ from mys3d.cli.dev.control import SERVE_SECONDS, serve_control
 from mys3d.cli.dev.plan import HOST, DevNode, DevPlan, ready_facts, write_whole
 from mys3d.cli.dev.process import DevProcess, Wish, is_member
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.lifeline import cancel_when_stdin_closes
 from mys3d.cli.nodes import DEV_FILE, RunningNode
+from mys3d.cli.run.lifeline import cancel_when_stdin_closes
 from mys3d.cli.suggestions import data_words
 from mys3d.limits import replicas_max
 

@@ -18,7 +18,7 @@ from structlog.testing import capture_logs
 from mys3d.blobs.store import BlobStore
 from mys3d.cli.configuration import config_of
 from mys3d.cli.failure import Failure
-from mys3d.cli.start import _refuse_beginning
+from mys3d.cli.run.start import _refuse_beginning
 from mys3d.config.minio_server import volumes
 from mys3d.errors import Unavailable
 from mys3d.filesystem import devices

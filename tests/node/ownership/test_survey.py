@@ -9,7 +9,7 @@ import pytest
 
 from mys3d.cli.configuration import config_of
 from mys3d.cli.nodes import read_node
-from mys3d.cli.temporary import keeping_nothing
+from mys3d.cli.run.temporary import keeping_nothing
 from mys3d.errors import Rejected
 from mys3d.node.mirrors.starting import choose
 from mys3d.node.offline.cluster import StoppedNodes

@@ -1,0 +1,1 @@
+"""Commands about users, keys, policies and the audit log."""

@@ -1,0 +1,431 @@
+"""`user`, `key` and `env`: users, their access keys, and root's.        Floor: top. Called by: root, bench.
+
+Invariant: a printed key was accepted by S3 at that moment. The file of a generated key is read only if the node runs an
+earlier release, which cannot return the key.
+"""
+
+import sys
+import time
+from dataclasses import asdict, replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import IO, Any, Final
+
+import click
+from msgspec import UNSET
+from msgspec.structs import astuple
+
+from mys3d.admin import calls
+from mys3d.cli import admin_client
+from mys3d.cli.access.rights import add_rights, limit
+from mys3d.cli.calling import data_option, policy_text
+from mys3d.cli.client import call
+from mys3d.cli.configuration import Command, config_of, data_directory
+from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.nodes import running_nodes
+from mys3d.cli.output import ask, echo, echo_export, echo_result, json_of, json_option
+from mys3d.config import Credentials, read_credentials, write_credentials
+from mys3d.config.credentials import CREDENTIALS_NAME
+from mys3d.messages.units import parse_span
+from mys3d.model.access import ReadyMade
+
+
+@click.group()
+def user() -> None:
+    """Create, list and delete users.
+
+    A user has buckets of its own, and no access to those of others unless a policy or their owner allows it. USER is
+    a name, an id or an e-mail address.
+    """
+
+
+@user.command("create")
+@data_option
+@json_option
+@click.option("--email", metavar="ADDRESS", default="", help="An e-mail address, which also identifies the user.")
+@click.argument("name")
+def user_create(data: str | None, as_json: bool, email: str, name: str) -> None:
+    """Create a user. Give it a key with: mys3d key create NAME"""
+    made = call(data_directory(data), calls.CreateUser(name, email))
+    echo(json_of(made) if as_json else _line(made))
+
+
+@user.command("list")
+@data_option
+@json_option
+def user_list(data: str | None, as_json: bool) -> None:
+    """List all users, one a line: id, name, e-mail, and whose account it is a member of, if not its own."""
+    found = call(data_directory(data), calls.ListUsers())
+    echo(*[json_of(found)] if as_json else map(_line, found))
+
+
+@user.command("delete")
+@data_option
+@json_option
+@click.argument("name", metavar="USER")
+def user_delete(data: str | None, as_json: bool, name: str) -> None:
+    """Delete a user and all its keys. Refused while it owns buckets."""
+    deleted = call(data_directory(data), calls.DeleteUser(name))
+    echo_result(deleted, as_json, f"deleted {_line(deleted)}")
+
+
+@user.command("password")
+@data_option
+@json_option
+@click.option("--remove", is_flag=True, help="Remove the password: the user cannot sign in with one any more.")
+@click.option("--must-change", is_flag=True, help="The user has to choose another one at the next sign-in.")
+@click.argument("name", metavar="USER")
+def user_password(data: str | None, as_json: bool, remove: bool, must_change: bool, name: str) -> None:
+    """Give a user a password for the console. It is read from the terminal, or from standard input.
+
+    Sessions that the previous password began end at once. Access keys stay as they are.
+    """
+    password = "" if remove else _new_password(name)
+    found = call(data_directory(data), calls.ChangePassword(name, password, remove, must_change))
+    if remove:
+        echo_result(found, as_json, f"{found.user} has no password" + (" any more" if found.had_password else ""))
+    else:
+        echo_result(found, as_json, f"{found.user} can sign in to the console with this password")
+
+
+def _new_password(name: str) -> str:
+    if sys.stdin.isatty():
+        return ask(f"new password of {name}", is_secret=True, twice=True)
+    password = sys.stdin.readline().rstrip("\r\n")
+    if not password:
+        raise Failure("there is no password on standard input", "mys3d help user password", Exit.USAGE)
+    return password
+
+
+add_rights(user, "user")
+user.add_command(limit)
+
+
+@click.group()
+def key() -> None:
+    """Create, change and delete the access keys of users, and give any key, also root's, another secret."""
+
+
+_LIMITS: Final = (
+    click.option("--bucket", "buckets", metavar="NAME", multiple=True, help="Limit the key to this bucket."),
+    click.option("--read-only", "only", flag_value="read-only", help="Limit the key to reading."),
+    click.option(
+        "--read-write",
+        "only",
+        flag_value="read-write",
+        help="Limit the key to reading and writing objects, without bucket settings.",
+    ),
+    click.option("--write-only", "only", flag_value="write-only", help="Limit the key to uploads."),
+    click.option("--policy", metavar="FILE", type=click.File(), help="Limit the key to what this policy allows."),
+    click.option("--expires", metavar="TIME", help="When the key expires, from now: 90m, 24h, 30d, or never."),
+)
+
+
+def _limits(command: Command) -> Command:
+    """Options for what a key is good for."""
+    for option in reversed(_LIMITS):
+        command = option(command)
+    return command
+
+
+@key.command("create")
+@data_option
+@json_option
+@_limits
+@click.option("--access-key", metavar="KEY", default="", help="Use this access key, such as one from another store.")
+@click.option(
+    "--secret-key-file", metavar="FILE", type=click.File(), help="A file with the secret key, or - for standard input."
+)
+@click.argument("name", metavar="USER")
+def key_create(data: str | None, as_json: bool, name: str, **given: Any) -> None:
+    """Create an access key for a user, and print it with its secret, which is not shown again."""
+    wanted = _key_wanted(name, **given)
+    made = call(data_directory(data), wanted)
+    echo(*[json_of(made)] if as_json else _pair(made))
+    if wanted != calls.CreateKey(name):
+        echo(str(made.allows), err=True)
+
+
+def _key_wanted(
+    name: str, access_key: str, secret_key_file: IO[str] | None, expires: str | None, **given: Any
+) -> calls.CreateKey:
+    if secret_key_file is not None and not access_key:
+        raise Failure("a secret belongs to an access key", "add --access-key KEY", Exit.USAGE)
+    secret = "" if secret_key_file is None else secret_key_file.read().rstrip("\r\n")
+    limits = _limits_wanted(**given)
+    return calls.CreateKey(
+        name, expires_seconds=_seconds(expires) or 0, access_key=access_key, secret_key=secret, **limits
+    )
+
+
+def _limits_wanted(buckets: tuple[str, ...], only: str | None, policy: IO[str] | None) -> dict[str, Any]:
+    """The fields that `key create` and `key change` share."""
+    return {
+        "buckets": buckets,
+        "only": None if only is None else ReadyMade(only),
+        "policy": "" if policy is None else policy_text(policy),
+    }
+
+
+def _seconds(expires: str | None) -> int | None:
+    """0: never."""
+    try:
+        return None if expires is None else 0 if expires == "never" else parse_span(expires)
+    except ValueError as error:
+        raise Failure(f"--expires: {error}", "", Exit.USAGE) from error
+
+
+@key.command("change")
+@data_option
+@json_option
+@_limits
+@click.option("--drop-limits", is_flag=True, help="Remove the limits that it has, before new ones are added.")
+@click.argument("access_key", metavar="ACCESS_KEY")
+def key_change(
+    data: str | None, as_json: bool, access_key: str, expires: str | None, drop_limits: bool, **given: Any
+) -> None:
+    """Change the limits or the expiry of an access key. What you do not give stays unchanged."""
+    limits = _limits_wanted(**given)
+    wanted = calls.ChangeKey(access_key, drop_limits=drop_limits, expires_seconds=_seconds(expires), **limits)
+    if wanted == calls.ChangeKey(access_key):
+        raise Failure("say what to change", "mys3d help key change", Exit.USAGE)
+    _print_changed(call(data_directory(data), wanted), as_json)
+
+
+@key.command("disable")
+@data_option
+@json_option
+@click.argument("access_keys", nargs=-1, required=True, metavar="ACCESS_KEY...")
+def key_disable(data: str | None, as_json: bool, access_keys: tuple[str, ...]) -> None:
+    """Refuse access keys until they are enabled again. Every node refuses them at once."""
+    _switch(data, as_json, access_keys, calls.KeyState.DISABLED)
+
+
+@key.command("enable")
+@data_option
+@json_option
+@click.argument("access_keys", nargs=-1, required=True, metavar="ACCESS_KEY...")
+def key_enable(data: str | None, as_json: bool, access_keys: tuple[str, ...]) -> None:
+    """Accept disabled access keys again."""
+    _switch(data, as_json, access_keys, calls.KeyState.ENABLED)
+
+
+def _switch(data: str | None, as_json: bool, access_keys: tuple[str, ...], state: calls.KeyState) -> None:
+    for access_key in access_keys:
+        _print_changed(call(data_directory(data), calls.ChangeKey(access_key, state)), as_json)
+
+
+def _print_changed(found: calls.ChangedKey, as_json: bool) -> None:
+    echo(json_of(found) if as_json else f"{found.access_key}  {found.user}  {found.allows}")
+
+
+@key.command("list")
+@data_option
+@json_option
+@click.argument("name", metavar="[USER]", default="")
+def key_list(data: str | None, as_json: bool, name: str) -> None:
+    """List access keys, one a line: their user, whether they are disabled, limits, expiry and last use."""
+    users = call(data_directory(data), calls.ListUsers(name))
+    keys = [key for user in users for key in _keys_of(user)]
+    echo_result(keys, as_json, *("  ".join([key.access_key, key.user, *_notes(key)]) for key in keys))
+
+
+class _ListedKey(calls.KeyInfo, frozen=True, kw_only=True):
+    user: str
+
+
+class _ListedName(calls.KeyName, frozen=True):
+    """A key at a node of release 0.1, which sends only its name."""
+
+    user: str
+
+
+def _keys_of(user: calls.UserInfo) -> list[_ListedKey | _ListedName]:
+    if user.keys is UNSET:
+        return [_ListedName(name, user.name) for name in user.access_keys]
+    return [_ListedKey(*astuple(key), user=user.name) for key in user.keys]
+
+
+def _notes(key: _ListedKey | _ListedName) -> list[str]:
+    """The state, limits, expiry and last use of a key, as far as it has any."""
+    if isinstance(key, _ListedName):
+        return []
+    notes = ["disabled"] if key.is_disabled else []
+    notes += [key.limits] if key.limits else []
+    if key.expires_at is not None:
+        notes.append(f"{'expired' if key.expires_at <= 1000 * time.time() else 'expires'} {_day(key.expires_at)}")
+    return [*notes, f"last used {_day(key.used_at)}"] if key.used_at else notes
+
+
+def _day(milliseconds: int) -> str:
+    return datetime.fromtimestamp(milliseconds / 1000, UTC).strftime("%Y-%m-%d %H:%M UTC")
+
+
+@key.command("rotate")
+@data_option
+@json_option
+@click.option("--all", "every", is_flag=True, help="Every access key of the cluster, root's too.")
+@click.argument("access_keys", nargs=-1, metavar="[ACCESS_KEY]...")
+def key_rotate(data: str | None, as_json: bool, every: bool, access_keys: tuple[str, ...]) -> None:
+    """Give access keys other secrets, and print them: they are not shown again. The old ones are refused at once."""
+    if every == bool(access_keys):
+        raise Failure("name some access keys, or give --all", "mys3d help key rotate", Exit.USAGE)
+    directory, after = data_directory(data), ""
+    while True:
+        rotated = call(directory, calls.RotateSecrets(access_keys, after))
+        for each in rotated.keys:
+            echo(json_of(each) if as_json else f"{each.access_key}  {each.secret_key}  {each.user}")
+            is_kept = keep_secret(directory, each.access_key, each.secret_key)
+            if each.user == "root" and not is_kept:
+                say_where_it_is_configured(each.access_key)
+        if not (after := rotated.after):
+            return
+
+
+@key.command("root")
+@data_option
+@json_option
+@click.option("--reset", is_flag=True, help="Give it another secret. The old one is refused at once.")
+@click.option("--rotate", is_flag=True, help="Give it another secret. The old one stays valid for --keep.")
+@click.option(
+    "--keep",
+    metavar="TIME",
+    default="24h",
+    show_default=True,
+    help="How long the old secret stays valid: 90m, 24h or 7d; 30d at most.",
+)
+def key_root(data: str | None, as_json: bool, reset: bool, rotate: bool, keep: str) -> None:
+    """Print root's access key, or give it another secret first.
+
+    It works on every node, for anyone who can read its cluster.key.
+    """
+    if reset and rotate:
+        raise Failure("--reset and --rotate exclude each other", "mys3d help key root", Exit.USAGE)
+    try:
+        seconds = parse_span(keep) if rotate else 0
+    except ValueError as error:
+        raise Failure(f"--keep: {error}", "", Exit.USAGE) from error
+    directory = data_directory(data)
+    found = root_key(directory)
+    if reset or rotate:
+        (made,) = call(directory, calls.RotateSecrets((found.access_key,), keep_seconds=seconds)).keys
+        found = replace(found, secret_key=made.secret_key)
+        if not keep_secret(directory, found.access_key, found.secret_key):
+            say_where_it_is_configured(found.access_key)
+        until = f"is accepted for another {keep}" if rotate else "is refused from now on"
+        echo(f"the previous secret {until}", err=True)
+    echo(*[json_of(asdict(found))] if as_json else _pair(found))
+
+
+@key.command("delete")
+@data_option
+@json_option
+@click.argument("access_key", metavar="ACCESS_KEY")
+def key_delete(data: str | None, as_json: bool, access_key: str) -> None:
+    """Delete an access key. Every node refuses it at once."""
+    deleted = call(data_directory(data), calls.DeleteKey(access_key))
+    echo_result(deleted, as_json, f"deleted {deleted.access_key}")
+
+
+def _line(user: calls.UserInfo) -> str:
+    account = f"  member of {user.account}" if user.account else ""
+    return f"{user.id}  {user.name}  {user.email}".rstrip() + account
+
+
+def _pair(made: calls.KeyPair | Credentials) -> list[str]:
+    return [f"access key  {made.access_key}", f"secret key  {made.secret_key}"]
+
+
+class Evaluated(click.Command):
+    """A command whose output a shell evaluates. When it fails, so does `eval`: else the next command of a client would
+    go to Amazon."""
+
+    def make_context(self, *given: Any, **more: Any) -> click.Context:
+        try:
+            return super().make_context(*given, **more)
+        except click.UsageError:
+            echo("false")
+            raise
+
+    def invoke(self, ctx: click.Context) -> Any:
+        is_done = False
+        try:
+            answer = super().invoke(ctx)
+            is_done = True
+            return answer
+        finally:
+            if not is_done and not ctx.params["as_json"]:
+                echo("false")
+
+
+@click.command(cls=Evaluated)
+@data_option
+@json_option
+def env(data: str | None, as_json: bool) -> None:
+    """Print what a client needs, as lines for a shell: eval "$(mys3d env)".
+
+    It works on every node. The key is root's, as the cluster has it now. If it fails, eval fails as well.
+    """
+    directory = data_directory(data)
+    endpoint = endpoint_of(directory)
+    credentials = root_key(directory)
+    values = {
+        "AWS_ACCESS_KEY_ID": credentials.access_key,
+        "AWS_SECRET_ACCESS_KEY": credentials.secret_key,
+        "AWS_ENDPOINT_URL": endpoint,
+        "AWS_DEFAULT_REGION": credentials.region,
+    }
+    if as_json:
+        echo(json_of(values))
+        return
+    for name, value in values.items():
+        echo_export(name, value)
+
+
+def endpoint_of(data: Path) -> str:
+    """Where this machine reaches S3. Ends the command when no node runs."""
+    node = running_nodes(data)[0]
+    if node.s3_url:
+        return node.s3_url
+    scheme = "http" if config_of({"data": str(data)}).certificate is None else "https"
+    return f"{scheme}://{node.s3}"
+
+
+def root_key(data: Path) -> Credentials:
+    """Root's key, as the cluster has it. Ends the command when no node can return it."""
+    wrong: Failure | None = None
+    try:
+        kept = read_credentials(data / CREDENTIALS_NAME)
+    except ValueError as error:
+        kept, wrong = None, Failure(str(error))
+    try:
+        root = call(data, calls.ShowRootKey("" if kept is None else kept.access_key))
+    except admin_client.NotKnown:
+        if wrong is not None:
+            raise wrong from None
+        return kept or _configured(data)
+    return Credentials(root.access_key, root.secret_key, root.region)
+
+
+def keep_secret(data: Path, access_key: str, secret: str) -> bool:
+    """Write a new secret into the file of the generated key. False: the file is not there, or names another key."""
+    path = data / CREDENTIALS_NAME
+    kept = read_credentials(path)
+    if kept is None or kept.access_key != access_key:
+        return False
+    write_credentials(path, replace(kept, secret_key=secret))
+    return True
+
+
+def say_where_it_is_configured(access_key: str) -> None:
+    echo(f"where you have configured {access_key}, change its secret yourself", err=True)
+
+
+def _configured(data: Path) -> Credentials:
+    """The key in the configuration."""
+    config = config_of({"data": str(data)})
+    if config.access_key is not None and config.secret_key is not None:
+        return Credentials(config.access_key, config.secret_key, config.region)
+    message = f"{data / CREDENTIALS_NAME} does not exist, and this node runs software that cannot return the key"
+    hint = "upgrade it, run this on the first node, or set S3_ACCESSKEY and S3_SECRETKEY"
+    raise Failure(message, hint, Exit.NOT_FOUND)

@@ -1,0 +1,1 @@
+"""Commands that take, verify, restore and export backups."""

@@ -1,0 +1,203 @@
+"""`backup`, and the way to its subcommands.        Floor: top. Called by: root.
+
+Law: the plan is printed before anything is written; an interrupted run continues when the command is repeated.
+"""
+
+import json
+import tempfile
+import time
+from collections.abc import Sequence
+from contextlib import ExitStack
+from dataclasses import asdict
+from functools import partial
+from pathlib import Path
+from typing import Final, TypeVar
+
+import click
+
+from mys3d import limits
+from mys3d.admin import calls
+from mys3d.auth.keychain import openers_of
+from mys3d.backup import files, retention, sealing, taking
+from mys3d.backup.format import HEAD, Manifest, manifest_file
+from mys3d.backup.manifests import has_intact_marker
+from mys3d.backup.places import Place
+from mys3d.backup.repairing import Repair
+from mys3d.backup.retention import Removal
+from mys3d.cli import admin_client
+from mys3d.cli.access.users import root_key
+from mys3d.cli.backup.destinations import Telling, failing_plainly, place_of, say_plan, say_waiting
+from mys3d.cli.backup.schedule import record_manual, schedule
+from mys3d.cli.backup.verify import verify
+from mys3d.cli.calling import data_option
+from mys3d.cli.client import call_at
+from mys3d.cli.configuration import data_directory
+from mys3d.cli.failure import Exit, Failure
+from mys3d.cli.nodes import running_nodes
+from mys3d.cli.output import ShowProgress, echo, progress_display
+from mys3d.cli.subcommands import WithSubcommands, subcommand_names
+from mys3d.cli.suggestions import with_data
+from mys3d.errors import Unavailable
+from mys3d.messages.units import counted, size
+from mys3d.model.body import BlobRef
+from mys3d.node.offline import stopped
+from mys3d.registry import queries
+
+_READ_SECONDS: Final = 120.0
+_FILES_NAMED: Final = 3
+_Response = TypeVar("_Response")
+
+
+class _Backup(WithSubcommands):
+    def is_own_argument(self, word: str) -> bool:
+        """A directory with the name of a subcommand stays a destination if it holds backups."""
+        return Path(word, HEAD).exists()
+
+
+@click.group(cls=_Backup, no_args_is_help=False)
+@click.argument("target", metavar="TO", shell_complete=subcommand_names)
+@data_option
+@click.option("--metadata", is_flag=True, help="Leave out the contents of the objects.")
+@click.option(
+    "--keep", type=click.IntRange(min=1), metavar="N", help="Remove backups older than the newest N good ones."
+)
+@click.option("--read-data", is_flag=True, help="Read all files of earlier backups again, and replace damaged ones.")
+@click.option(
+    "--reread-days",
+    type=click.IntRange(min=0, max=limits.backup_reread_days_max),
+    default=limits.backup_reread_days,
+    metavar="N",
+    help=f"Read a share of them, so that each is read once in N days; 0: none [{limits.backup_reread_days}].",
+)
+@click.option("--dry-run", is_flag=True, help="Print the plan and write nothing.")
+@click.option("--yes", is_flag=True, help="Not needed: a backup asks nothing.")
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
+@click.pass_context
+def backup(
+    context: click.Context, target: str, data: str | None, metadata: bool, keep: int | None, read_data: bool,
+    reread_days: int, dry_run: bool, yes: bool, as_json: bool,
+) -> None:  # fmt: skip
+    """Copy the whole cluster elsewhere while it serves, as it is at one moment.
+
+    TO is a directory, or http[s]://HOST[:PORT]/BUCKET[/PREFIX] of any S3 store. What an earlier backup left there is
+    not copied again, unless it is damaged. A restore needs root's secret key as it is now: keep it. Exit code 8: the
+    backup is incomplete.
+    """
+    directory, began = data_directory(data), time.monotonic()
+    source, root, place = Source(directory), root_key(directory), place_of(target)
+    with failing_plainly(), ExitStack() as stack:
+        has_intact_marker(place)  # refuses a destination with other files
+        going = taking.Going(source, None if dry_run else stack.enter_context(taking.working_in(place, say_waiting)))
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="mys3d-backup-")))
+        taking.fetch_rows(source, folder, going)
+        rows = stack.enter_context(stopped.scratch(folder))
+        work = taking.Backup(source, rows, place, going, has_blobs=not metadata)
+        if not dry_run and (read_data or reread_days):
+            with progress_display(limits.progress_shown_seconds) as show:
+                work.reread(None if read_data else reread_days, partial(_rereading, show))
+        plan = work.plan()
+        say_plan(plan.objects_count, plan.blobs_bytes, plan.new_bytes, f"to copy to {target}")
+        if dry_run:
+            removal = retention.foresee(place, rows, keep, has_blobs=not metadata) if keep else None
+            gone = {} if removal is None else said_removal(removal, "to remove", place)
+            echo(json.dumps(asdict(plan) | gone) if as_json else "nothing was written")
+            return
+        openers = openers_of(queries.keyring(rows), admin_client.cluster_key(source.node.data))
+        secrets = sealing.seal(openers, root.access_key, root.secret_key)
+        with progress_display(limits.progress_shown_seconds) as show:
+            made = work.write(plan, secrets, Telling(show, plan.new_bytes))
+    echo(f"backup {made.name} is {'written, but incomplete' if made.lost else 'complete'}", err=as_json)
+    with failing_plainly():
+        facts, is_whole = _tidy_up(place, made, work.repair, keep)
+    record_manual(directory, target, made, plan.new_bytes, began, is_complete=is_whole)
+    if as_json:
+        echo(json.dumps({"name": made.name, "lost_blobs": len(made.lost), **asdict(plan), **facts}))
+    if made.lost:
+        stay = "; old backups stay, because they may hold earlier versions" if keep else ""
+        blobs = counted(len(made.lost), "blob")
+        echo(with_data(f"the cluster has no good copy of {blobs}: `mys3d doctor` names the damage{stay}"), err=True)
+    context.exit(Exit.OK if is_whole else Exit.DEGRADED)
+
+
+backup.add_command(verify)
+backup.add_command(schedule)
+
+
+def _rereading(show: ShowProgress, total: int) -> Telling:
+    if total:
+        echo(f"checking {size(total)} that earlier backups wrote", err=True)
+    return Telling(show, total)
+
+
+def _tidy_up(place: Place, made: Manifest, repair: Repair, keep: int | None) -> tuple[dict[str, object], bool]:
+    """Remove old backups and replaced files, and report damage. Return fields for JSON, and whether `made` is whole."""
+    facts, damaged, is_whole = dict[str, object](), repair.unrepaired(), not made.lost
+    if keep and is_whole:
+        removal = retention.keep_newest(place, made, keep, repair.catalog.verified)
+        facts, is_whole = said_removal(removal, "removed", place), removal.is_new_complete
+        damaged = sorted({*damaged, *removal.damaged} - set(removal.cleared))
+    elif damaged and is_whole:
+        try:
+            damaged = sorted(set(damaged) - set(retention.remove_replaced(place)))
+        except Unavailable as error:  # the backup is complete, and nobody has asked for a removal
+            echo(f"damaged files could not be removed: {error}", err=True)
+    replaced = sorted({*repair.repaired, *repair.unrepaired()} - set(damaged))
+    if replaced:
+        echo(f"damaged files that were replaced: {_some(replaced)}", err=True)
+    if damaged:
+        echo(f"damaged files that remain: {_some(damaged)}; `mys3d backup verify FROM` says what is lost", err=True)
+    if not is_whole and not made.lost:
+        echo(f"backup {made.name} turned out to need them: run the backup again to replace them", err=True)
+    return facts | {"repaired_files": len(replaced), "damaged_files": len(damaged)}, is_whole
+
+
+def _some(names: Sequence[str]) -> str:
+    return ", ".join(names[:_FILES_NAMED]) + (
+        f" and {len(names) - _FILES_NAMED:,} more" if names[_FILES_NAMED:] else ""
+    )
+
+
+class Source:
+    """The running node that a backup is read from. Implements backup.taking.Source."""
+
+    def __init__(self, data: Path) -> None:
+        self.node: Final = running_nodes(data)[0]
+
+    def hold(self, *, freezes: bool) -> calls.BackupHold:
+        return self._call(calls.HoldBackup(freezes))
+
+    def piece(self, snapshot: int, file: int, start: int, stop: int) -> bytes:
+        return self._call(calls.ReadRows(snapshot, file, start, stop))
+
+    def blobs(self, blobs: Sequence[BlobRef]) -> bytes:
+        return self._call(calls.ReadBlobs(tuple((blob.digest.hex(), blob.length) for blob in blobs)))
+
+    def _call(self, request: calls.Request[_Response]) -> _Response:
+        try:
+            return call_at(self.node, request, _READ_SECONDS)
+        except Failure as failure:
+            if failure.code in (Exit.UNREACHABLE, Exit.TIMEOUT):
+                raise Unavailable(failure.record) from failure
+            raise
+
+
+def said_removal(removal: Removal, what: str, place: Place) -> dict[str, object]:
+    """Print it, and return it for JSON."""
+    names = ", ".join(removal.removed) or "no backup"
+    keeps_versions = bool(removal.removed or removal.removed_bytes) and place.keeps_versions()
+    if removal.waits_for:
+        echo(f"{what}: {names}; the next run frees the space: {removal.waits_for} is running there", err=True)
+    elif not (removal.removed or removal.removed_bytes):
+        echo(f"{what}: nothing", err=True)
+    else:
+        echo(f"{what}: {names}, and {size(removal.removed_bytes)} that no other backup needs", err=True)
+    if keeps_versions:
+        echo(
+            "this frees no space: the bucket keeps removed files as old versions until its lifecycle rules expire them",
+            err=True,
+        )
+    for name in removal.held_for[:_FILES_NAMED]:
+        manifest = " and ".join(files.both(manifest_file(name)))
+        echo(f"backup {name} is damaged, so all that it might need stays; to give it up, delete {manifest}", err=True)
+    freed_bytes = 0 if keeps_versions else removal.removed_bytes
+    return {"removed": removal.removed, "removed_bytes": removal.removed_bytes, "freed_bytes": freed_bytes}

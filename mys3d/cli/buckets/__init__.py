@@ -1,0 +1,1 @@
+"""Commands about buckets, their snapshots and their replication."""

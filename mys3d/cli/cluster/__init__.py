@@ -1,0 +1,1 @@
+"""Commands about the health, members and disks of a cluster."""

@@ -1,0 +1,271 @@
+"""`survive` and `disk`: the protection of a node's disks, and their life.        Floor: top. Called by: root.
+
+Invariant: the plan is shown before anything moves, and nothing begins without confirmation. Once begun, it continues
+without this command. After waiting, exit code 0 means that every copy, shard and mirror is made.
+"""
+
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import click
+import msgspec
+
+from mys3d import limits
+from mys3d.admin import calls
+from mys3d.admin.calls import DiskList, Protection, StoragePlan, StorageProgress
+from mys3d.cli.calling import confirm_plan, data_option, plan_options, warning_lines
+from mys3d.cli.client import call
+from mys3d.cli.cluster.coding_lines import coding_state_lines, comparison_lines
+from mys3d.cli.configuration import data_directory
+from mys3d.cli.failure import Exit
+from mys3d.cli.following import Job, Running, follow
+from mys3d.cli.output import echo, json_of, rich_console
+from mys3d.cli.suggestions import with_data
+from mys3d.config.cluster_settings import ErasureCoding
+from mys3d.config.minio_server import expanded
+from mys3d.messages.units import counted, size, span
+
+_force_option = click.option("--force", is_flag=True, help="Use a path that does not seem to be a disk of its own.")
+_loss_option = click.option(
+    "--accept-data-loss",
+    is_flag=True,
+    help="Give up a failed disk even if some erasure-coded data cannot be read without it.",
+)
+
+
+def _options(command: Any) -> Any:
+    no_wait = click.option(
+        "--no-wait", is_flag=True, help="Return once the work has started; the node continues by itself."
+    )
+    return plan_options(no_wait(command))
+
+
+@click.command()
+@_options
+@click.option(
+    "--erasure-coding/--no-erasure-coding",
+    multiple=True,
+    help="Store objects above 512 KiB as data and parity shards, or as copies. Default: as it is.",
+)
+@click.argument("failures", metavar="[N]", type=click.IntRange(0, limits.replicas_max - 1), required=False)
+def survive(failures: int | None, erasure_coding: tuple[bool, ...], **chosen: Any) -> None:
+    """Show or set how many simultaneous failures lose no data.
+
+    N is 0, 1 or 2. One machine keeps every object on N + 1 of its disks. Each of two machines keeps it on N, and one
+    of the failures may then be a whole machine. Three machines keep three copies whatever N is.
+
+    With erasure coding, large objects get the parity that survives N failures, on any number of machines. One of the
+    failures may be a whole machine. That leaves more space usable, and is less durable than three copies.
+
+    It shows the plan, asks, and waits until the copies are made and shards have moved. It does not wait for copies to
+    become shards, which goes on in the background. Exit code 8: the work is blocked.
+    """
+    if len(set(erasure_coding)) > 1:
+        raise click.UsageError("--erasure-coding and --no-erasure-coding exclude each other: give one of them")
+    coding = None if not erasure_coding else ErasureCoding.ON if erasure_coding[0] else ErasureCoding.OFF
+    if failures is None and coding is not None:
+        failures = call(data_directory(chosen["data"]), calls.ShowProtection()).survive
+    if failures is not None:
+        _change(calls.Survive(failures, erasure_coding=coding), calls.ShowProtection(), **chosen)
+        return
+    state = call(data_directory(chosen["data"]), calls.ShowProtection())
+    echo(*([json_of(state)] if chosen["as_json"] else map(with_data, state_lines(state))))
+
+
+@click.group()
+def disk() -> None:
+    """List, add, replace and remove the disks of a node.
+
+    Type changes on the machine of that node. They are remembered, so the command that starts it stays as it is.
+    """
+
+
+@disk.command("list")
+@data_option
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
+def list_disks(data: str | None, as_json: bool) -> None:
+    """Show the disks of all nodes, each with its state and the next step."""
+    answer = call(data_directory(data), calls.ListDisks())
+    if as_json:
+        echo(json_of(answer))
+        return
+    from mys3d.cli.cluster.status_table import disks_table
+
+    rich_console().print(disks_table(answer.nodes), crop=False)
+    echo(*map(with_data, _below_the_table(answer)))
+
+
+def _below_the_table(answer: DiskList) -> Iterator[str]:
+    for node in answer.nodes:
+        if not node.reachable:
+            yield f"{node.name} does not answer, so its disks are not known"
+        for each in node.disks:
+            remark = ". ".join(filter(None, (str(each.reason), str(each.next_step))))
+            yield from [f"{node.name} {each.path}: {remark}"] if remark else []
+    yield from (f"in progress: {work}" for work in answer.progress.waits_for)
+    yield f"the cluster survives {answer.survives}"
+
+
+@disk.command()
+@_options
+@_force_option
+@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
+def add(paths: tuple[str, ...], force: bool, **chosen: Any) -> None:
+    """Give this machine's node further disks, and rebalance.
+
+    PATH is where a disk is mounted: /mnt/disk5, or /mnt/disk{5...8}. Its blobs go into PATH/blobs, as with `server`.
+    """
+    try:
+        named = tuple(_absolute(path) for pattern in paths for path in expanded(pattern))
+    except ValueError as error:
+        raise click.UsageError(str(error)) from error
+    _change(calls.AddDisks(named, force), calls.ListDisks(), **chosen)
+
+
+@disk.command()
+@_options
+@_force_option
+@_loss_option
+@click.argument("path")
+@click.argument("new", metavar="[NEW]", required=False)
+def replace(path: str, new: str | None, force: bool, accept_data_loss: bool, **chosen: Any) -> None:
+    """Replace a disk with another one.
+
+    Without NEW, the disk at PATH has failed, and another one is mounted there now. With NEW, the disk that is mounted
+    there takes over; if the one at PATH still works, it is emptied first.
+    """
+    new_path = "" if new is None else _absolute(new)
+    request = calls.ReplaceDisk(_absolute(path), new_path, force, accept_data_loss=accept_data_loss)
+    _change(request, calls.ListDisks(), **chosen)
+
+
+@disk.command()
+@_options
+@_loss_option
+@click.argument("path")
+def remove(path: str, accept_data_loss: bool, **chosen: Any) -> None:
+    """Move everything off a disk, and stop using it.
+
+    A disk that has failed is forgotten at once.
+    """
+    _change(calls.RemoveDisk(_absolute(path), accept_data_loss=accept_data_loss), calls.ListDisks(), **chosen)
+
+
+def _absolute(path: str) -> str:
+    """Links stay as they are: they may outlive the disk that they lead to."""
+    if not path:
+        raise click.UsageError("expected the path of a disk, found an empty argument")
+    return str(Path(path).expanduser().absolute())
+
+
+def _change(
+    request: calls.Survive | calls.AddDisks | calls.ReplaceDisk | calls.RemoveDisk,
+    poll: calls.Request[Protection | DiskList],
+    *,
+    data: str | None,
+    yes: bool,
+    dry_run: bool,
+    as_json: bool,
+    no_wait: bool,
+) -> None:
+    """`poll`: the call whose response has the progress."""
+    plan = call(data_directory(data), request)
+    if not as_json:
+        echo(*map(with_data, plan_lines(plan)), err=True)
+    if not dry_run:
+        confirm_plan(yes)
+        plan = call(data_directory(data), msgspec.structs.replace(request, dry_run=False))
+    state = None if dry_run or no_wait else _follow(data, poll)
+    if as_json:
+        echo(json_of(plan if state is None else msgspec.structs.asdict(plan) | {"progress": state.progress}))
+    elif state is not None:
+        echo(*map(with_data, _result_lines(state)))
+    elif not dry_run:
+        echo(with_data("begun: `mys3d survive` shows the progress"))
+    if state is not None and state.progress.obstacles:
+        click.get_current_context().exit(Exit.DEGRADED)
+
+
+def _follow(data: str | None, poll: calls.Request[Protection | DiskList]) -> Protection | DiskList:
+    """The response once the work is done or stays blocked.
+
+    The mirror from which this command reads the node's address and key may be on the disk that is being removed. So
+    the directory is looked up for each poll, and failures to read it are retried too.
+    """
+    job = Job(
+        name="the change",
+        hint="to see its progress: mys3d survive",
+        poll_seconds=limits.disks_poll_seconds,
+        shown_seconds=limits.disks_shown_seconds,
+        silence_seconds=limits.disks_silence_seconds,
+        blocked_polls=limits.disks_obstacle_polls + 1,
+        announces=True,
+        transient=(Exit.UNREACHABLE, Exit.TIMEOUT, Exit.NOT_FOUND, Exit.DENIED, Exit.FAILED),
+    )
+    most_bytes, most_at = 0, 0.0
+
+    def progress_of(state: Protection | DiskList) -> Running | None:
+        nonlocal most_bytes, most_at
+        progress, now = state.progress, time.monotonic()
+        if not progress.waits_for and not progress.obstacles:
+            return None
+        if progress.left_bytes > most_bytes:
+            most_bytes, most_at = progress.left_bytes, now
+        share = 1 - progress.left_bytes / most_bytes if progress.left_bytes else None
+        return Running(progress_line(progress, most_bytes, now - most_at), share, is_blocked=not progress.waits_for)
+
+    return follow(job, lambda: call(data_directory(data), poll), progress_of).state
+
+
+def progress_line(progress: StorageProgress, most_bytes: int, seconds: float) -> str:
+    """`seconds`: since `most_bytes` were left. The time that remains is estimated from the rate so far."""
+    work, done_bytes = "; ".join(map(str, progress.waits_for)), most_bytes - progress.left_bytes
+    if not work:
+        return "; ".join(map(str, progress.obstacles))
+    if done_bytes <= 0 or not progress.left_bytes:
+        return work
+    return f"{100 * done_bytes // most_bytes} %, about {span(seconds * progress.left_bytes / done_bytes)} left: {work}"
+
+
+def plan_lines(plan: StoragePlan) -> Iterator[str]:
+    before, after = size(plan.usable_before_bytes), size(plan.usable_after_bytes)
+    yield f"plan: {plan.action}"
+    yield f"  usable space   {before} now, about {after} afterwards; {size(plan.stored_bytes)} are stored"
+    yield f"  to be copied   {_copying(plan)}"
+    if plan.coding:
+        yield f"  now survives   {plan.coding.before.survives}"
+    yield f"  then survives  {plan.survives}"
+    if plan.coding:
+        yield from comparison_lines(plan.coding, plan.stored_bytes)
+    yield from warning_lines(plan.lowers, plan.notes)
+
+
+def _copying(plan: StoragePlan) -> str:
+    if not plan.copied_bytes:
+        return "no objects"
+    if plan.seconds_most < 60:
+        return f"about {size(plan.copied_bytes)}, probably within a minute"
+    times = f"from {span(plan.seconds_least)} on idle SSDs to {span(plan.seconds_most)} on busy hard disks"
+    return f"about {size(plan.copied_bytes)}, {times}"
+
+
+def state_lines(state: Protection) -> Iterator[str]:
+    setup = f"{counted(state.machines_count, 'machine')} with {counted(state.disks_count, 'disk')} in service"
+    yield f"survive {state.survive} is set, for {setup}"
+    yield f"  survives now  {state.survives}"
+    yield f"  usable space  {size(state.usable_bytes)}, of which {size(state.free_bytes)} are free"
+    yield from coding_state_lines(state)
+    yield from (f"  in progress   {work}" for work in state.progress.waits_for)
+    yield from (f"  in the way    {obstacle}" for obstacle in state.progress.obstacles)
+    yield from (f"  note: {note}" for note in state.notes)
+
+
+def _result_lines(state: Protection | DiskList) -> Iterator[str]:
+    obstacles = state.progress.obstacles
+    yield from (f"not finished: {obstacle}" for obstacle in obstacles)
+    yield f"{'until then' if obstacles else 'done:'} the cluster survives {state.survives}"
+    coding = state.coding if isinstance(state, Protection) and state.code else None
+    if coding and (coding.bytes_to_convert or coding.is_counting) and not obstacles:
+        yield "large objects are converted to shards in the background: `mys3d survive` shows the progress"

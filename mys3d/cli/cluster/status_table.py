@@ -1,0 +1,244 @@
+"""The output of `mys3d status` for a person.        Floor: top (pure). Called by: status.
+
+Invariant: colour is never the only sign; every number carries its unit.
+"""
+
+import time
+from collections.abc import Sequence
+
+from rich.console import Group, RenderableType
+from rich.table import Table
+from rich.text import Text
+
+from mys3d.admin.calls import (
+    ClusterStatus,
+    GarbageState,
+    LayoutState,
+    NodeDisks,
+    NodeState,
+)
+from mys3d.cli.backup.lines import summary_line
+from mys3d.cli.buckets.targets import backlog_line
+from mys3d.cli.cluster.scrub import summary
+from mys3d.cli.imports.lines import progress_line, source_words
+from mys3d.cli.output import rich_text
+from mys3d.cli.suggestions import with_data
+from mys3d.health.states import DiskState
+from mys3d.messages.units import counted, size, span
+
+_MARKS = {"healthy": ("●", "green"), "degraded": ("▲", "yellow"), "unavailable": ("✗", "red")}
+_SEVERITIES = {"critical": ("✗", "red"), "degraded": ("▲", "yellow"), "warning": ("!", "yellow")}
+_NUMBER_COLUMNS = ("TERM", "APPLIED", "LAG", "DISK FREE", "BLOBS", "MISSING")
+_COLUMNS = ("NODE", "ZONE", "STATE", "RAFT", *_NUMBER_COLUMNS, "VERSION", "S3")
+_VERBOSE_COLUMNS = ("RAFT", "TERM", "APPLIED", "LAG", "BLOBS", "MISSING")
+_CODING_IDLE = {
+    "survive-0": "survive is 0",
+    "old-software": "some nodes run older software",
+    "planning": "the places of the shards are being planned",
+    "no-saving": "shards would save no space on these disks",
+}
+
+
+def status_view(status: ClusterStatus, *, is_verbose: bool = False) -> RenderableType:
+    """Return health, space and problems, then the nodes and their disks, then the work in the background.
+
+    `is_verbose` adds the state of Raft, of the layout and of garbage collection.
+    """
+    nodes = sorted(status.nodes, key=lambda node: (len(node.name), node.name))
+    events = (rich_text(backlog_line(each)) for each in status.events)
+    summary_lines = (_headline(status), *_space(status), *_problems(status), rich_text(""))
+    tables = (_table(nodes, is_verbose), *_disks(nodes), rich_text(""))
+    work = (*_import(status), *events, _copies(status), *_coding(status), _scrubs(nodes), *_backups(status))
+    return Group(*summary_lines, *tables, *work, *(_internals(status) if is_verbose else ()))
+
+
+def _headline(status: ClusterStatus) -> Text:
+    mark, colour = _MARKS.get(status.health, ("?", "red"))
+    writable = "yes" if status.writable else "no"
+    health = rich_text(f"{mark} {status.health}", colour)
+    return rich_text("").append(health).append(rich_text(f"   writable: {writable}   {status.sentence}"))
+
+
+def _table(nodes: Sequence[NodeState], is_verbose: bool) -> Table:
+    titles = [title for title in _COLUMNS if is_verbose or title not in _VERBOSE_COLUMNS]
+    titles += ["MACHINE"] if any(node.machine for node in nodes) else []
+    table = Table(box=None, pad_edge=False, header_style="bold")
+    for title in titles:
+        table.add_column(title, justify="right" if title in _NUMBER_COLUMNS else "left", no_wrap=True)
+    for cells in map(_row, nodes):
+        table.add_row(*(rich_text(_cell(cells.get(title))) for title in titles))
+    return table
+
+
+def _row(node: NodeState) -> dict[str, object]:
+    """The cells that are known, by the title of their column."""
+    state = f"{node.state} witness" if node.is_witness else node.state
+    state += "" if node.reachable else ", not reachable"
+    state += ", not serving" if node.reachable and node.serving is False else ""
+    state += ", rows differ" if node.rows_differ else ""
+    cells: dict[str, object] = {"NODE": node.name, "ZONE": node.zone, "STATE": state, "S3": node.s3}
+    cells["MACHINE"] = node.machine or None
+    if not node.reachable:
+        return cells | {"RAFT": "learner" if node.role == "learner" else "follower"}  # a leader always answers
+    cells |= {"RAFT": "leader ★" if node.role == "leader" else node.role, "VERSION": node.version}
+    cells |= {"TERM": node.term, "APPLIED": node.applied_index, "LAG": node.lag}
+    if node.is_witness:
+        return cells
+    disk = node.disk
+    free = f"{size(disk.free_bytes)} of {size(disk.size_bytes)}"
+    return cells | {"DISK FREE": free, "BLOBS": disk.blobs_count, "MISSING": node.blobs_missing}
+
+
+def _disks(nodes: Sequence[NodeState]) -> list[RenderableType]:
+    """The row of a node says all about a single disk that is well. Releases up to 0.2 report no disks."""
+    listed = [
+        node
+        for node in nodes
+        if len(disks := node.disks) > 1 or any(each.state != "ok" or each.errors_count for each in disks)
+    ]
+    return [rich_text(""), disks_table(listed)] if listed else []
+
+
+def disks_table(nodes: Sequence[NodeState | NodeDisks]) -> Table:
+    """One row for each disk of these nodes. Directories with the same number under DISK fail together."""
+    table = Table(box=None, pad_edge=False, header_style="bold")
+    for title in ("NODE", "DISK", "PATH", "STATE", "METADATA"):
+        table.add_column(title, no_wrap=True)
+    has_shards = any(each.shards_count for node in nodes for each in node.disks)
+    for title in ("FREE", "BLOBS", *(["SHARDS"] if has_shards else []), "ERRORS"):
+        table.add_column(title, justify="right", no_wrap=True)
+    for node in nodes:
+        names = list(dict.fromkeys(each.disk or each.path for each in node.disks))
+        for each in node.disks:
+            number = str(1 + names.index(each.disk or each.path))
+            table.add_row(*map(rich_text, (node.name, number, each.path, *_disk_cells(each, has_shards))))
+    return table
+
+
+def _disk_cells(disk: DiskState, has_shards: bool) -> list[str]:
+    is_known = disk.size_bytes > 0
+    counts = (disk.blobs_count, disk.shards_count) if has_shards else (disk.blobs_count,)
+    return [
+        disk.state,
+        {"none": "-", "current": "yes"}.get(disk.metadata, disk.metadata),
+        f"{size(disk.free_bytes)} of {size(disk.size_bytes)}" if is_known else "-",
+        *(str(count) if is_known and disk.holds_blobs else "-" for count in counts),
+        str(disk.errors_count),
+    ]
+
+
+def _problems(status: ClusterStatus) -> list[Text]:
+    """Two lines for each: what is wrong, and what to do. Releases up to 0.2 report none."""
+    if not status.is_assessed:
+        return [rich_text("this node runs older software, which lists no problems: upgrade and restart it")]
+    lines = []
+    for problem in status.problems:
+        mark, colour = _SEVERITIES.get(problem.severity, ("?", "red"))
+        age = f" (for {span(time.time() - problem.since / 1000)})" if problem.since else ""
+        line = rich_text(f"{mark} {problem.severity}{age}: ", colour)
+        lines.append(line.append(rich_text(f"{problem.text} {problem.risk}".rstrip())))
+        remedy = rich_text(f"    {with_data(problem.remedy)}")
+        remedy.no_wrap, remedy.overflow = True, "ignore"  # a line break of ours would end a command that is copied
+        lines.append(remedy)
+    return [rich_text(""), *lines] if lines else []
+
+
+def _import(status: ClusterStatus) -> list[Text]:
+    job = status.running_import
+    return [] if job is None else [rich_text(f"import from {source_words(job)}, {progress_line(job)}")]
+
+
+def _space(status: ClusterStatus) -> list[Text]:
+    if (space := status.space) is None:
+        return []
+    stored = "still counting" if space.stored_bytes is None else f"{size(space.stored_bytes)} stored"
+    reclaimable = f", at least {size(space.reclaimable_bytes)} reclaimable" if space.reclaimable_bytes else ""
+    small_bytes = space.usable_small_bytes
+    small = (
+        ""
+        if small_bytes is None or small_bytes == space.usable_bytes
+        else f" ({size(small_bytes)} for objects of up to 512 KiB)"
+    )
+    return [rich_text(f"space: {stored}, {size(space.usable_bytes)} usable free{small}{reclaimable}")]
+
+
+def _backups(status: ClusterStatus) -> list[Text]:
+    """Releases up to 0.2 do not report them."""
+    if not status.is_assessed:
+        return []
+    lines = [summary_line(each, time.time()) for each in status.backups]
+    return [rich_text(line) for line in lines or ["backups: none is scheduled or recorded"]]
+
+
+def _cell(number: object) -> str:
+    return "-" if number is None else str(number)
+
+
+def _copies(status: ClusterStatus) -> Text:
+    copies, layout = status.copies, status.layout
+    target = copies.target
+    blob = "every uncoded blob" if status.coding is not None and status.coding.coded_blobs else "every blob"
+    wanted = f"{target} {'copy' if target == 1 else 'copies'} of {blob} wanted"
+    text = f"{wanted}, {copies.missing_blobs} under-replicated"
+    if (per_node := status.copies_per_node) > 1:
+        reported = (node.disk_copies for node in status.nodes if node.disk_copies and not node.is_witness)
+        least = min((each.least_count for each in reported), default=1)
+        text = f"{target * per_node} copies of {blob} wanted, on {per_node} disks of each node"
+        text += (
+            f", {copies.missing_blobs} under-replicated"
+            if least >= per_node
+            else f"; some are on only {least}, or not checked yet"
+        )
+    return rich_text(f"{text}{_moving(layout)}")
+
+
+def _coding(status: ClusterStatus) -> list[Text]:
+    """One line for the code, and one for each kind of work in progress."""
+    coding = status.coding
+    if coding is None:
+        return []
+    data_count, parity_count = coding.data_shards, coding.parity_shards
+    clauses = [] if coding.is_on else ["off"]
+    if coding.coded_blobs or coding.goal == "shards":
+        missing_count = coding.shards_missing + coding.shards_away
+        missing = f"{'about ' if coding.shards_away else ''}{counted(missing_count, 'shard')} missing"
+        clauses.append(f"{data_count}+{parity_count}, {size(coding.coded_bytes)} coded, {missing}")
+    lines = [f"erasure coding: {'; '.join(clauses) or 'on'}"]
+    if coding.idle:
+        why = _CODING_IDLE.get(coding.idle, coding.planning_obstacle)
+        lines.append(f"    new data keeps its copies, because {why}")
+    if coding.bytes_to_convert:
+        left = f"{'at least ' if coding.is_counting else ''}{size(coding.bytes_to_convert)} left"
+        done = "" if coding.conversion_percent is None else f"{coding.conversion_percent} % done, "
+        is_waiting = coding.goal == "shards" and coding.shards_away and not coding.moving_partitions
+        lines.append(f"    {'waiting to convert' if is_waiting else 'converting'} to {coding.goal}: {done}{left}")
+    if coding.moving_partitions:
+        left = f"{counted(coding.moving_partitions, 'partition')} and about {size(coding.bytes_to_move)} left"
+        code = f"{data_count}+{coding.target_parity_shards}"
+        lines.append(f"    rebalancing to {code}: {left}, waits for {', '.join(coding.waits_for)}")
+    return [rich_text(line) for line in lines]
+
+
+def _moving(layout: LayoutState) -> str:
+    """A node of an earlier release reports no progress."""
+    progress = layout.progress
+    if not layout.in_transition or progress is None:
+        return "; moving" if layout.in_transition else ""
+    waits_for = f", waits for {', '.join(progress.waits_for)}" if progress.waits_for else ""
+    return f"; moving: about {progress.percent} %{waits_for}"
+
+
+def _scrubs(nodes: Sequence[NodeState]) -> Text:
+    reports = [node.scrub for node in nodes if node.scrub is not None]
+    return rich_text(summary(reports, time.time()))
+
+
+def _internals(status: ClusterStatus) -> list[Text]:
+    cluster = rich_text(f"cluster {status.cluster.id[:8]}, layout {status.layout.epoch}")
+    return [_garbage(status.garbage), cluster]
+
+
+def _garbage(garbage: GarbageState) -> Text:
+    ago = garbage.walked_ago_seconds
+    when = "not looked at by all nodes yet" if ago is None else f"looked at within {ago} s"
+    return rich_text(f"garbage: {counted(garbage.blobs_count, 'blob')}, {size(garbage.bytes_count)}, {when}")

@@ -1,0 +1,1 @@
+"""Commands that import another S3 store."""

@@ -1,0 +1,124 @@
+"""`server`: runs a node with the arguments of `minio server`.        Floor: top. Called by: root.
+
+Law: what a command line of MinIO says means the same here, or is refused with the reason. Everything else is as with
+`start`: the directory remembers its node, and one node is already a cluster.
+"""
+
+import os
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+import click
+
+from mys3d import limits
+from mys3d.cli.configuration import config_of
+from mys3d.cli.nodes import IDENTITY_NAME
+from mys3d.cli.output import echo
+from mys3d.cli.run.start import accept_option, join_here, run_here, run_temporary, source_of
+from mys3d.cli.run.temporary import temporary_option
+from mys3d.config import NodeConfig
+from mys3d.config.minio_server import OPTIONS, Option, Reading, read_options, volumes
+from mys3d.model.names import parse_bucket_name
+from mys3d.node.identity import belongings
+
+Command = TypeVar("Command", bound=Callable[..., Any])
+
+_CERTIFICATES: Final = "~/.minio/certs"  # where MinIO looks without --certs-dir
+# Tests wait for these words of MinIO's log: "API: http", the status, or the name.
+_READY: Final = "Status:         1 Online, 0 Offline. (this node, in place of a MinIO Object Storage Server)"
+
+
+def _minio_options(command: Command) -> Command:
+    for option in reversed(OPTIONS):
+        flags = [f"--{option.name}", *([f"-{option.short}"] if option.short else [])]
+        kind: dict[str, Any] = {"metavar": option.metavar, "multiple": True} if option.metavar else {"is_flag": True}
+        command = click.option(*flags, option.name.replace("-", "_"), help=option.help, hidden=not option.help, **kind)(
+            command
+        )
+    return command
+
+
+@click.command()
+@click.argument("paths", nargs=-1)
+@_minio_options
+@click.option(
+    "--new-cluster", is_flag=True, help="Create a cluster in PATH even if PATH or this machine had a node before."
+)
+@accept_option
+@temporary_option
+@click.option("--until-stdin-closes", is_flag=True, hidden=True)
+def server(
+    paths: tuple[str, ...],
+    new_cluster: bool,
+    accepted_loss: int,
+    temporary: bool,
+    until_stdin_closes: bool,
+    **given: Any,
+) -> None:
+    """Run one node, with the arguments of `minio server`.
+
+    PATHS are directories: /data, or one for each disk, as /mnt/disk{1...4}. Without any: MINIO_VOLUMES, MYS3D_DATA,
+    ./mys3d-data. All variables of MinIO that have a meaning here work, with every command. With MYS3D_TOKEN_FILE a new
+    node joins the cluster of the token.
+
+    A new node with two or three disks survives the loss of one, and with more disks of two: see `mys3d survive`.
+    """
+    reading = Reading(lambda path: path.expanduser().is_file())
+    try:
+        flags: dict[str, Any] = {name: (text, "PATHS") for name, text in volumes(paths).items()}
+        flags |= read_options(_typed(given), reading)
+    except ValueError as error:
+        raise click.UsageError(str(error)) from error
+    for remark in reading.remarks:
+        echo(f"mys3d: {remark}", err=True)
+    config = config_of(flags)
+    config = replace(
+        config.like_minio() if config.minio_compatible is None else config,
+        accepted_loss=accepted_loss,
+        buckets=(*config.buckets, *((name, "none") for name in _folders(config))),
+    )
+    words = [f"API: {config.endpoint}  {_READY}"]
+    if temporary:
+        run_temporary(config, until_stdin_closes=until_stdin_closes, words=words)
+        return
+    has_token = bool(os.environ.get("MYS3D_TOKEN") or os.environ.get("MYS3D_TOKEN_FILE"))
+    if has_token and not (config.data / IDENTITY_NAME).exists():
+        join_here(config, *source_of(None, None), until_stdin_closes=until_stdin_closes, words=words)
+        return
+    run_here(config, is_member=has_token, is_new=new_cluster, until_stdin_closes=until_stdin_closes, words=words)
+
+
+def _folders(config: NodeConfig) -> list[str]:
+    """Empty directories beside the node's own: for MinIO they are buckets, so containers do `mkdir /data/uploads`.
+
+    Before the first start all of them count, even `registry`.
+    """
+    is_new = not (config.data / IDENTITY_NAME).exists()
+    taken = {config.bucket, *(name for name, _ in config.buckets)}
+    try:
+        found = [path for path in config.data.iterdir() if path.is_dir() and not any(path.iterdir())]
+    except OSError:  # there is no such directory yet, or it is closed: the start says so
+        return []
+    names = sorted(path.name for path in found if is_new or not belongings.is_own(config, path.name))
+    return [name for name in names if name not in taken and _is_bucket_name(name)][: limits.volumes_named_max]
+
+
+def _is_bucket_name(name: str) -> bool:
+    try:
+        parse_bucket_name(name)
+    except ValueError:
+        return False
+    return True
+
+
+def _typed(given: dict[str, Any]) -> list[tuple[Option, str]]:
+    """The options that were given, once for each value."""
+    found: list[tuple[Option, str]] = []
+    for option in OPTIONS:
+        values = given[option.name.replace("-", "_")]
+        found += [(option, value) for value in values] if option.metavar else [(option, "")] * values
+    if not given["certs_dir"] and (Path(_CERTIFICATES).expanduser() / "public.crt").is_file():
+        found.append((next(option for option in OPTIONS if option.name == "certs-dir"), _CERTIFICATES))
+    return found

@@ -1,0 +1,146 @@
+"""`server`, with the arguments of `minio server`. tests/system/test_minio_compose.py runs it."""
+
+import socket
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from mys3d.cli.run import server
+from mys3d.config import NodeConfig
+
+
+@pytest.fixture
+def started(monkeypatch: pytest.MonkeyPatch) -> list[NodeConfig]:
+    """The configurations that would have been started."""
+    found: list[NodeConfig] = []
+    monkeypatch.setattr(server, "run_here", lambda config, **_: found.append(config))
+    monkeypatch.setenv("HOME", "/nowhere")
+    return found
+
+
+def test_arguments_win_over_the_environment(
+    mys3d: Any, started: list[NodeConfig], tmp_path: Path, monkeypatch: Any
+) -> None:
+    monkeypatch.setenv("MYS3D_PORT", "1000")
+    monkeypatch.setenv("MINIO_VOLUMES", "/other{1...4}")
+    assert mys3d("server", "data", "--address", ":9100", "--console-address", ":9190").exit_code == 0
+    (config,) = started
+    assert (config.data, config.s3_bind.port, config.admin_bind.port) == (tmp_path / "data", 9100, 9190)
+    assert [str(folder) for folder in config.blobs] == [str(tmp_path / "data" / "blobs")]
+
+
+def test_without_arguments_minios_volumes_count(mys3d: Any, started: list[NodeConfig], monkeypatch: Any) -> None:
+    mys3d("server")
+    monkeypatch.setenv("MINIO_VOLUMES", "mounted")
+    mys3d("server", "--console-address", ":9001")
+    assert [config.data.name for config in started] == ["mys3d-data", "mounted"]
+
+
+def test_pages_of_every_origin_may_ask_as_with_minio(mys3d: Any, started: list[NodeConfig], monkeypatch: Any) -> None:
+    mys3d("server", "data")
+    monkeypatch.setenv("MINIO_API_CORS_ALLOW_ORIGIN", "https://app.example.org")
+    mys3d("server", "data")
+    assert [config.cors_origins for config in started] == [("*",), ("https://app.example.org",)]
+
+
+def test_certificates_are_found_where_minio_has_them(
+    mys3d: Any, started: list[NodeConfig], tmp_path: Path, monkeypatch: Any
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    certificates = tmp_path / ".minio" / "certs"
+    certificates.mkdir(parents=True)
+    for name in ("public.crt", "private.key"):
+        (certificates / name).touch()
+    mys3d("server", "data")
+    assert started[0].certificate == (certificates / "public.crt", certificates / "private.key")
+
+
+@pytest.mark.parametrize(
+    ("words", "sentence"),
+    [
+        (["http://host{1...4}/data"], "mys3d join"),
+        (["data", "--address", "9000"], "--address is HOST:PORT or :PORT"),
+        (["data", "--config", "server.yaml"], "cluster.toml"),
+        (["data", "--what"], "No such option"),
+    ],
+)
+def test_what_has_no_meaning_here_is_refused(
+    mys3d: Any, started: list[NodeConfig], words: list[str], sentence: str
+) -> None:
+    result = mys3d("server", *words)
+    assert result.exit_code == 2
+    assert sentence in " ".join(result.stderr.split())
+    assert not started
+
+
+def test_with_a_token_a_new_node_joins_and_a_member_starts(mys3d: Any, tmp_path: Path, monkeypatch: Any) -> None:
+    done: list[object] = []
+    monkeypatch.setattr(server, "join_here", lambda config, token, file, **_: done.append((token, file)))
+    monkeypatch.setattr(server, "run_here", lambda config, is_member, **_: done.append(is_member))
+    monkeypatch.setenv("MYS3D_TOKEN_FILE", "token")
+    mys3d("server", "data")
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data" / "identity").touch()
+    mys3d("server", "data")
+    assert done == [(None, "token"), True]
+
+
+def test_a_wrong_port_is_named_by_its_option(mys3d: Any, started: list[NodeConfig]) -> None:
+    result = mys3d("server", "data", "--address", ":99999")
+    assert result.exit_code == 3
+    assert "--address: port must be" in result.stderr
+
+
+def test_a_taken_port_is_changed_by_the_options_of_minio(mys3d: Any) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        result = mys3d("server", "data", "--address", f"127.0.0.1:{listener.getsockname()[1]}")
+    assert result.exit_code == 1
+    assert "choose other ports: --address HOST:PORT, --console-address HOST:PORT" in result.stderr
+
+
+def test_a_directory_of_minio_is_left_alone(mys3d: Any, tmp_path: Path) -> None:
+    (tmp_path / "data" / ".minio.sys").mkdir(parents=True)
+    result = mys3d("server", tmp_path / "data")
+    assert result.exit_code == 7
+    assert "holds the objects of a MinIO server" in result.stderr
+    assert [path.name for path in (tmp_path / "data").iterdir()] == [".minio.sys"]
+    assert "mys3d import http://" in result.stderr
+
+
+def test_the_refusal_of_a_minio_volume_names_its_import(mys3d: Any, tmp_path: Path) -> None:
+    (tmp_path / "my data" / ".minio.sys").mkdir(parents=True)
+    (tmp_path / "my data" / ".minio.sys" / "format.json").write_text('{"format": "xl-single", "xl": {"sets": [["a"]]}}')
+    result = mys3d("server", tmp_path / "my data")
+    assert result.exit_code == 7
+    assert f"mys3d import '{tmp_path}/my data'" in result.stderr
+    assert "mys3d import /old`" in result.stderr
+
+
+def test_empty_directories_are_buckets_but_not_those_of_the_node(
+    mys3d: Any, started: list[NodeConfig], tmp_path: Path
+) -> None:
+    for name in ("uploads", "registry", "Not-A-Bucket", "full/file"):
+        (tmp_path / "data" / name).mkdir(parents=True)
+    mys3d("server", tmp_path / "data")
+    (tmp_path / "data" / "identity").touch()
+    mys3d("server", tmp_path / "data")
+    assert [config.buckets for config in started] == [
+        (("registry", "none"), ("uploads", "none")),
+        (("uploads", "none"),),
+    ]
+
+
+def test_minios_habits_are_the_default_and_can_be_switched_off(
+    mys3d: Any, started: list[NodeConfig], monkeypatch: Any
+) -> None:
+    mys3d("server", "data")
+    monkeypatch.setenv("MINIO_REGION", "us-east-1")
+    mys3d("server", "data")
+    monkeypatch.setenv("MYS3D_MINIO_COMPATIBLE", "false")
+    mys3d("server", "data")
+    assert [(config.minio_compatible, config.is_region_named, config.cors_origins) for config in started] == [
+        (True, False, ("*",)),
+        (True, True, ("*",)),
+        (False, True, ()),
+    ]
