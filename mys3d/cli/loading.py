@@ -14,7 +14,7 @@ from importlib import import_module
 from types import FunctionType
 from typing import Final
 
-_POSTPONED: Final = ("awscrt.checksums", "jwt", "mys3d.web.console.pages")
+_POSTPONED: Final = ("awscrt.checksums", "jwt", "mys3d.console.pages")
 
 
 @contextmanager

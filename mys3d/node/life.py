@@ -36,6 +36,9 @@ from mys3d.brokers.publisher import BrokerPublisher
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.identity import Life
 from mys3d.consensus.machine import MACHINE
+from mys3d.console.parts import Parts as Console
+from mys3d.console.reach import probe_routes
+from mys3d.console.routes import console_routes
 from mys3d.duties.buckets.access_logs import AccessLogs
 from mys3d.duties.buckets.backups import ScheduledBackups
 from mys3d.duties.buckets.counting import counting
@@ -118,13 +121,10 @@ from mys3d.web.admin_guard import Guard
 from mys3d.web.app import admin_app, s3_app
 from mys3d.web.certificate import Certificate, checked_certificate
 from mys3d.web.client import HttpClient
-from mys3d.web.console.parts import Parts as Console
-from mys3d.web.console.reach import probe_routes
-from mys3d.web.console.relay import relay
-from mys3d.web.console.routes import console_routes
 from mys3d.web.forwarded import Proxies
 from mys3d.web.metrics import Scrape
 from mys3d.web.minio_metrics import MinioScrape
+from mys3d.web.relay import relay
 from mys3d.web.serve import Bound, serve_front
 from mys3d.web.signpost import Signpost
 

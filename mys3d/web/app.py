@@ -20,9 +20,9 @@ from mys3d.duties.monitoring.recent_requests import Recent
 from mys3d.model.admin_calls import SCHEME
 from mys3d.ports import ADMIN, Event
 from mys3d.s3.uri import bucket_of_host, site_of
+from mys3d.web import relay
 from mys3d.web.admin import NO_NOTE, Answer, Note, admin_routes
 from mys3d.web.admin_guard import Guard, Refused
-from mys3d.web.console import relay
 from mys3d.web.forwarded import Proxies
 from mys3d.web.health import HEALTH_PATH, MINIO_PATHS, Health, health_routes, minio_health_routes
 from mys3d.web.metrics import METRICS_PATH, Scrape, metrics_routes

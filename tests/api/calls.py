@@ -15,6 +15,7 @@ from msgspec import inspect
 from mys3d.admin import calls
 from mys3d.admin.fields import fields_of, kind_of
 from mys3d.auth import sessions
+from mys3d.console import entry
 from mys3d.errors import S3Error
 from mys3d.iam.actions import TABLE as IAM_TABLE
 from mys3d.minio.calls import TABLE as MINIO_TABLE
@@ -23,7 +24,6 @@ from mys3d.model.declarations import Declaration
 from mys3d.model.scrub import ScrubAction
 from mys3d.registry import keys
 from mys3d.s3.table import TABLE as S3_TABLE
-from mys3d.web.console import entry
 from tests.iam.conftest import ROOT
 from tests.iam.conftest import Caller as IamCaller
 from tests.minio.conftest import Caller as MinioCaller

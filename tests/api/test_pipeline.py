@@ -16,9 +16,9 @@ from mys3d.model.declarations import Impact
 from mys3d.registry import keys
 from mys3d.registry.codec import decoder
 from tests.api.calls import ALL, DELETING, HUSH, PROVIDER, TRUST, Node, all_cases, policy
+from tests.console.conftest import finisher, make_grid, make_keychain, paper, papers_of, pieces, stranger
 from tests.iam.conftest import ROOT
 from tests.operations.conftest import SECRET, Client, sign_at_now
-from tests.web.console.conftest import finisher, make_grid, make_keychain, paper, papers_of, pieces, stranger
 
 __all__ = ["finisher", "make_grid", "make_keychain", "paper", "papers_of", "pieces", "stranger"]
 

@@ -20,14 +20,14 @@ from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-import mys3d.web.console.pages  # noqa: F401 (it fills the table of pages)
+import mys3d.console.pages  # noqa: F401 (it fills the table of pages)
 from mys3d import limits
 from mys3d.admin.calls import CALLS, Right
 from mys3d.bench.sign import Keys
 from mys3d.cli.admin_client import API_PATH
+from mys3d.console import frame
 from mys3d.iam import actions
 from mys3d.minio import calls as minio
-from mys3d.web.console import frame
 from tests.campaigns.siege import Costly
 
 for _name in ("iam.front", "minio.front", "web.console.pages"):  # they fill the tables

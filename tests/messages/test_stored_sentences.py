@@ -4,10 +4,10 @@ from string import Formatter
 
 import pytest
 
+from mys3d.console.drawing import say
 from mys3d.messages import Message, Value
 from mys3d.messages.adapter import recognize
 from mys3d.messages.catalogue import entries_about
-from mys3d.web.console.drawing import say
 
 COMMAND_PARTS = {"migration.target-option"}
 

@@ -1,4 +1,4 @@
-"""Links that sign in to the console of this node.        Floor: admin. Called by: the calls, web/console.
+"""Links that sign in to the console of this node.        Floor: admin. Called by: the calls, console.
 
 Law: a link works once. It is a secret behind the # of an address, which browsers send to no server and proxies never
 see. The node remembers only its digest, and forgets it when it restarts.

@@ -11,6 +11,7 @@ from trio.testing import MockClock
 from mys3d import limits
 from mys3d.admin.monitoring.status import cluster_status, sentence_of, tolerance_of
 from mys3d.config.cluster_settings import ClusterSettings, WriteQuorum
+from mys3d.console.drawing import say
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.health.troubles import Trouble
@@ -20,7 +21,6 @@ from mys3d.model.digest import digest_of
 from mys3d.model.members import MemberState
 from mys3d.registry import codec, keys, queries
 from mys3d.registry.commands import CompareRows
-from mys3d.web.console.drawing import say
 from tests.grid import put_object
 from tests.messages.nonsense import nonsense
 from tests.reports import FULL, directory, disk, machine, on_machines, one, reports, two, witnessed

@@ -1,0 +1,47 @@
+"""The schedule of snapshots in the console, and the names that it reserves."""
+
+from typing import Any
+
+import pytest
+
+from mys3d.admin import calls
+from mys3d.errors import S3Error
+from mys3d.model.snapshot_schedules import HOUR_MS, Period, Retention
+from mys3d.registry import queries
+from mys3d.registry.commands import CreateSnapshot
+from tests.console.test_trash import denied
+
+
+async def test_lowering_a_schedule_needs_the_permission_to_delete_snapshots(visitor: Any) -> None:
+    limited = denied(visitor, "mys3d:DeleteSnapshot")
+    for count in (2, 3):
+        await limited.ask(calls.ScheduleSnapshots("pictures", hourly=count))
+    for count in (0, 2):
+        with pytest.raises(S3Error, match=r"lacks the permission mys3d:DeleteSnapshot for .*bucket/pictures"):
+            await limited.ask(calls.ScheduleSnapshots("pictures", hourly=count, daily=9))
+    assert (await visitor.ask(calls.ScheduleSnapshots("pictures", hourly=1))).schedule == Retention(hourly=1)
+
+
+async def test_keeping_fewer_snapshots_names_those_that_go(root: Any, visitor: Any) -> None:
+    assert (await root.post("schedule-snapshots", name="pictures", hourly="9", daily="240")).field == "daily"
+    assert (await root.post("schedule-snapshots", name="pictures", hourly="5")).status == 303
+    bucket = queries.bucket(visitor.ports.registry.view(), "pictures")
+    for hour in range(3):
+        name = Period.HOURLY.snapshot_name(hour * HOUR_MS)
+        await visitor.ports.registry.propose(CreateSnapshot(bucket.id, name, Period.HOURLY.value))
+    assert not (await root.post("schedule-snapshots", name="pictures", hourly="3")).is_question
+    question = await root.post("schedule-snapshots", name="pictures", hourly="2")
+    assert "deletes 1 snapshot at once: hourly-1970-01-01-00. No object is lost" in question.text
+    await root.post("schedule-snapshots", name="pictures", hourly="2", confirmed="yes")
+    assert "Keeps 2 hourly" in (await root.get("snapshots?name=pictures")).text
+    assert not (await root.post("schedule-snapshots", name="pictures", hourly="")).is_question
+    assert len((await visitor.ask(calls.ListSnapshots("pictures"))).buckets[0].snapshots) == 2
+
+
+@pytest.mark.slow
+async def test_a_name_that_is_wrong_reserved_or_taken_is_refused_at_its_field(root: Any, visitor: Any) -> None:
+    for name in ("", "monday"):
+        assert (await root.post("create-snapshot", name="pictures", snapshot=name)).status == 303
+    for name, words in (("My day", "lower-case"), ("daily-2026-01-01", "reserved"), ("monday", "already in use")):
+        refused = await root.post("create-snapshot", name="pictures", snapshot=name)
+        assert (refused.field, words in refused.text) == ("snapshot", True)
