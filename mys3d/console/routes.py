@@ -9,7 +9,7 @@ from importlib import import_module
 import trio
 from quart import Blueprint, Response
 
-from mys3d.console.parts import Parts
+from mys3d.console.frame.parts import Parts
 
 
 def console_routes(parts: Parts) -> Blueprint:
@@ -19,7 +19,7 @@ def console_routes(parts: Parts) -> Blueprint:
     @routes.get("/static/<name>")
     async def static(name: str) -> Response:
         await _load_pages()
-        from mys3d.console.drawing import static_file
+        from mys3d.console.frame.drawing import static_file
 
         return static_file(name)
 
@@ -27,7 +27,7 @@ def console_routes(parts: Parts) -> Blueprint:
     @routes.route("/<path:name>", methods=["GET", "POST"])
     async def page(name: str = "") -> Response:
         await _load_pages()
-        from mys3d.console.frame import respond
+        from mys3d.console.frame.visit import respond
 
         return await respond(parts, f"/{name}")
 

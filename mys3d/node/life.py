@@ -36,8 +36,8 @@ from mys3d.brokers.publisher import BrokerPublisher
 from mys3d.consensus.consensus import Consensus
 from mys3d.consensus.identity import Life
 from mys3d.consensus.machine import MACHINE
-from mys3d.console.parts import Parts as Console
-from mys3d.console.reach import probe_routes
+from mys3d.console.frame.parts import Parts as Console
+from mys3d.console.frame.reach import probe_routes
 from mys3d.console.routes import console_routes
 from mys3d.duties.buckets.access_logs import AccessLogs
 from mys3d.duties.buckets.backups import ScheduledBackups

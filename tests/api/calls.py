@@ -15,7 +15,7 @@ from msgspec import inspect
 from mys3d.admin import calls
 from mys3d.admin.fields import fields_of, kind_of
 from mys3d.auth import sessions
-from mys3d.console import entry
+from mys3d.console.frame import entry
 from mys3d.errors import S3Error
 from mys3d.iam.actions import TABLE as IAM_TABLE
 from mys3d.minio.calls import TABLE as MINIO_TABLE

@@ -25,7 +25,7 @@ from mys3d import limits
 from mys3d.admin.calls import CALLS, Right
 from mys3d.bench.sign import Keys
 from mys3d.cli.admin_client import API_PATH
-from mys3d.console import frame
+from mys3d.console.frame import visit as frame
 from mys3d.iam import actions
 from mys3d.minio import calls as minio
 from tests.campaigns.siege import Costly

@@ -27,7 +27,7 @@ from mys3d.bench.measure import resident_bytes_max
 from mys3d.bench.sign import Signer
 from mys3d.cli.admin_client import authorization
 from mys3d.cli.nodes import running_nodes
-from mys3d.console.frame import PAGES, TOKEN
+from mys3d.console.frame.visit import PAGES, TOKEN
 from mys3d.iam import actions
 from mys3d.minio import calls as minio
 from mys3d.s3.table import TABLE

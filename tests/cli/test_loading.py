@@ -16,7 +16,7 @@ import sys
 from mys3d.cli.loading import import_postponed, prepare_imports, uncollected
 
 def report():
-    print(*(name for name in ("awscrt", "jwt", "mys3d.console.frame", "rich") if name in sys.modules))
+    print(*(name for name in ("awscrt", "jwt", "mys3d.console.frame.visit", "rich") if name in sys.modules))
 
 prepare_imports()
 with uncollected():
@@ -32,7 +32,7 @@ with uncollected():
 @pytest.mark.slow
 def test_a_temporary_node_leaves_out_what_a_lasting_one_imports_and_neither_imports_rich() -> None:
     done = subprocess.run([sys.executable, "-c", IMPORTS], capture_output=True, text=True, check=True, timeout=60)
-    lasting = "awscrt jwt mys3d.console.frame"
+    lasting = "awscrt jwt mys3d.console.frame.visit"
     assert done.stdout.splitlines() == ["", lasting, f"{lasting} rich"]
 
 

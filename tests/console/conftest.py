@@ -21,11 +21,11 @@ from mys3d.admin.topology.capacity import Configured
 from mys3d.api.services import Services
 from mys3d.audit.log import AuditLog
 from mys3d.auth.issuers import Issuers
-from mys3d.console import entry
-from mys3d.console.parts import Parts
-from mys3d.console.reach import reach_of
+from mys3d.console.frame import entry
+from mys3d.console.frame.parts import Parts
+from mys3d.console.frame.reach import reach_of
+from mys3d.console.frame.visitor import Visitor
 from mys3d.console.routes import console_routes
-from mys3d.console.visitor import Visitor
 from mys3d.duties.duty import run_duties
 from mys3d.duties.gc.collector import Collector
 from mys3d.duties.gc.reclaim import Reclaimer

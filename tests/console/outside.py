@@ -11,7 +11,7 @@ from quart_trio import QuartTrio
 
 from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, PutPolicy
-from mys3d.console import entry
+from mys3d.console.frame import entry
 from mys3d.console.routes import console_routes
 from mys3d.errors import Unavailable
 from mys3d.ports import HttpAnswer, HttpRequest

@@ -9,8 +9,8 @@ from mys3d import limits
 from mys3d.admin.access.rights import change_rights
 from mys3d.admin.access.users import create_key, create_user
 from mys3d.admin.calls import ChangeRights, CreateKey, CreateUser, Status
-from mys3d.console import entry
-from mys3d.console.visitor import Visitor
+from mys3d.console.frame import entry
+from mys3d.console.frame.visitor import Visitor
 
 
 async def make_public(visitor: Visitor, name: str, patterns_count: int) -> None:

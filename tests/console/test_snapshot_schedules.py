@@ -9,7 +9,7 @@ from mys3d.errors import S3Error
 from mys3d.model.snapshot_schedules import HOUR_MS, Period, Retention
 from mys3d.registry import queries
 from mys3d.registry.commands import CreateSnapshot
-from tests.console.test_trash import denied
+from tests.console.buckets.test_trash import denied
 
 
 async def test_lowering_a_schedule_needs_the_permission_to_delete_snapshots(visitor: Any) -> None:

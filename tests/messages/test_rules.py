@@ -40,7 +40,7 @@ FOREIGN_TEXT = {
     "operations/dispatch.py explained": "only avoids naming a header twice",
     "peers/join.py _refusal": "msgspec's, on a node of 0.1 or 0.2",
     "filesystem/rocksdb_errors.py cause_of": "RocksDB's",
-    "console/connections.py _diagnosis": "only keeps the case of a host name",
+    "console/transfer/connections.py _diagnosis": "only keeps the case of a host name",
 }
 
 _ERRORS = re.compile(r"error|refusal|failure|message|note|problem|trouble|obstacle|fault|warning")

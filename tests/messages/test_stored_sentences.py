@@ -4,7 +4,7 @@ from string import Formatter
 
 import pytest
 
-from mys3d.console.drawing import say
+from mys3d.console.frame.drawing import say
 from mys3d.messages import Message, Value
 from mys3d.messages.adapter import recognize
 from mys3d.messages.catalogue import entries_about

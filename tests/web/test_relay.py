@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.console.replies import Given, reply_of
+from mys3d.console.frame.replies import Given, reply_of
 from mys3d.s3.message import Request, Response
 from mys3d.web.relay import HOST, address_of, relay
 

@@ -11,7 +11,7 @@ from trio.testing import MockClock
 from mys3d import limits
 from mys3d.admin.monitoring.status import cluster_status, sentence_of, tolerance_of
 from mys3d.config.cluster_settings import ClusterSettings, WriteQuorum
-from mys3d.console.drawing import say
+from mys3d.console.frame.drawing import say
 from mys3d.engine.budget import BufferBudget
 from mys3d.errors import Unavailable
 from mys3d.health.troubles import Trouble

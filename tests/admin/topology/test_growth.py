@@ -13,8 +13,8 @@ from mys3d.admin.topology.members import depart
 from mys3d.admin.topology.plans import Stored, describe_tolerance, lowered
 from mys3d.admin.topology.survive import set_survive
 from mys3d.config.cluster_settings import ErasureCoding
-from mys3d.console.drawing import say
-from mys3d.console.words import FRENCH
+from mys3d.console.frame.drawing import say
+from mys3d.console.frame.words import FRENCH
 from mys3d.errors import Rejected
 from mys3d.health.tolerance import planned_tolerance
 from mys3d.placement.copies import copies_per_node, mirrors_per_node, replicas_of

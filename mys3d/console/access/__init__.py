@@ -1,0 +1,1 @@
+"""Pages about users, keys, policies and activity."""

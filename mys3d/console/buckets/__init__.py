@@ -1,0 +1,1 @@
+"""Pages about buckets and their settings."""

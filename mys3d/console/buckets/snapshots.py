@@ -1,0 +1,122 @@
+"""The snapshots of a bucket: list, take, schedule, delete.        Floor: web. Called by: frame.
+
+Everything is a call of the admin API, with the visitor's permissions. A snapshot is browsed on the pages of objects,
+under its bucket name.
+"""
+
+import time
+
+from quart import Response
+
+from mys3d import limits
+from mys3d.admin import calls
+from mys3d.admin.calls.snapshots import BucketSnapshots, SnapshotInfo
+from mys3d.console.buckets.restores import last_restore
+from mys3d.console.frame.forms import FieldError
+from mys3d.console.frame.visit import Visit, page
+from mys3d.errors import Reason, Rejected
+from mys3d.model.snapshot_schedules import Period, Retention, fault_of_manual_name
+from mys3d.model.snapshots import fault_of_name
+from mys3d.policy.decide import READ_SNAPSHOT
+
+
+@page("/snapshots")
+async def show(visit: Visit) -> Response:
+    """The newest first. `before`: only those with a lower id."""
+    visitor, listed = visit.visitor, await _listed(visit)
+    missing = visitor.lacks(READ_SNAPSHOT, listed.bucket) or visitor.lacks("s3:ListBucket", listed.bucket)
+    restore = await last_restore(visit, listed.bucket)
+    before, most = int(visit.given.get("before", "0")), limits.console_snapshot_rows
+    older = [each for each in reversed(listed.snapshots) if not before or each.id < before]
+    paging = {"rows": older[:most], "has_more": len(older) > most, "is_continued": before > 0}
+    return await visit.show_list("snapshots.html", listed=listed, missing=missing, restore=restore, **paging)
+
+
+@page("/create-snapshot", "POST")
+async def create(visit: Visit) -> Response:
+    """Without a name, it is called after the time in UTC."""
+    now = time.gmtime(visit.visitor.ports.clock.now() / 1000)
+    name = visit.given["snapshot"].strip() or time.strftime("%Y-%m-%d-%H%M%S", now)
+    if fault_of_name(name):
+        rule = visit.t(
+            "Use up to {most} lower-case letters and digits, with single hyphens between them.",
+            most=limits.snapshot_name_chars_max,
+        )
+        raise FieldError("snapshot", rule)
+    if fault_of_manual_name(name):
+        raise FieldError("snapshot", visit.t("Names of this form are reserved for the schedule. Choose another name."))
+    with visit.field("snapshot"):
+        try:
+            taken = await visit.visitor.ask(calls.CreateSnapshot(visit.given["name"], name))
+        except Rejected as refusal:
+            if refusal.reason is not Reason.NAME_TAKEN:
+                raise
+            raise FieldError("snapshot", visit.t("The name {name} is already in use.", name=name)) from refusal
+    return visit.go("snapshots", visit.t("The snapshot {name} was taken.", name=taken.name), name=taken.bucket)
+
+
+@page("/delete-snapshot", "POST")
+async def delete(visit: Visit) -> Response:
+    """`id`: of the snapshot that the page showed, so that a newer one with its name stays."""
+    name = visit.given["snapshot"]
+    if not visit.is_confirmed():
+        title = visit.t("Delete the snapshot {name}?", name=name)
+        effects = visit.t("The bucket can no longer be restored to this moment."), _loss(visit, await _listed(visit), 1)
+        visit.confirm(title, *effects, button=visit.t("Delete permanently"))
+    try:
+        deleted = await visit.visitor.ask(calls.DeleteSnapshot(visit.given["name"], name, int(visit.given["id"])))
+    except Rejected as refusal:
+        if refusal.reason is not Reason.STILL_NEEDED:
+            raise
+        raise FieldError("", visit.t("A restore uses this snapshot. Wait for it to end, or cancel it.")) from refusal
+    return visit.go("snapshots", visit.t("The snapshot {name} was deleted.", name=deleted.name), name=deleted.bucket)
+
+
+@page("/schedule-snapshots", "POST")
+async def schedule(visit: Visit) -> Response:
+    """An empty field: none of this period."""
+    most = limits.scheduled_snapshots_max
+    wanted = Retention(*(visit.whole_in(period, 0, most) or 0 for period in Period))
+    if wanted.fault():
+        fullest = max(Period, key=wanted.of)
+        raise FieldError(fullest, visit.t("A schedule keeps at most {most} snapshots in all.", most=most))
+    if not visit.is_confirmed():
+        _confirm_fewer(visit, await _listed(visit), wanted)
+    request = calls.ScheduleSnapshots(visit.given["name"], wanted.hourly, wanted.daily, wanted.weekly)
+    changed = await visit.visitor.ask(request)
+    said = visit.t("The schedule was saved.") if wanted.total else visit.t("The schedule is off. Its snapshots stay.")
+    return visit.go("snapshots", said, name=changed.bucket)
+
+
+def _confirm_fewer(visit: Visit, listed: BucketSnapshots, wanted: Retention) -> None:
+    doomed: list[SnapshotInfo] = []
+    for period in Period:
+        if 0 < wanted.of(period) < listed.schedule.of(period):
+            doomed += [each for each in listed.snapshots if each.schedule == period][: -wanted.of(period)]
+    if not doomed:
+        return
+    shown = limits.console_examples_max
+    names = ", ".join(each.name for each in doomed[:shown]) + (", …" if len(doomed) > shown else ".")
+    effect = visit.tn(
+        len(doomed),
+        "This deletes {count} snapshot at once: {names}",
+        "This deletes {count} snapshots at once: {names}",
+        names=names,
+    )
+    loss = _loss(visit, listed, len(doomed))
+    visit.confirm(visit.t("Keep fewer snapshots?"), effect, loss, button=visit.t("Save and delete"))
+
+
+def _loss(visit: Visit, listed: BucketSnapshots, deleted_count: int) -> str:
+    """What only snapshots hold is counted for all of them together."""
+    if not listed.snapshot_count:
+        return visit.t("No object is lost now: the bucket or its trash still has all of them.")
+    amount = visit.amount(listed.snapshot_count, listed.snapshot_bytes)
+    if deleted_count == len(listed.snapshots):
+        return visit.t("This permanently deletes {amount}. It cannot be undone.", amount=amount)
+    return visit.t("Objects that nothing else holds are deleted permanently: at most {amount}.", amount=amount)
+
+
+async def _listed(visit: Visit) -> BucketSnapshots:
+    bucket = visit.given["name"] or "-"  # an empty name would list all buckets
+    return (await visit.visitor.ask(calls.ListSnapshots(bucket))).buckets[0]

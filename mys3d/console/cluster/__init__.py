@@ -1,0 +1,1 @@
+"""Pages about the health, nodes, disks and settings of the cluster."""

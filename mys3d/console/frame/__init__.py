@@ -1,0 +1,1 @@
+"""What all pages share: the visitor, forms, languages and rendering."""

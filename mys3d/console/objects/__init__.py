@@ -1,0 +1,1 @@
+"""Pages that browse, show and change objects."""

@@ -1,0 +1,1 @@
+"""Pages that sign a visitor in."""

@@ -1,0 +1,1 @@
+"""Pages about backups, imports, replication and events."""

@@ -1,0 +1,55 @@
+"""The tab General of a bucket's settings."""
+
+from typing import Any
+
+import pytest
+
+from mys3d.console.buckets.documents import TAGS
+from mys3d.model.names import BucketName
+from mys3d.registry import queries
+from tests.console.buckets.test_bucket_documents import save, text_of
+
+
+async def test_it_shows_what_the_bucket_holds_and_its_tags(root: Any, visitor: Any) -> None:
+    assert (
+        await save(root, visitor, "set-bucket-tags", TAGS, tag_key=["a", "a"], tag_value=["", ""])
+    ).field == "tag_key"
+    await save(root, visitor, "set-bucket-tags", TAGS, tag_key=["team", ""], tag_value=["red", ""])
+    page = await root.get("bucket?name=pictures")
+    assert ("Objects 0 Size 0 bytes" in page.text, "team red" in page.text) == (True, True)
+    assert 'href="hand-over?bucket=pictures"' in page.html
+    await save(root, visitor, "set-bucket-tags", TAGS, tag_key="", tag_value="")
+    assert await text_of(visitor, TAGS) == ""
+
+
+@pytest.mark.parametrize(
+    ("sizes", "english", "french"),
+    [
+        ((2_000_000, 5_000_000), "Up 3.0 MB in 3 days", "3,0 Mo de plus en 3 jours"),
+        ((5_000_000, 2_000_000), "Down 3.0 MB in 3 days", "3,0 Mo de moins en 3 jours"),
+        ((0, 0), "No change in 3 days", "Aucun changement en 3 jours"),
+    ],
+)
+async def test_it_draws_how_the_size_went(root: Any, sizes: tuple[int, int], english: str, french: str) -> None:
+    page = await root.get("bucket?name=photos")
+    assert "after two measurements" in page.text
+    assert "<svg" not in page.html
+    bucket = queries.bucket(root.parts.services.ports.registry.view(), BucketName("photos"))
+    assert bucket is not None
+    for days, size in zip((0, 3), sizes, strict=True):  # what was counted before the bucket was created is left out
+        root.parts.calls.usage.trends.add(bucket.created_at + days * 86_400_000, {"photos": size})
+    page = await root.get("bucket?name=photos")
+    assert english in page.text
+    assert 'role="img" aria-label="Size over 3 days: from ' in page.html
+    assert french in (await root.get("bucket?name=photos", **{"accept-language": "fr"})).text
+
+
+async def test_compression_is_turned_on_and_off_and_its_savings_are_shown(root: Any, visitor: Any) -> None:
+    assert "Compression Off" in (await root.get("bucket?name=pictures")).text
+    await root.post("set-compression", name="pictures", state="on")
+    await visitor.s3("PUT", "pictures", "zeros", body=bytes(50_000))
+    page = await root.get("bucket?name=pictures")
+    assert "Saved by compression 50" in page.text
+    assert "Compression On" in page.text
+    await root.post("set-compression", name="pictures", state="off")
+    assert "Compression Off" in (await root.get("bucket?name=pictures")).text

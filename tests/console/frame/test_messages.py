@@ -1,0 +1,106 @@
+"""Errors as sentences."""
+
+import json
+from contextlib import nullcontext
+from html import unescape
+
+import pytest
+from quart import Response
+
+from mys3d.admin.calls import CALLS
+from mys3d.console.frame.messages import explain
+from mys3d.console.frame.visit import PAGES, Page, Visit
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.messages import Message
+from mys3d.s3.errors import CATALOGUE, error_of, quota_error
+from tests.console.conftest import Reader
+from tests.messages.nonsense import nonsense
+from tests.operations.conftest import ACCESS_KEY, SECRET
+
+
+@pytest.mark.parametrize("language", ["en", "fr"])
+def test_no_sentence_has_an_error_code_or_a_complaint_about_xml(language: str) -> None:
+    for code in CATALOGUE:
+        sentence = explain(S3Error(code), language, "")[1]
+        assert "XML" not in sentence
+        assert code not in sentence
+    for reason in Reason:
+        sentence = explain(Rejected(reason, "{ann}"), language, "")[1]
+        assert sentence.endswith(".") or "mys3d lost" in sentence
+        assert "-" not in reason or reason not in sentence
+
+
+def test_a_specific_message_is_kept() -> None:
+    assert explain(S3Error("InvalidArgument", "Days must be above 0."), "en", "") == (400, "Days must be above 0.")
+    assert explain(Rejected(Reason.NO_SUCH_USER, "{ann}"), "en", "") == (409, "There is no user {ann}.")
+    assert "Object lock protects" in explain(error_of(Reason.LOCKED), "en", "")[1]
+
+
+@pytest.mark.parametrize("error", [Unavailable("the tape is torn"), Rejected(Reason.STILL_NEEDED, "the tape is torn")])
+def test_a_text_without_a_translation_is_marked_as_a_technical_detail(error: Exception) -> None:
+    assert explain(error, "en", "")[1] == "the tape is torn"
+    french = explain(error, "fr", "")[1]
+    assert french.startswith("Le cluster ")
+    assert french.endswith(". Détail technique (en anglais) : the tape is torn")
+
+
+def test_the_french_of_every_reason_and_code_is_independent_of_the_english() -> None:
+    def sentences() -> list[str]:
+        errors = [*map(S3Error, CATALOGUE), *map(error_of, Reason), *(Rejected(reason, "ann") for reason in Reason)]
+        return [explain(error, "fr", "")[1] for error in errors]
+
+    before = sentences()
+    with nonsense():
+        assert sentences() == before
+
+
+@pytest.mark.parametrize(
+    ("setting", "document", "french"),
+    [
+        (
+            "lifecycle",
+            "<LifecycleConfiguration><Rule><Status>Enabled</Status><Prefix/><Expiration><Days>0</Days></Expiration>"
+            "</Rule></LifecycleConfiguration>",
+            "Dans une règle de cycle de vie, « Days » doit être compris entre 1 et",
+        ),
+        ("website", "<WebsiteConfiguration/>", "Sans RedirectAllRequestsTo, IndexDocument doit"),
+        ("cors", "<CORSConfiguration><Cat/></CORSConfiguration>", "L’élément Cat n’est pas pris en charge"),
+    ],
+)
+async def test_the_record_of_an_s3_error_reaches_the_console(
+    stranger: Reader, setting: str, document: str, french: str
+) -> None:
+    visitor = await stranger.visitor_with(ACCESS_KEY, SECRET)
+    await visitor.s3("PUT", "pictures")
+    with nonsense():
+        with pytest.raises(S3Error) as refused:
+            await visitor.s3("PUT", "pictures", query={setting: ""}, body=document.encode())
+        assert explain(refused.value, "fr", "")[1].startswith(french)
+
+
+async def test_a_field_out_of_its_bounds_is_marked_and_explained_in_french(stranger: Reader) -> None:
+    async def create(visit: Visit) -> Response:
+        with visit.field("name") if "wraps" in visit.given else nullcontext():
+            await visit.visitor.ask(CALLS["user-create"].record(name="ann", email=visit.given["email"]))
+        return visit.go("users")
+
+    await stranger.sign_in()
+    await stranger.post("settings", language="fr")
+    with nonsense(), pytest.MonkeyPatch.context() as patch:
+        patch.setitem(PAGES, ("POST", "/create-bucket"), Page(create, is_public=False))
+        for more in ({}, {"wraps": "yes"}):
+            answer = await stranger.post("create-bucket", email="a" * 300, **more)
+            assert answer.field == "email"
+            assert "Le champ email attend de 0 à 254 caractères." in answer.text
+
+
+async def test_an_upload_in_the_browser_gets_its_sentences_by_code(stranger: Reader) -> None:
+    await stranger.sign_in()
+    await stranger.post("settings", language="fr")
+    await (await stranger.visitor_with(ACCESS_KEY, SECRET)).s3("PUT", "pictures")
+    page = await stranger.get("objects?bucket=pictures")
+    sentences = json.loads(unescape(page.html.partition('data-refusals="')[2].partition('"')[0]))
+    assert sentences["AccessDenied"] == explain(S3Error("AccessDenied"), "fr", "")[1]
+    assert sentences[""].endswith("Détail technique (en anglais) : {detail}")
+    error = quota_error(Message("registry.owner-objects-quota", most=3))
+    assert error.fields == {"QuotaHolder": "owner", "QuotaLimit": "3", "QuotaUnit": "objects"}
