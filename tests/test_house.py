@@ -138,7 +138,7 @@ def test_every_module_has_its_test() -> None:
 
 def test_every_page_of_the_console_is_found_by_its_file() -> None:
     import_module("mys3d.console.pages")
-    console = PACKAGE / "web" / "console"
-    pages = {path.stem for path in console.glob("*.py") if "\n@page(" in path.read_text()}
+    console = PACKAGE / "console"
+    pages = {f"{path.parent.name}.{path.stem}" for path in console.rglob("*.py") if "\n@page(" in path.read_text()}
     lost = {name for name in pages if f"mys3d.console.{name}" not in sys.modules}
-    assert lost == set(), "pages.py imports all files beside it: keep it so, and do not list them there"
+    assert lost == set(), "pages.py imports the modules of all subpackages: keep it so, and do not list them there"

@@ -242,7 +242,7 @@ class CodedBlob:
         raise Unavailable(f"blob {self.blob.digest.hex()}: no eight of the shards {sorted(shards)} match its digest")
 
     def _suspect(self, numbers: Collection[int]) -> Suspect:
-        """One of these shards is wrong. The node finds out which, while the read goes on (duties/repair/wrong_shards.py)."""
+        """One of these shards is wrong. The node finds out which, while the read goes on (duties/repair)."""
         return self._ports.downloads.suspects.add(self.blob, self._sources.holders(numbers))
 
     async def _gather(self, shards: dict[int, Bytes], count: int) -> None:

@@ -411,7 +411,7 @@ class Download:
     async def _keep(self) -> None:
         """Once an epoch, touch the blobs that are still to be sent and that are no longer referenced.
 
-        Garbage is deleted by the second walk that finds it (duties/gc/collector.py), so a download that began before the body was
+        Garbage is deleted by the second walk that finds it (duties/gc), so a download that began before the body was
         removed, and checks the epoch between two blobs, is in time unless one blob takes longer than an epoch.
         """
         epoch = queries.gc_epoch(self._ports.registry.view())

@@ -30,7 +30,7 @@ from mys3d.iam import actions
 from mys3d.minio import calls as minio
 from tests.campaigns.siege import Costly
 
-for _name in ("iam.front", "minio.front", "web.console.pages"):  # they fill the tables
+for _name in ("iam.front", "minio.front", "console.pages"):  # they fill the tables
     import_module(f"mys3d.{_name}")
 
 FORM: Final = "application/x-www-form-urlencoded"

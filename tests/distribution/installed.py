@@ -134,7 +134,7 @@ def _check_console(cluster: DevCluster) -> None:
         overview, page = response.url, response.read().decode()
     linked = set(re.findall(r'"static/([^"?]+)', page))
     assert {"console.css", "charts.js"} <= linked, page
-    static = ROOT / "mys3d" / "web" / "console" / "static"
+    static = ROOT / "mys3d" / "console" / "static"
     for name in linked | {font.name for font in static.glob("*.woff2")}:
         with browser.open(urljoin(sign_in, f"static/{name}"), timeout=60) as response:
             assert response.read(), f"{name} of {overview}"

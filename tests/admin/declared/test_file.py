@@ -88,7 +88,7 @@ def test_policies_and_secrets_come_from_where_the_file_says(tmp_path: Path) -> N
 
 
 def test_the_compose_file_of_the_page_declares_a_bucket_and_its_user(tmp_path: Path) -> None:
-    page = Path(__file__).resolve().parents[2] / "docs" / "deploy" / "apply.md"
+    page = Path(__file__).resolve().parents[3] / "docs" / "deploy" / "apply.md"
     compose = yaml.safe_load(page.read_text().partition("```yaml\n")[2].partition("```")[0])
     found = read_declared(written(tmp_path, compose["configs"]["declared"]["content"]), {"APP_SECRET": "a-secret"})
     assert found.problems == ()

@@ -1,4 +1,4 @@
-"""Warnings show at every node, and change no health. tests/duties/monitoring/test_registry_warnings.py has each of the registry's."""
+"""Warnings show at every node, and change no health. test_registry_warnings.py has each of the registry's."""
 
 from typing import Any
 

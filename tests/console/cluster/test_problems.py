@@ -70,7 +70,7 @@ def test_a_problem_of_other_software_is_shown_as_it_came():
 
 def all_templates():
     importlib.import_module("mys3d.admin.services")
-    for module in pkgutil.iter_modules(mys3d.duties.__path__, "mys3d.duties."):
+    for module in pkgutil.walk_packages(mys3d.duties.__path__, "mys3d.duties."):
         importlib.import_module(module.name)
     return list(TEMPLATES.values())
 

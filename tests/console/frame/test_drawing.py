@@ -10,7 +10,7 @@ import pytest
 from mys3d.console.frame import drawing
 from mys3d.messages import Message, verbatim
 
-STATIC = Path(drawing.__file__).parent / "static"
+STATIC = Path(drawing.__file__).parents[1] / "static"
 
 # Of the packages htmx.org 4.0.1 and uplot 1.6.32 in the npm registry.
 VENDORED = {

@@ -88,7 +88,7 @@ async def test_an_error_becomes_a_sentence(
 
 
 def test_every_address_in_a_page_is_relative_so_that_the_console_works_under_any_path() -> None:
-    here = Path(visit.__file__).parent
+    here = Path(visit.__file__).parents[1]
     texts = {path.name: path.read_text("utf-8") for path in [*here.glob("templates/*.html"), *here.glob("static/*.js")]}
     del texts["htmx.min.js"], texts["uPlot.iife.min.js"]
     absolute = re.compile(r"""(?:href|src|action|hx-\w+|fetch\(|location\s*=)\s*=?\s*["'`]/""")

@@ -81,8 +81,8 @@ def test_every_page_is_found_without_being_listed() -> None:
     assert "glob" in text
     written = {
         match[1]
-        for path in HERE.glob("*.py")
-        if path.name != "frame.py"
+        for path in HERE.rglob("*.py")
+        if path.name != "visit.py"
         for match in re.finditer(r'^@page\("(/[^"]*)"', path.read_text("utf-8"), re.MULTILINE)
     }
     assert written - {path for _, path in PAGES} == set()
