@@ -1,6 +1,6 @@
-"""What can go wrong: five kinds, nothing else.        Floor: ground. Called by: every room.
+"""What can go wrong: five kinds, nothing else.
 
-Law: the kind of an error says what the caller may do next, so no caller has to parse a message.
+Invariant: the kind of an error says what the caller may do next, so no caller has to parse a message.
 
 | kind             | meaning                                                    | becomes                    |
 |------------------|------------------------------------------------------------|----------------------------|

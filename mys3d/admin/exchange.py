@@ -1,7 +1,7 @@
-"""A call of the admin API on its way through the request pipeline.        Floor: admin. Called by: web.
+"""A call of the admin API on its way through the request pipeline.
 
-Law: the admin port and the console make the same calls, and differ only in who calls. Errors are raised, since each of
-the two shows them in its own way. Calls that only read get a line in the audit log when they are refused.
+Invariant: the admin port and the console make the same calls, and differ only in who calls. Errors are raised, since
+each of the two shows them in its own way. Calls that only read get a line in the audit log when they are refused.
 """
 
 from collections.abc import Awaitable, Callable, Mapping

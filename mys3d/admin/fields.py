@@ -1,6 +1,6 @@
-"""What the fields of a call are, in words.        Floor: admin (pure). Called by: web, cli.
+"""What the fields of a call are, in words.
 
-Law: bounds and help are those of the record, so the HTTP API, the command line and the manual say the same.
+Invariant: bounds and help are those of the record, so the HTTP API, the command line and the manual say the same.
 """
 
 import re

@@ -1,7 +1,7 @@
-"""What the calls may use of a node, and which function answers which call.        Floor: admin. Called by: node.
+"""What the calls may use of a node, and which function answers which call.
 
-Law: a function receives what its parameters name, and nothing else. A row that does not decode is not the caller's
-mistake: the node stops serving, and the caller gets Unavailable.
+Invariant: a function receives what its parameters name, and nothing else. A row that does not decode is not the
+caller's mistake: the node stops serving, and the caller gets Unavailable.
 """
 
 from collections.abc import Callable, Iterable

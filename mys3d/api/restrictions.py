@@ -1,8 +1,9 @@
-"""A credential never creates more access than it has.        Floor: api. Called by: pipeline.
+"""A credential never creates more access than it has.
 
-Law: a caller is restricted by the expiry and the policy of its access key, by being a session, by the policy of that
-session, and by permissions boundaries. A call that grants something is refused unless what it grants stays under each
-of these restrictions. The policies attached to a user or role are no restriction: who may change them decides on them.
+Invariant: a caller is restricted by the expiry and the policy of its access key, by being a session, by the policy of
+that session, and by permissions boundaries. A call that grants something is refused unless what it grants stays under
+each of these restrictions. The policies attached to a user or role are no restriction: who may change them decides on
+them.
 """
 
 from collections.abc import Iterator

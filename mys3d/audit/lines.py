@@ -1,7 +1,7 @@
-"""The lines of an event, and whose share they take.        Floor: driver. Called by: log, series, search.
+"""The lines of an event, and whose share they take.
 
-Law: a line is one JSON object of bounded size, without credentials. Whatever a client sent is a value in it, and can
-neither end it nor keep it from naming the caller. The keys of a DeleteObjects take as many lines as they need.
+Invariant: a line is one JSON object of bounded size, without credentials. Whatever a client sent is a value in it, and
+can neither end it nor keep it from naming the caller. The keys of a DeleteObjects take as many lines as they need.
 """
 
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,8 +1,8 @@
-"""Admits new members, and updates a member's own row.        Floor: auth. Called by: service, node, admin API.
+"""Admits new members, and updates a member's own row.
 
-Law: a token is single-use, expires, and is known to the registry by its digest only. A join is one command: the token
-is consumed and the member added, or neither. A join removes a member only with a token that was made to replace that
-member, and only while no member reaches it. A member from before a recovery takes its own place with any token.
+Invariant: a token is single-use, expires, and is known to the registry by its digest only. A join is one command: the
+token is consumed and the member added, or neither. A join removes a member only with a token that was made to replace
+that member, and only while no member reaches it. A member from before a recovery takes its own place with any token.
 """
 
 import contextlib

@@ -1,7 +1,7 @@
-"""Work on a caller's behalf uses that caller's permissions.        Floor: auth. Called by: duties, operations, admin.
+"""Work on a caller's behalf uses that caller's permissions.
 
-Law: the same check accepts a configuration and lets its work go on. An author outlasts its session and the secret of
-its key, but not its user, its role, its permissions, or a key that nothing has replaced.
+Invariant: the same check accepts a configuration and lets its work go on. An author outlasts its session and the secret
+of its key, but not its user, its role, its permissions, or a key that nothing has replaced.
 Source: docs/decisions/0049.
 """
 

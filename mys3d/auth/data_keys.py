@@ -1,6 +1,6 @@
-"""Data keys: made, wrapped for the registry, and unwrapped again.        Floor: auth. Called by: objects, the APIs.
+"""Data keys: made, wrapped for the registry, and unwrapped again.
 
-Law: a data key leaves this module wrapped, or inside a `DataKey`, which never reveals it. It is wrapped by the
+Invariant: a data key leaves this module wrapped, or inside a `DataKey`, which never reveals it. It is wrapped by the
 customer's key, which is not stored, by a version of a key in the ring, or by a key from the key server. The encryption
 context is authenticated with it: with another one nothing opens.
 Source: NIST SP 800-38F, for the use of an authenticated mode to wrap keys; BLAKE3 paper, keyed hashing.

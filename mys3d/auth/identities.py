@@ -1,6 +1,5 @@
-"""What is attached to a caller: its policies, those of its groups, and its limits.        Floor: auth.
+"""What is attached to a caller: its policies, those of its groups, and its limits.
 
-Called by: decisions, every API.
 Invariant: it is looked up for each decision, so a right that was taken back no longer counts once that is applied. What
 cannot be found allows nothing. A lookup parses no policy, and gives what the rows said at one moment.
 """

@@ -1,9 +1,9 @@
-"""Tokens of OpenID providers, and the keys that sign them.        Floor: auth. Called by: iam, duties, the console.
+"""Tokens of OpenID providers, and the keys that sign them.
 
-Law: a token counts only if a key of its provider signed it, and within its own times. Only a provider that the caller
-names is contacted, and at a limited rate, whatever the tokens say. Keys outlast a failed refresh for a limited time,
-and a key is called unknown only by a refresh that has removed it or was made for it.
-Any user may name any server as a provider, so nothing that a server answers reaches the caller: operators see it.
+Invariant: a token counts only if a key of its provider signed it, and within its own times. Only a provider that the
+caller names is contacted, and at a limited rate, whatever the tokens say. Keys outlast a failed refresh for a limited
+time, and a key is called unknown only by a refresh that has removed it or was made for it. Any user may name any server
+as a provider, so nothing that a server answers reaches the caller: operators see it.
 Source: OpenID Connect Core, 3.1.3.7; OpenID Connect Discovery, 4; RFC 7517; RFC 7519.
 """
 

@@ -1,8 +1,8 @@
-"""When a node may log in to the key server.        Floor: auth. Called by: transit. Made by: node.
+"""When a node may log in to the key server. Made by: node.
 
-Law: Vault locks a role for all its clients at the fifth refused login in a row, and forgets failures after a success or
-15 quiet minutes. So the nodes log in one at a time, and record each attempt in the registry before they send it. What
-one node was refused, neither another node nor a restart repeats more than once before Vault has forgotten it.
+Invariant: Vault locks a role for all its clients at the fifth refused login in a row, and forgets failures after a
+success or 15 quiet minutes. So the nodes log in one at a time, and record each attempt in the registry before they send
+it. What one node was refused, neither another node nor a restart repeats more than once before Vault has forgotten it.
 LIMIT: logins of other programs and of release 0.2 are not counted, nor is a refusal whose answer does not arrive.
 Source: Vault, "User lockout"; docs/decisions/0065.
 """

@@ -1,7 +1,7 @@
-"""A key server with Vault's transit API.        Floor: auth. Implements ports.KeyServer. Made by: node.
+"""A key server with Vault's transit API. Implements ports.KeyServer. Made by: node.
 
-Law: a named key never leaves the server, and no request creates one. The wrapping keys that the server hands out are
-kept in memory only, and are used for at most a minute before the server has to confirm them again. Logins go
+Invariant: a named key never leaves the server, and no request creates one. The wrapping keys that the server hands out
+are kept in memory only, and are used for at most a minute before the server has to confirm them again. Logins go
 through `auth.logins`, which keeps refused ones from locking the role.
 Source: Vault API, "Transit secrets engine" (generate data key, decrypt data), "AppRole auth method" (login),
 "/sys/health".

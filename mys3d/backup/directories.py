@@ -1,7 +1,7 @@
-"""Checks the directory of a backup schedule, which nobody watches.        Floor: backup. Called by: cli.
+"""Checks the directory of a backup schedule, which nobody watches.
 
-Law: when its disk is not mounted, the run fails. Nothing is written below an empty mount point, or into the directories
-of the node.
+Invariant: when its disk is not mounted, the run fails. Nothing is written below an empty mount point, or into the
+directories of the node.
 """
 
 from collections.abc import Iterable

@@ -1,6 +1,6 @@
-"""The file formats of a backup.        Floor: backup (pure). Called by: the other modules of backup.
+"""The file formats of a backup.
 
-Law: every file but the manifests is named by the BLAKE3 of its bytes, so a file that is written again repairs
+Invariant: every file but the manifests is named by the BLAKE3 of its bytes, so a file that is written again repairs
 every backup that uses it. A manifest names everything that its backup needs. docs/formats/backup.md.
 """
 

@@ -1,6 +1,6 @@
-"""Where backups lie: a directory, or a bucket of any S3 store.        Floor: backup. Called by: cli.
+"""Where backups lie: a directory, or a bucket of any S3 store.
 
-Law: a file is there whole or not at all, and durable and verified when `put` returns.
+Invariant: a file is there whole or not at all, and durable and verified when `put` returns.
 """
 
 import base64

@@ -1,7 +1,7 @@
-"""Makes a backup while the cluster serves requests.        Floor: backup. Called by: cli.
+"""Makes a backup while the cluster serves requests.
 
-Law: blobs, their index, rows, the manifest: each is complete before the next names it. Data from an earlier run or
-backup is not copied again, unless it is damaged.
+Invariant: blobs, their index, rows, the manifest: each is complete before the next names it. Data from an earlier run
+or backup is not copied again, unless it is damaged.
 """
 
 import time

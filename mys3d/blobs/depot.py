@@ -1,8 +1,8 @@
-"""One data directory in service: its committer, its reader, and which copies were verified.        Floor: blobs.
+"""One data directory in service: its committer, its reader, and which copies were verified.
 
-Called by: blobs.store. Law: when its directory goes offline, a depot holds nothing and accepts nothing from then on,
-but it still reads what can be verified. A broken index takes only its own directory offline; the store then opens it
-again as a new depot. No caller waits for ever for a directory that is offline and hangs.
+Invariant: when its directory goes offline, a depot holds nothing and accepts nothing from then on, but it still reads
+what can be verified. A broken index takes only its own directory offline; the store then opens it again as a new depot.
+No caller waits for ever for a directory that is offline and hangs.
 """
 
 import contextlib

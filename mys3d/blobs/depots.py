@@ -1,7 +1,7 @@
-"""The directories of a node: which are in service, on which disks, and who hears of a change.        Floor: blobs.
+"""The directories of a node: which are in service, on which disks, and who hears of a change.
 
-Called by: blobs.store, blobs.disks. Law: a directory that was used before never stops a start, and is never created
-again: it is out of service, and the others continue. Listeners hear of a loss before `usage` shows it.
+Invariant: a directory that was used before never stops a start, and is never created again: it is out of service, and
+the others continue. Listeners hear of a loss before `usage` shows it.
 """
 
 import contextlib

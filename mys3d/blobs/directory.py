@@ -1,8 +1,8 @@
-"""One data directory: its volumes, its index, and the order in which both are written.        Floor: blobs (driver).
+"""One data directory: its volumes, its index, and the order in which both are written.
 
-Law: data and header are durable before the index has a row for a blob. At open, records that the index may lack are
-read again from the volumes. One thread writes at a time; after a failed sync nothing more is written. To forget a blob,
-its row is deleted first; its data is punched out only after the index is flushed. Removing a volume without live
+Invariant: data and header are durable before the index has a row for a blob. At open, records that the index may lack
+are read again from the volumes. One thread writes at a time; after a failed sync nothing more is written. To forget a
+blob, its row is deleted first; its data is punched out only after the index is flushed. Removing a volume without live
 records needs no free space. The directory has the format with shards before the first byte of one is written.
 """
 

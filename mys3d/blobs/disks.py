@@ -1,7 +1,7 @@
-"""Add, replace and remove the directories of a running node.        Floor: blobs (driver of ports.Disks).
+"""Add, replace and remove the directories of a running node.
 
-Called by: blobs.store. Law: a change counts from the moment it is on the roster, and one that a crash cut short can be
-repeated. A directory in service is given up only when it holds no blob and no shard.
+Invariant: a change counts from the moment it is on the roster, and one that a crash cut short can be repeated. A
+directory in service is given up only when it holds no blob and no shard.
 """
 
 import os

@@ -1,7 +1,7 @@
-"""The identity and lock of a blob directory.        Floor: blobs (driver).
+"""The identity and lock of a blob directory.
 
-Law: a directory belongs to one cluster for ever. A foreign, swapped or incomplete directory is refused, never adopted:
-an identity is written only where there are no volumes, and none is expected.
+Invariant: a directory belongs to one cluster for ever. A foreign, swapped or incomplete directory is refused, never
+adopted: an identity is written only where there are no volumes, and none is expected.
 """
 
 import errno

@@ -1,8 +1,8 @@
-"""Which directories a node has, and which id was used at which path.        Floor: blobs (driver). Called by: node.
+"""Which directories a node has, and which id was used at which path.
 
-Law: an empty mount point is never filled by mistake: the roster says which identity should be there. Only a directory
-that vanished from inside the data directory may count as wiped. What an operator added or removed counts for more than
-the configuration. A roster without such changes keeps format 1, which older releases read.
+Invariant: an empty mount point is never filled by mistake: the roster says which identity should be there. Only a
+directory that vanished from inside the data directory may count as wiped. What an operator added or removed counts for
+more than the configuration. A roster without such changes keeps format 1, which older releases read.
 """
 
 import os

@@ -1,8 +1,8 @@
-"""The blobs of this node on its disks.        Floor: blobs (driver of ports.Blobs). Called by: node.
+"""The blobs of this node on its disks.
 
-Law: `put` returns after the bytes are durable and indexed on the wanted number of disks; `read` returns verified bytes
-or none. A damaged copy is no longer held, and a later put rewrites it. If a directory fails, the others continue: its
-copies are no longer held, and the listeners are notified of the loss.
+Invariant: `put` returns after the bytes are durable and indexed on the wanted number of disks; `read` returns verified
+bytes or none. A damaged copy is no longer held, and a later put rewrites it. If a directory fails, the others continue:
+its copies are no longer held, and the listeners are notified of the loss.
 """
 
 import math

@@ -1,7 +1,7 @@
-"""Check a path before it becomes a directory of a running node.        Floor: blobs (driver). Called by: blobs.disks.
+"""Check a path before it becomes a directory of a running node.
 
-Law: nothing is written. What belongs to someone else is refused; what only looks like a mistake is a doubt, which the
-operator may override. A directory that this node has had before needs no further proof.
+Invariant: nothing is written. What belongs to someone else is refused; what only looks like a mistake is a doubt, which
+the operator may override. A directory that this node has had before needs no further proof.
 """
 
 import os

@@ -1,6 +1,6 @@
-"""A connection to an AMQP 0-9-1 broker, with publisher confirms.        Floor: driver. Called by: clients, in a thread.
+"""A connection to an AMQP 0-9-1 broker, with publisher confirms.
 
-Law: a message is delivered only when the broker has acknowledged it and has not returned it as unroutable. The
+Invariant: a message is delivered only when the broker has acknowledged it and has not returned it as unroutable. The
 connection outlasts a refusal and an alarm of the broker, so a message whose confirmation comes late is not sent twice.
 The library's loop runs only during a call; `publisher` replaces a connection that was idle for too long for heartbeats.
 Source: RabbitMQ, "Consumer Acknowledgements and Publisher Confirms" and "Blocked Connection Notifications".

@@ -1,7 +1,7 @@
-"""How to connect and publish to each kind of broker.        Floor: driver. Called by: publisher, in a thread.
+"""How to connect and publish to each kind of broker.
 
-Law: publishing returns only when the broker has confirmed every message. A library is
-imported when its first target is used. With TLS, the certificate and the host name are always verified.
+Invariant: publishing returns only when the broker has confirmed every message. A library is imported when its first
+target is used. With TLS, the certificate and the host name are always verified.
 """
 
 import logging

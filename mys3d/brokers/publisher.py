@@ -1,8 +1,8 @@
-"""Runs the blocking client of a broker in a thread.        Floor: driver. Implements ports.Publisher. Called by: node.
+"""Runs the blocking client of a broker in a thread. Implements ports.Publisher.
 
-Law: a connection is used by one thread at a time, and is closed after any failure but `Declined`. A client that hangs
-keeps its one thread and gets no other, so it takes none from the disks and its messages cannot overtake each other.
-No client sends heartbeats between two calls, so a connection that was idle for long is replaced.
+Invariant: a connection is used by one thread at a time, and is closed after any failure but `Declined`. A client that
+hangs keeps its one thread and gets no other, so it takes none from the disks and its messages cannot overtake each
+other. No client sends heartbeats between two calls, so a connection that was idle for long is replaced.
 """
 
 import time

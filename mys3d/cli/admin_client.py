@@ -1,9 +1,9 @@
-"""The admin API of a running node, called from its own machine.        Floor: top. Called by: the commands, dev, bench.
+"""The admin API of a running node, called from its own machine.
 
-Law: anyone who can read a node's `cluster.key` may administer it. Calls are signed with that key. Loopback is tried
-first. Over TLS nothing is sent before the node has presented exactly the certificate in its directory; authorities and
-host names are not considered. The bearer token, which a node of the first release needs and which never expires, is
-sent only on this machine.
+Invariant: anyone who can read a node's `cluster.key` may administer it. Calls are signed with that key. Loopback is
+tried first. Over TLS nothing is sent before the node has presented exactly the certificate in its directory;
+authorities and host names are not considered. The bearer token, which a node of the first release needs and which never
+expires, is sent only on this machine.
 """
 
 import http.client

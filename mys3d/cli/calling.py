@@ -1,7 +1,7 @@
-"""From the table of the admin API to commands: `mys3d admin CALL`.        Floor: top. Called by: root, the commands.
+"""From the table of the admin API to commands: `mys3d admin CALL`.
 
-Law: flags, their help and their bounds come from the record of a call, and nothing is changed without confirmation.
-Commands with better output are written by hand in other modules.
+Invariant: flags, their help and their bounds come from the record of a call, and nothing is changed without
+confirmation. Commands with better output are written by hand in other modules.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""`completion`: tab completion for bash, zsh and fish.        Floor: top. Called by: root.
+"""`completion`: tab completion for bash, zsh and fish.
 
 Invariant: completions come from the parser itself, and no node is asked for them.
 Source: Click's documentation, "Shell Completion"; decision 87.

@@ -1,4 +1,4 @@
-"""Turns command line options into a `NodeConfig`; `config check`.    Floor: top. Called by: the commands."""
+"""Turns command line options into a `NodeConfig`; `config check`."""
 
 import os
 import sys

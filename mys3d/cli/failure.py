@@ -1,7 +1,7 @@
-"""How a command fails.        Floor: top. Called by: every command.
+"""How a command fails.
 
-Law: one sentence says what happened, one line gives the next command, and the exit code gives the kind; scripts may
-rely on the codes, see docs/reference/cli.md.
+Invariant: one sentence says what happened, one line gives the next command, and the exit code gives the kind; scripts
+may rely on the codes, see docs/reference/cli.md.
 """
 
 import enum

@@ -1,7 +1,7 @@
-"""The program of a gateway, which only a node starts.        Floor: top. Called by: node/gateways/pool.
+"""The program of a gateway, which only a node starts.
 
-Law: Ctrl-C and systemd signal all processes of a node at once. A gateway ignores that: its node ends it, after the
-requests in flight.
+Invariant: Ctrl-C and systemd signal all processes of a node at once. A gateway ignores that: its node ends it, after
+the requests in flight.
 """
 
 import signal

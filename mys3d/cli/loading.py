@@ -1,4 +1,4 @@
-"""Makes the imports of a command or a node cheap.        Floor: top. Called by: main, root, start, gateway.
+"""Makes the imports of a command or a node cheap.
 
 A node imports 1,500 modules, which is most of its start. A temporary node leaves out those that few tests need, until
 they are used. A node that lasts imports them all, so it keeps serving when its installation is upgraded underneath it.

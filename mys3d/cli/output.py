@@ -1,8 +1,8 @@
-"""All that the command line prints or asks.        Floor: top. Called by: every command.
+"""All that the command line prints or asks.
 
-Law: text stays text. Names, keys and messages come from users, so every character that could steer a terminal, end a
-line or turn its direction is printed as an escape sequence. The escapes are those of JSON, so a JSON document keeps its
-value. No other module of the command line writes to standard output or standard error.
+Invariant: text stays text. Names, keys and messages come from users, so every character that could steer a terminal,
+end a line or turn its direction is printed as an escape sequence. The escapes are those of JSON, so a JSON document
+keeps its value. No other module of the command line writes to standard output or standard error.
 Source: Unicode Standard Annex 9, "Directional Formatting Characters"; RFC 8259, 7.
 """
 

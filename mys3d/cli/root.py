@@ -1,6 +1,6 @@
-"""The list of commands, each imported only when it is typed.        Floor: top. Called by: main.
+"""The list of commands, each imported only when it is typed.
 
-Law: `mys3d --help` stays quick, so nothing here imports the server.
+Invariant: `mys3d --help` stays quick, so nothing here imports the server.
 """
 
 import errno

@@ -1,4 +1,4 @@
-"""The program of a scheduled backup, which only a node starts.        Floor: top. Called by: node/backup_processes.
+"""The program of a scheduled backup, which only a node starts.
 
 It runs the ordinary `mys3d backup` or `mys3d backup verify` with the stored destination, and reports how that ended.
 Invariant: Ctrl-C and systemd signal all processes of a node at once, and this one ignores that. It ends when its node

@@ -1,4 +1,4 @@
-"""Groups of commands that Click does not have.        Floor: top. Called by: root, calling, backup, imports."""
+"""Groups of commands that Click does not have."""
 
 import difflib
 from collections.abc import Iterable, Sequence

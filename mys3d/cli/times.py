@@ -1,4 +1,4 @@
-"""Points in time as commands print and read them.        Floor: top. Called by: the commands.
+"""Points in time as commands print and read them.
 
 Invariant: a printed time has its zone, and can be given to --since or --at as it is.
 Source: RFC 3339, 5.6.

@@ -1,9 +1,9 @@
-"""The settings of a whole cluster.        Floor: ground (pure). Called by: config, registry, admin.
+"""The settings of a whole cluster.
 
-Law: a setting is defined here once, with its default, its bounds and its effect; cluster.toml, the environment, `mys3d
-settings`, the admin API, the registry and the reference page follow. These hold for every node alike, so they are a
-registry record: configuration seeds it at the first start only. New fields come at the end, with the default that older
-rows mean.
+Invariant: a setting is defined here once, with its default, its bounds and its effect; cluster.toml, the environment,
+`mys3d settings`, the admin API, the registry and the reference page follow. These hold for every node alike, so they
+are a registry record: configuration seeds it at the first start only. New fields come at the end, with the default that
+older rows mean.
 """
 
 import enum

@@ -1,7 +1,7 @@
-"""MinIO's variables, and the settings that they stand for.        Floor: config (pure). Called by: load.
+"""MinIO's variables, and the settings that they stand for.
 
-Law: a value is read by the reader of its setting; every name of MinIO that has none is mentioned once, with the reason.
-What a MYS3D_ or older variable sets is never changed from here.
+Invariant: a value is read by the reader of its setting; every name of MinIO that has none is mentioned once, with the
+reason. What a MYS3D_ or older variable sets is never changed from here.
 Source: MinIO's documentation, "Environment variables"; MINIO_DEFAULT_BUCKETS: Bitnami's image of MinIO.
 """
 

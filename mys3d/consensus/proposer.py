@@ -1,11 +1,11 @@
-"""From a command to its outcome, and whether it can have one now.        Floor: driver. Called by: consensus, applier.
+"""From a command to its outcome, and whether it can have one now.
 
-Law: an outcome comes only from applying the entry on *this* node; replies of the leader are hints. While in doubt, the
-identical bytes are proposed again: because of their operation id, the second copy has the outcome of the first. After
-the deadline, or when the caller is gone, a cancellation is proposed: once that is applied, the outcome is known.
-Unavailable means that no copy is in the log or can get there; otherwise the deadline raises OutcomeUnknown.
-"No majority" is reported only after it was true for a while without a break, so that peers can reconnect after a
-restart. It is a hint that saves waiting and never a proof: it only decides when to refuse with Unavailable.
+Invariant: an outcome comes only from applying the entry on *this* node; replies of the leader are hints. While in
+doubt, the identical bytes are proposed again: because of their operation id, the second copy has the outcome of the
+first. After the deadline, or when the caller is gone, a cancellation is proposed: once that is applied, the outcome is
+known. Unavailable means that no copy is in the log or can get there; otherwise the deadline raises OutcomeUnknown. "No
+majority" is reported only after it was true for a while without a break, so that peers can reconnect after a restart.
+It is a hint that saves waiting and never a proof: it only decides when to refuse with Unavailable.
 """
 
 import math

@@ -1,4 +1,4 @@
-"""What the errors of RocksDB mean.        Floor: driver (pure). Called by: store, store_readers, generations.
+"""What the errors of RocksDB mean.
 
 There are three cases. The store is stalled, or the machine refuses something (space, permission, files):
 Unavailable, nothing is lost, try again. Too many open files during a write: StoreStuck, it accepts no rows until it is

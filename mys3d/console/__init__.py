@@ -1,4 +1,4 @@
-"""The console: pages of the admin port, for people.        Floor: web. Called by: app.
+"""The console: pages of the admin port, for people.
 
-Law: a page acts with the rights of the person who is signed in, and never serves the bytes of an object.
+Invariant: a page acts with the rights of the person who is signed in, and never serves the bytes of an object.
 """

@@ -1,4 +1,4 @@
-"""All pages of the console.        Floor: web. Called by: routes.
+"""All pages of the console.
 
 Importing the modules of all subpackages fills the table of `frame`: a new page is a new file, and nothing lists it.
 """

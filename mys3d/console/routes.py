@@ -1,6 +1,6 @@
-"""The routes of the console, which import its pages when the first one is asked for.        Floor: web.
+"""The routes of the console, which import its pages when the first one is asked for.
 
-Called by: node. There are three rules and not one for each page: Werkzeug takes over a millisecond to compile a rule.
+There are three rules and not one for each page: Werkzeug takes over a millisecond to compile a rule.
 """
 
 from functools import cache

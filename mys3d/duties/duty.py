@@ -1,7 +1,7 @@
-"""What all background work has in common, and the one loop that does it.        Floor: duties. Called by: node, duties.
+"""What all background work has in common, and the one loop that does it.
 
-Law: each step decides from the state applied at that moment. So it may fail, run late or run twice, another leader can
-continue it, and only damage to the node itself ends a duty.
+Invariant: each step decides from the state applied at that moment. So it may fail, run late or run twice, another
+leader can continue it, and only damage to the node itself ends a duty.
 """
 
 import math

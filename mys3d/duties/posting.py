@@ -1,7 +1,7 @@
-"""One POST to a webhook, of events or of problems.        Floor: duties. Called by: events, webhook.
+"""One POST to a webhook, of events or of problems.
 
-Law: the status alone decides, and the body of the answer is never read. Only redirects that keep the method and the
-origin are followed, so the secret reaches no other server. No error quotes a URL, which may be a secret.
+Invariant: the status alone decides, and the body of the answer is never read. Only redirects that keep the method and
+the origin are followed, so the secret reaches no other server. No error quotes a URL, which may be a secret.
 Source: RFC 9110, 15.4 (redirects) and 10.2.3 (Retry-After); RFC 6454 (origin).
 """
 

@@ -1,6 +1,6 @@
-"""What this node does for its peers.        Floor: duties. Called by: peers (through ports.PeerService).
+"""What this node does for its peers.
 
-Law: bytes from a peer are stored only if their digest matches the name.
+Invariant: bytes from a peer are stored only if their digest matches the name.
 """
 
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,4 +1,4 @@
-"""A blob read from its shards.        Floor: engine. Called by: sources, duties, admin.
+"""A blob read from its shards.
 
 A range comes from the data shards that it touches, which their holders verify. If one of them is missing, damaged or
 slow, the blob is decoded from any eight shards and compared with its digest. Bytes that were requested before are

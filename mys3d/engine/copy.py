@@ -1,7 +1,7 @@
-"""A range of one body becomes another body.        Floor: engine. Called by: objects.copy.
+"""A range of one body becomes another body.
 
-Law: blobs that lie completely in the range are referenced, and only the partial ones at both ends are stored again.
-Only verified bytes are hashed.
+Invariant: blobs that lie completely in the range are referenced, and only the partial ones at both ends are stored
+again. Only verified bytes are hashed.
 """
 
 from contextlib import closing

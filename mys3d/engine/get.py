@@ -1,4 +1,4 @@
-"""Verified bytes of a body, from any node that holds them.        Floor: engine. Called by: objects, replicate, admin.
+"""Verified bytes of a body, from any node that holds them.
 
 Invariant: no unverified byte is returned: a holder verifies the ranges it reads, and a blob that is fetched whole is
 verified here again before its first byte is passed on. A stream that cannot continue raises; it is never silently

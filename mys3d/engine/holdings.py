@@ -1,7 +1,7 @@
-"""Which homes hold which blobs, and how often they are touched.    Floor: engine. Called by: replicate, get, duties.
+"""Which homes hold which blobs, and how often they are touched.
 
-Law: a missing answer counts as "does not hold it"; a node that answers yes has touched its copy at the epoch of the
-request, so it keeps it for that epoch and the next (duties/gc/collector.py).
+Invariant: a missing answer counts as "does not hold it"; a node that answers yes has touched its copy at the epoch of
+the request, so it keeps it for that epoch and the next (duties/gc/collector.py).
 """
 
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,12 +1,12 @@
-"""One blob, made durable on its homes.        Floor: engine. Called by: intake, put, staging, copy, objects.
+"""One blob, made durable on its homes.
 
-Law: `replicate` returns only when at least W = R // 2 + 1 nodes (all R when the settings say so) hold the blob durably.
-It waits for all R; after the W-th copy a straggler (this node's own disk is one too) gets min(straggler_ms, 4 x its own
-95th percentile), then its copy is left to repair: a home that applies the commit and lacks the blob fetches it, so no
-hint has to be stored. A node that is late several times in a row, or much slower than the quorum, is not waited for.
-It fails as soon as W can no longer be reached. Each copy has its own deadline, which a slow link does not use up.
-A large blob leaves this node once, and its homes forward it (chain.py); each still confirms its own copy.
-The one exception: where the settings allow it, the copy of the single writer is enough while the other machine is down.
+Invariant: `replicate` returns only when at least W = R // 2 + 1 nodes (all R when the settings say so) hold the blob
+durably. It waits for all R; after the W-th copy a straggler (this node's own disk is one too) gets min(straggler_ms, 4
+x its own 95th percentile), then its copy is left to repair: a home that applies the commit and lacks the blob fetches
+it, so no hint has to be stored. A node that is late several times in a row, or much slower than the quorum, is not
+waited for. It fails as soon as W can no longer be reached. Each copy has its own deadline, which a slow link does not
+use up. A large blob leaves this node once, and its homes forward it (chain.py); each still confirms its own copy. The
+one exception: where the settings allow it, the copy of the single writer is enough while the other machine is down.
 """
 
 import math

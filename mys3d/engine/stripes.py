@@ -1,9 +1,8 @@
-"""One range of a blob, fetched in stripes from several holders at once.        Floor: engine. Called by: get,
-read_ahead.
+"""One range of a blob, fetched in stripes from several holders at once.
 
-Law: each stripe is verified by its holder. A whole blob is verified here again before its first byte is passed on,
-unless fetching it takes over `limits.fetch_piece_seconds`. The stripes of a blob are requested together, and the next
-blob only when they have nearly arrived: blobs that share the link would all be complete late. Decision 86.
+Invariant: each stripe is verified by its holder. A whole blob is verified here again before its first byte is passed
+on, unless fetching it takes over `limits.fetch_piece_seconds`. The stripes of a blob are requested together, and the
+next blob only when they have nearly arrived: blobs that share the link would all be complete late. Decision 86.
 """
 
 import math

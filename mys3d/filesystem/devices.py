@@ -1,8 +1,8 @@
-"""Which disk a directory lies on, and what is mounted where.        Floor: ground. Called by: blobs, node.
+"""Which disk a directory lies on, and what is mounted where.
 
-Law: directories that fail together get the same name: those of one file system, ZFS pool or drive. Where the system
-does not say what lies below a file system (other systems than Linux, some containers), each one counts as a disk, and
-its name shows that this is a guess.
+Invariant: directories that fail together get the same name: those of one file system, ZFS pool or drive. Where the
+system does not say what lies below a file system (other systems than Linux, some containers), each one counts as a
+disk, and its name shows that this is a guess.
 LIMIT: virtual disks, loop devices and ZFS pools count as separate disks even if they share a drive.
 Source: proc_pid_mountinfo(5), fstab(5): fields are separated by blanks, and blanks within them are octal. sysfs(5).
 """

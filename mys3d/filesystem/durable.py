@@ -1,7 +1,7 @@
-"""Makes files durable, with the calls that each system has.   Floor: ground. Called by: drivers, node.
+"""Makes files durable, with the calls that each system has.
 
-Law: when a call returns, the drive itself has the bytes, and not only its cache. A file that is written aside is there
-whole, as it was before, or not at all. Only a process whose files go when it ends may call `sync_nothing`.
+Invariant: when a call returns, the drive itself has the bytes, and not only its cache. A file that is written aside is
+there whole, as it was before, or not at all. Only a process whose files go when it ends may call `sync_nothing`.
 Source: fsync(2) and fcntl(2) of macOS: fsync hands data to the drive, F_FULLFSYNC waits until it is on the medium.
 """
 

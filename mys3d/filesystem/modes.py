@@ -1,7 +1,7 @@
-"""What other accounts of this machine can read.        Floor: bottom. Called by: node, cli.
+"""What other accounts of this machine can read.
 
-Law: directories that mys3d makes are 0700 and its files 0600, whatever the umask is. It closes its own files when it
-finds them open. A shared directory keeps its mode: only our own entries in it are closed.
+Invariant: directories that mys3d makes are 0700 and its files 0600, whatever the umask is. It closes its own files when
+it finds them open. A shared directory keeps its mode: only our own entries in it are closed.
 """
 
 import os

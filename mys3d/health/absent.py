@@ -1,4 +1,4 @@
-"""The problem of a member that is down, and its remedy in each state.        Floor: admin (pure). Called by: problems.
+"""The problem of a member that is down, and its remedy in each state.
 
 Invariant: no command is suggested that the cluster would refuse. Without a leader nothing can be changed, so the only
 remedy is then to start the node.

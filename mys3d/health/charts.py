@@ -1,4 +1,4 @@
-"""Throughput, latency, errors and space of nodes, as columns of a chart.        Floor: admin (pure). Called by: live.
+"""Throughput, latency, errors and space of nodes, as columns of a chart.
 
 Invariant: rates of nodes are added up; of their medians the mean counts, each as often as its node had requests, and of
 their 99th percentiles the worst. A step is shown once every node has ended it, so that no line dips at its end.

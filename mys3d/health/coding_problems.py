@@ -1,4 +1,4 @@
-"""What is wrong with the shards of erasure-coded blobs.        Floor: admin (pure). Called by: problems.
+"""What is wrong with the shards of erasure-coded blobs.
 
 A cluster is not healthy while a shard is missing, out of reach or unchecked. A conversion or a rebalance that runs is
 no problem, and one that waits is a warning. The commands that replace a disk or a node are in the problem of that disk

@@ -1,6 +1,6 @@
-"""What a command that changes disks or settings waits for, as far as shards go.        Floor: admin (pure).
+"""What a command that changes disks or settings waits for, as far as shards go.
 
-Called by: plans. The work is done only when the plan of the shards reflects the change, and every shard is in its
+The work is done only when the plan of the shards reflects the change, and every shard is in its
 place. The conversion to shards is not waited for: it never ends while objects are written, and nothing depends on it.
 """
 

@@ -1,4 +1,4 @@
-"""Which shards can be counted on, and how far erasure coding is.        Floor: admin (pure). Called by: reports.
+"""Which shards can be counted on, and how far erasure coding is.
 
 A shard counts only where the plan says that it is complete (`CodingPlan.base`), on the disk that its node reports now.
 A directory that lacks one shard of a partition does not count for that partition.

@@ -1,6 +1,5 @@
-"""The state of each disk of a node, and its next step.        Floor: admin (pure).
+"""The state of each disk of a node, and its next step.
 
-Called by: problems, status, disk_changes.
 Invariant: the next step of a disk is the remedy of its problem, so all surfaces give the same one.
 """
 

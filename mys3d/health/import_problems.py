@@ -1,4 +1,4 @@
-"""What an import needs a person for.        Floor: admin. Called by: imports, status.
+"""What an import needs a person for.
 
 Invariant: the warnings follow from the rows that this node has applied, so they are known without a majority.
 """

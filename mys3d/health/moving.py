@@ -1,4 +1,4 @@
-"""How far a layout change is.        Floor: admin. Called by: status.
+"""How far a layout change is.
 
 Invariant: this is an estimate, and shown as one: digests spread blobs evenly, so a few partitions give the size of all.
 No decision depends on it.

@@ -1,4 +1,4 @@
-"""X-ray of erasure-coded blobs: each shard, read and verified now.        Floor: admin. Called by: objects.
+"""X-ray of erasure-coded blobs: each shard, read and verified now.
 
 A shard counts wherever it is found. It is in its place if its directory is the plan's, whichever node has that now.
 """

@@ -1,4 +1,4 @@
-"""What is wrong with a cluster, by the reports of its members.        Floor: admin (pure). Called by: status, node.
+"""What is wrong with a cluster, by the reports of its members.
 
 Invariant: health follows from these records alone: a cluster is healthy when it has none but warnings. A problem that
 only one node can report has that node's name as its value `node`.

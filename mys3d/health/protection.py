@@ -1,4 +1,4 @@
-"""Whether the disks of a node protect it as `survive` says.        Floor: admin (pure). Called by: problems.
+"""Whether the disks of a node protect it as `survive` says.
 
 Invariant: protection below the setting degrades the cluster. Advice to raise the setting is a warning, since such a
 node works as it always has. Unchecked copies count only shortly after the restart of a node that had reached the

@@ -1,4 +1,4 @@
-"""What the disks of one node protect it from.        Floor: admin (pure). Called by: reports, disks.
+"""What the disks of one node protect it from.
 
 Invariant: directories and mirrors on one disk count once, and a disk that is out of service does not count.
 """

@@ -1,4 +1,4 @@
-"""What all members report at one moment.        Floor: admin. Called by: status, problems, members, node (health).
+"""What all members report at one moment.
 
 Invariant: a node counts only for what it has just shown. To answer is not enough: it serves requests if it also follows
 the leader and applies the log in time.

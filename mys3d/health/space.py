@@ -1,4 +1,4 @@
-"""How much a cluster holds, and how much more fits.        Floor: admin (pure). Called by: status, plans.
+"""How much a cluster holds, and how much more fits.
 
 Invariant: free space is given in bytes of objects, after their copies on machines and disks, and the reserve of each
 disk. It ends when the first home is full, because that node's partitions then lack a copy. A witness is the home of

@@ -1,4 +1,4 @@
-"""Which failures a cluster survives.        Floor: admin (pure). Called by: reports, problems, status, members.
+"""Which failures a cluster survives.
 
 Invariant: this is the only model of failures. A loss is survived when every object stays readable, and every node that
 serves requests now and remains can still read and write. Two weaker promises have figures of their own: that reads

@@ -1,4 +1,4 @@
-"""Why a node is not ready, a cluster not well, or a node still needed.        Floor: admin. Called by: status, node.
+"""Why a node is not ready, a cluster not well, or a node still needed.
 
 Invariant: no trouble has a name, an address or a number, because health checks show it to anyone.
 docs/operate/status.md lists each with what helps.

@@ -1,4 +1,4 @@
-"""The problems of two machines and of their witness.        Floor: admin (pure). Called by: problems.
+"""The problems of two machines and of their witness.
 
 Invariant: two machines without a witness work as they always have, so the advice to add one is a warning. Writes that
 only one machine has degrade the cluster until another one has them.

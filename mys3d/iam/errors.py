@@ -1,8 +1,6 @@
-"""The errors of IAM and STS: code -> HTTP status; and what S3 and the registry call them.        Floor: iam (pure).
+"""The errors of IAM and STS: code -> HTTP status; and what S3 and the registry call them.
 
-Called by: front.
-
-Law: an error that no client could correct is never told in detail. SDKs send again what is answered 503.
+Invariant: an error that no client could correct is never told in detail. SDKs send again what is answered 503.
 Source: IAM API Reference and STS API Reference, "Errors" of each action, "Common errors".
 """
 

@@ -1,7 +1,7 @@
-"""Access keys of users.        Floor: iam. Called by: front.
+"""Access keys of users.
 
-Law: a secret is shown once, in the answer to CreateAccessKey. Root's key belongs to no user:
-`mys3d key root` changes it.
+Invariant: a secret is shown once, in the answer to CreateAccessKey. Root's key belongs to no user: `mys3d key root`
+changes it.
 """
 
 from typing import Annotated, Literal

@@ -1,6 +1,6 @@
-"""Sessions of roles, for users of OpenID providers.        Floor: iam. Called by: front.
+"""Sessions of roles, for users of OpenID providers.
 
-Law: a token counts only if the account of the role has registered its provider, and the audience is one that the
+Invariant: a token counts only if the account of the role has registered its provider, and the audience is one that the
 account expects. The request is not signed: nothing but the token says who sends it.
 Source: STS API Reference, AssumeRoleWithWebIdentity; IAM User Guide, "Available keys for AWS OIDC federation", "Pass
 session tags in AWS STS".

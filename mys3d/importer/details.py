@@ -1,7 +1,7 @@
-"""What a version of a source has besides its bytes, read from its headers.        Floor: importer.
+"""What a version of a source has besides its bytes, read from its headers.
 
-Called by: the readers of running stores and of volumes.
-Law: the result is what a PUT with these headers would store here. What cannot be stored is refused, never dropped.
+Invariant: the result is what a PUT with these headers would store here. What cannot be stored is refused, never
+dropped.
 """
 
 import re

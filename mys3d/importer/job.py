@@ -1,6 +1,7 @@
-"""The phases of an import: its plan, its passes and its comparison.        Floor: importer. Called by: duty.
+"""The phases of an import: its plan, its passes and its comparison.
 
-Law: a bucket has its lifecycle rules paused before its first object arrives, and gets its policy after the last one.
+Invariant: a bucket has its lifecycle rules paused before its first object arrives, and gets its policy after the last
+one.
 Source: docs/decisions/0074-an-import-reconciles-each-key.md.
 """
 

@@ -1,7 +1,7 @@
-"""Plans, copies or compares one key.        Floor: importer. Called by: walk.
+"""Plans, copies or compares one key.
 
-Law: all three follow the same steps, so a plan counts what a pass would do, and a comparison finds what is left to do.
-Nothing is deleted, and no difference is reported, before both sides of that key were read again.
+Invariant: all three follow the same steps, so a plan counts what a pass would do, and a comparison finds what is left
+to do. Nothing is deleted, and no difference is reported, before both sides of that key were read again.
 """
 
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,7 @@
-"""Matches the versions of a key at the source with those here.        Floor: importer (pure). Called by: keys.
+"""Matches the versions of a key at the source with those here.
 
-Law: versions can only be added on top of a key. So the source's versions are matched in order, and once one was added,
-all later ones are added as well. Imported versions that were not matched are surplus.
+Invariant: versions can only be added on top of a key. So the source's versions are matched in order, and once one was
+added, all later ones are added as well. Imported versions that were not matched are surplus.
 """
 
 from collections.abc import Sequence

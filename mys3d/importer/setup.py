@@ -1,8 +1,8 @@
-"""The bucket settings and users of an import.        Floor: importer.
+"""The bucket settings and users of an import.
 
-Law: every method decides from the rows as they are now, so it can be called again after a crash, also on another node.
-What cannot be applied raises nothing: the plan and the comparison name it. All methods raise Unavailable, and those
-that write also OutcomeUnknown.
+Invariant: every method decides from the rows as they are now, so it can be called again after a crash, also on another
+node. What cannot be applied raises nothing: the plan and the comparison name it. All methods raise Unavailable, and
+those that write also OutcomeUnknown.
 """
 
 from functools import partial

@@ -1,4 +1,4 @@
-"""Sizes and times as people read and type them.        Floor: model (pure). Called by: the commands, problems."""
+"""Sizes and times as people read and type them."""
 
 import re
 

@@ -1,7 +1,7 @@
-"""Calls of MinIO that are not answered here, and what to use in their place.        Floor: minio (pure). Called by:
+"""Calls of MinIO that are not answered here, and what to use in their place. Called by:
 front.
 
-Law: the sentence names a command that exists: `mc` prints it as it is.
+Invariant: the sentence names a command that exists: `mc` prints it as it is.
 """
 
 from collections.abc import Mapping

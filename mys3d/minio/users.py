@@ -1,7 +1,7 @@
-"""Users: `mc admin user`.        Floor: minio. Called by: front.
+"""Users: `mc admin user`.
 
-Law: a user of MinIO is an access key with a secret. Here it is a member of root's account that has an access key of the
-same name, so `mys3d user`, `aws iam` and `mc admin` show the same user.
+Invariant: a user of MinIO is an access key with a secret. Here it is a member of root's account that has an access key
+of the same name, so `mys3d user`, `aws iam` and `mc admin` show the same user.
 """
 
 from typing import Annotated, Final, Literal

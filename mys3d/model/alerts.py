@@ -1,4 +1,4 @@
-"""Which problems a webhook has been told of, and which it is still owed.        Floor: model (pure). Called by: duties.
+"""Which problems a webhook has been told of, and which it is still owed.
 
 Invariant: a problem is sent once it has lasted, and its end once it has stayed away, so restarts and flapping cause few
 messages. What cannot be seen now has not ended. Two lists of alerts merge to the same list in any order, so nodes agree

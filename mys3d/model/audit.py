@@ -1,4 +1,4 @@
-"""The lines of the audit log, searches in it, and recent requests.        Floor: model (pure)."""
+"""The lines of the audit log, searches in it, and recent requests."""
 
 import enum
 from collections.abc import Mapping, Sequence

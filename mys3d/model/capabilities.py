@@ -1,6 +1,6 @@
-"""What a replication target has proven that it supports.        Floor: model (pure). Called by: registry, duties, cli.
+"""What a replication target has proven that it supports.
 
-Law: a feature counts only if an experiment showed it. An experiment that was denied or not run proves nothing.
+Invariant: a feature counts only if an experiment showed it. An experiment that was denied or not run proves nothing.
 """
 
 import enum

@@ -1,6 +1,6 @@
-"""An import from another store: its job, its progress and what it reports.        Floor: model (pure).
+"""An import from another store: its job, its progress and what it reports.
 
-Called by: registry, minio, importer. Source: docs/decisions/0074-an-import-reconciles-each-key.md.
+Source: docs/decisions/0074-an-import-reconciles-each-key.md.
 """
 
 import enum

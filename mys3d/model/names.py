@@ -1,6 +1,6 @@
-"""Identifiers, and the only functions that make them from outside text.        Floor: model (pure).
+"""Identifiers, and the only functions that make them from outside text.
 
-Law: two identifiers of different kinds never type-check for each other.
+Invariant: two identifiers of different kinds never type-check for each other.
 Source: S3 User Guide, "Bucket naming rules" and "Naming Amazon S3 objects".
 """
 

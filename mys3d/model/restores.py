@@ -1,6 +1,6 @@
-"""The restore of a snapshot: its scope, its job, and what blocks it.        Floor: model (pure).
+"""The restore of a snapshot: its scope, its job, and what blocks it.
 
-Called by: registry, objects, duties, admin. Source: docs/decisions/0072-a-restore-rewrites-each-key.md.
+Source: docs/decisions/0072-a-restore-rewrites-each-key.md.
 """
 
 import enum

@@ -1,7 +1,7 @@
-"""Backup schedules, their runs, and when the next run is due.        Floor: model (pure).
+"""Backup schedules, their runs, and when the next run is due.
 
-Law: backups are due at fixed times, `first_at` plus a whole number of intervals, so they do not drift. However many of
-these times were missed, one backup makes up for them. All times are UTC.
+Invariant: backups are due at fixed times, `first_at` plus a whole number of intervals, so they do not drift. However
+many of these times were missed, one backup makes up for them. All times are UTC.
 """
 
 import enum

@@ -1,7 +1,7 @@
-"""Targets: servers elsewhere that receive events or copies of objects.        Floor: model (pure).
+"""Targets: servers elsewhere that receive events or copies of objects.
 
-Called by: registry, duties, operations, admin. Law: only operators define targets. The owner of a bucket can name one,
-but never an address, so no S3 request makes a node connect to a place of the caller's choice.
+Invariant: only operators define targets. The owner of a bucket can name one, but never an address, so no S3 request
+makes a node connect to a place of the caller's choice.
 """
 
 import enum

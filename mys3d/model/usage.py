@@ -1,7 +1,7 @@
-"""What a bucket or a user holds, and how much it may.        Floor: model (pure). Called by: registry, admin, minio.
+"""What a bucket or a user holds, and how much it may.
 
-Law: a quota counts everything that takes space: all versions, unfinished uploads, the trash and snapshots. Bytes are
-those that clients see, without copies, and whatever encryption adds or compression saves.
+Invariant: a quota counts everything that takes space: all versions, unfinished uploads, the trash and snapshots. Bytes
+are those that clients see, without copies, and whatever encryption adds or compression saves.
 """
 
 from typing import Final

@@ -1,9 +1,9 @@
-"""Runs each scheduled backup in a child process.        Floor: composition root. Called by: life, cli/scheduled_run.
+"""Runs each scheduled backup in a child process.
 
 The child reads a `Job` from standard input, and after it an empty line whenever the lease was renewed. It writes an
 `Update` whenever it has done some work, and one with its report at the end.
-Law: the child ends when its standard input closes, so it never outlives the node. Secrets reach it only through that
-pipe. A child that does no work is ended. The temporary copy of the registry lies in a current mirror of the
+Invariant: the child ends when its standard input closes, so it never outlives the node. Secrets reach it only through
+that pipe. A child that does no work is ended. The temporary copy of the registry lies in a current mirror of the
 metadata, and a run whose mirror is given up starts again in another one.
 """
 

@@ -1,8 +1,7 @@
-"""How a running node becomes ready: the first start of a cluster, and each later one.        Floor: composition root.
+"""How a running node becomes ready: the first start of a cluster, and each later one.
 
-Called by: life. Law: every step is safe to repeat after a crash at any point. The environment sets initial values only;
-later changes by an operator are never overwritten. A root key that was generated is on disk, 0600, before anything is
-served.
+Invariant: every step is safe to repeat after a crash at any point. The environment sets initial values only; later
+changes by an operator are never overwritten. A root key that was generated is on disk, 0600, before anything is served.
 """
 
 from collections.abc import Awaitable, Callable

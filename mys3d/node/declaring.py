@@ -1,7 +1,7 @@
-"""Adds what a file declares, at each start of a node.        Floor: composition root. Called by: life.
+"""Adds what a file declares, at each start of a node.
 
-Law: nothing here stops a node or delays it for long. Without a majority, or while a node has older software, it is
-tried again and again; a fault in the file is one line of the log, and nothing is added then. No secret is logged.
+Invariant: nothing here stops a node or delays it for long. Without a majority, or while a node has older software, it
+is tried again and again; a fault in the file is one line of the log, and nothing is added then. No secret is logged.
 """
 
 import os

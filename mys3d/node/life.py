@@ -1,8 +1,8 @@
-"""What a node consists of, and in which order it starts and stops.        Floor: composition root. Called by: running.
+"""What a node consists of, and in which order it starts and stops.
 
 Parts are the drivers: network, consensus, blobs. Ports are what requests and duties see of them. Duties are the work
 in the background: a new one is a line in `Node._background`.
-Law: up, the parts start one after the other, then the duties, then the front. Down, the front answers what is in
+Invariant: up, the parts start one after the other, then the duties, then the front. Down, the front answers what is in
 flight, leadership is handed over, then duties and parts end.
 """
 

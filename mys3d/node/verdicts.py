@@ -1,4 +1,4 @@
-"""The health checks of a node.        Floor: composition root. Called by: life.
+"""The health checks of a node.
 
 Invariant: live means that the event loop runs, ready that S3 requests are answered here, cluster that writes are
 accepted and every blob has its copies, stop that this node may be stopped now, drained that it may stay away for good,

@@ -1,7 +1,7 @@
-"""Plans the restore of a snapshot, and carries it out, a page of keys at a time.        Floor: objects.
+"""Plans the restore of a snapshot, and carries it out, a page of keys at a time.
 
-Called by: admin, duties. Law: a restore copies no bytes, and writes a key only if its author could have done the same
-with a client. A step keeps no state outside the registry, so it can fail anywhere and be repeated by another leader.
+Invariant: a restore copies no bytes, and writes a key only if its author could have done the same with a client. A step
+keeps no state outside the registry, so it can fail anywhere and be repeated by another leader.
 """
 
 from collections.abc import Iterator

@@ -1,7 +1,7 @@
-"""Server access logging: which bucket wants it, and what is said of a request.        Floor: operations. Called by:
+"""Server access logging: which bucket wants it, and what is said of a request. Called by:
 dispatch.
 
-Law: a bucket without it costs a request nothing: its row says so. What is told is known when the answer was sent.
+Invariant: a bucket without it costs a request nothing: its row says so. What is told is known when the answer was sent.
 Source: S3 API, PutBucketLogging, GetBucketLogging; S3 User Guide, "Enabling Amazon S3 server access logging".
 """
 

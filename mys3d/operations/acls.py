@@ -1,12 +1,10 @@
-"""Who may use a bucket and its objects: grants, ownership, public access.        Floor: operations.
+"""Who may use a bucket and its objects: grants, ownership, public access.
 
-Called by: dispatch, and every operation that makes an object or a bucket.
-
-Law: a list is replaced as a whole, by a document or by headers and never by both; nothing else of a bucket or object
-changes, neither its owner nor its date. A grant names a user who is known here, or the request is refused. An object
-made without a list is private to its owner. Objects of the bucket's owner, of root and of unsigned requests belong to
-the bucket's owner, and no list is stored for them. A block of public access takes effect at once, for new and old
-grants. While BucketOwnerEnforced is set, lists are ignored; stored lists take effect again afterwards.
+Invariant: a list is replaced as a whole, by a document or by headers and never by both; nothing else of a bucket or
+object changes, neither its owner nor its date. A grant names a user who is known here, or the request is refused. An
+object made without a list is private to its owner. Objects of the bucket's owner, of root and of unsigned requests
+belong to the bucket's owner, and no list is stored for them. A block of public access takes effect at once, for new and
+old grants. While BucketOwnerEnforced is set, lists are ignored; stored lists take effect again afterwards.
 Source: S3 API, PutBucketAcl, PutObjectAcl, PutBucketOwnershipControls, PutPublicAccessBlock, GetBucketPolicyStatus; S3
 User Guide, "Access control list (ACL) overview", "Controlling ownership of objects", "Blocking public access".
 """

@@ -1,7 +1,6 @@
-"""What the APIs on the S3 port have in common: headers, errors, logs.        Floor: operations.
+"""What the APIs on the S3 port have in common: headers, errors, logs.
 
-Called by: dispatch, sites, iam, minio.
-Law: every request is answered. An internal error becomes 500 with the request id, and is logged.
+Invariant: every request is answered. An internal error becomes 500 with the request id, and is logged.
 """
 
 from abc import abstractmethod

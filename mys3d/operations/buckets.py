@@ -1,7 +1,7 @@
-"""Buckets: create, list, describe, delete, configure versioning.        Floor: operations. Called by: dispatch.
+"""Buckets: create, list, describe, delete, configure versioning.
 
-Law: a read after an acknowledged write sees it, on any node, because every read waits for a barrier first. A bucket
-with versioning can be suspended, and keeps its existing versions.
+Invariant: a read after an acknowledged write sees it, on any node, because every read waits for a barrier first. A
+bucket with versioning can be suspended, and keeps its existing versions.
 Source: S3 API, CreateBucket, ListBuckets, HeadBucket, DeleteBucket, GetBucketLocation, PutBucketVersioning.
 """
 

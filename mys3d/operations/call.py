@@ -1,11 +1,10 @@
-"""One request on its way through an operation, and the bucket and version it means.        Floor: operations.
+"""One request on its way through an operation, and the bucket and version it means.
 
-Called by: dispatch and every operation.
-
-Law: an operation never reads a header or a query by itself: what it needs is a field of its record; the data of every
-request (caller, body, declared length and checksums) is here. Get buckets and objects only from here: access is checked
-first. `bucket_known` checks nothing; use it only before deciding on an object. A version id means exactly that version;
-a delete marker is never treated as an object. A caller who may not list a bucket does not learn which keys it lacks.
+Invariant: an operation never reads a header or a query by itself: what it needs is a field of its record; the data of
+every request (caller, body, declared length and checksums) is here. Get buckets and objects only from here: access is
+checked first. `bucket_known` checks nothing; use it only before deciding on an object. A version id means exactly that
+version; a delete marker is never treated as an object. A caller who may not list a bucket does not learn which keys it
+lacks.
 Source: S3 API, GetObject, "x-amz-delete-marker"; S3 User Guide, "Working with delete markers".
 """
 

@@ -1,7 +1,7 @@
-"""Objects made from others: copy, copy a part, rename.        Floor: operations. Called by: dispatch.
+"""Objects made from others: copy, copy a part, rename.
 
-Law: the conditions on a source are checked on the very version that is copied. A rename is atomic: at no time does the
-object have both keys or none.
+Invariant: the conditions on a source are checked on the very version that is copied. A rename is atomic: at no time
+does the object have both keys or none.
 Source: S3 API, CopyObject, UploadPartCopy, RenameObject. S3 renames in directory buckets alone, mys3d in every bucket.
 """
 

@@ -1,7 +1,6 @@
-"""What requests say of encryption, and the keys that follow.        Floor: operations. Called by: objects, storing,
-copying, uploads.
+"""What requests say of encryption, and the keys that follow.
 
-Law: a customer's key is used for one request and written nowhere. What a request wants of encryption is obeyed or
+Invariant: a customer's key is used for one request and written nowhere. What a request wants of encryption is obeyed or
 refused. A bucket's own rule counts for requests that say nothing, and the cluster's settings where neither does.
 Source: S3 User Guide, "Using server-side encryption with customer-provided keys", "Setting default server-side
 encryption behavior".

@@ -1,7 +1,6 @@
-"""The lifecycle rules of a bucket, and the headers that announce them.        Floor: operations.
+"""The lifecycle rules of a bucket, and the headers that announce them.
 
-Called by: dispatch, and the operations on objects and uploads.
-Law: a request to a bucket without rules reads no row for them.
+Invariant: a request to a bucket without rules reads no row for them.
 Source: S3 API, PutBucketLifecycleConfiguration; PutObject, x-amz-expiration; ListParts, x-amz-abort-date.
 """
 

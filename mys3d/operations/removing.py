@@ -1,9 +1,9 @@
-"""Objects: remove, one or many.        Floor: operations. Called by: dispatch.
+"""Objects: remove, one or many.
 
-Law: each key of DeleteObjects is decided and answered separately; a key without "Deleted" in the response may still
-exist. Conditions are decided inside apply, each for its own key, in the order of the request. All keys are decided
-before the first is removed, so a request that exhausts its budget removes nothing. The event of a request names a key
-before its removal is proposed, so a client that hangs up removes none that the audit log does not name.
+Invariant: each key of DeleteObjects is decided and answered separately; a key without "Deleted" in the response may
+still exist. Conditions are decided inside apply, each for its own key, in the order of the request. All keys are
+decided before the first is removed, so a request that exhausts its budget removes nothing. The event of a request names
+a key before its removal is proposed, so a client that hangs up removes none that the audit log does not name.
 Source: S3 API, DeleteObject, DeleteObjects.
 """
 

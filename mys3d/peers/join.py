@@ -1,7 +1,7 @@
-"""Joining a cluster with a token: the new node's side and the member's.        Floor: driver. Called by: node, server.
+"""Joining a cluster with a token: the new node's side and the member's.
 
-Law: the secret is sent only over a channel whose certificate was issued by the authority that the token pins. The new
-node writes nothing before it has the grant, and checks that its directory is writable before it uses the token. The
+Invariant: the secret is sent only over a channel whose certificate was issued by the authority that the token pins. The
+new node writes nothing before it has the grant, and checks that its directory is writable before it uses the token. The
 member accepts one frame of at most 16 KiB, under a deadline. It signs a certificate for the node id that the registry
 admitted, whatever the signing request says, and sends the cluster's keys only after the admission was committed.
 Source: the k3s join token, whose CA hash pins the server before any secret is sent.

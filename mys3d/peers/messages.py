@@ -1,7 +1,7 @@
-"""The messages between nodes.        Floor: driver (pure). Called by: lane, server, join, handshake.
+"""The messages between nodes.
 
-Law: records are msgpack maps, and the handshake has a format number, so later versions may add fields. Blob bytes are
-not part of the msgpack: they follow a fixed head, and are never copied for encoding.
+Invariant: records are msgpack maps, and the handshake has a format number, so later versions may add fields. Blob bytes
+are not part of the msgpack: they follow a fixed head, and are never copied for encoding.
 """
 
 import struct

@@ -1,7 +1,8 @@
-"""The order in which the homes of a blob forward it.        Floor: decisions. Called by: engine, ports.
+"""The order in which the homes of a blob forward it.
 
-Law: a plan names every target once. It crosses between zones as seldom as it can, and within that limit sends as few
-copies from this node as it can. Equal plans take turns, so that all homes share the work of forwarding. Decision 81.
+Invariant: a plan names every target once. It crosses between zones as seldom as it can, and within that limit sends as
+few copies from this node as it can. Equal plans take turns, so that all homes share the work of forwarding. Decision
+81.
 """
 
 import math

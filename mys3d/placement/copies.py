@@ -1,9 +1,9 @@
-"""Which nodes are the homes of each partition.        Floor: placement (pure). Called by: engine.
+"""Which nodes are the homes of each partition.
 
-Law: homes of a partition are distinct nodes, on distinct machines and in distinct zones while there are enough; a
+Invariant: homes of a partition are distinct nodes, on distinct machines and in distinct zones while there are enough; a
 node's share follows its capacity; of the homes there are, as many stay as these two allow. The answer depends on the
-arguments only.
-Method: water-filled targets under these limits, keep, fill the deficits, then move from the fullest to the emptiest.
+arguments only. Method: water-filled targets under these limits, keep, fill the deficits, then move from the fullest to
+the emptiest.
 """
 
 from collections import Counter

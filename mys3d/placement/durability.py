@@ -1,4 +1,4 @@
-"""How likely the loss of data is within a year, and how long a repair takes.        Floor: durability (pure).
+"""How likely the loss of data is within a year, and how long a repair takes.
 
 A model for comparing copies with shards, and not a promise. It assumes that:
 - failures are independent: 2 % of the disks fail in a year, and 0.5 % of the machines are destroyed with their disks.

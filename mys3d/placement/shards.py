@@ -1,4 +1,4 @@
-"""Which directory holds which shards of each partition.        Floor: shard_placement (pure).
+"""Which directory holds which shards of each partition.
 
 Every table survives the failures of its shape, and fills the directories in proportion to their sizes as far as the
 limits of the shape allow. Shards stay where they are unless that would break one of these two rules. The answers

@@ -1,7 +1,7 @@
-"""Conditions of a policy's statement: when does it apply?        Floor: policy (pure). Called by: language.
+"""Conditions of a policy's statement: when does it apply?
 
-Law: a condition is read once, and evaluated as the IAM documentation says for keys without a value, with one, and with
-several. A key that Amazon knows and this store never sets has no value.
+Invariant: a condition is read once, and evaluated as the IAM documentation says for keys without a value, with one, and
+with several. A key that Amazon knows and this store never sets has no value.
 Source: IAM User Guide, "IAM JSON policy elements: Condition operators", "Creating a condition with multiple keys or
 values"; Service Authorization Reference, "Condition keys for Amazon S3".
 """

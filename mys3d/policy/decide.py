@@ -1,4 +1,4 @@
-"""May this caller do that, and why?        Floor: policy (pure). Called by: operations.
+"""May this caller do that, and why?
 
 Invariant: a decision depends on its arguments alone. It is made once for each object and action that a request touches.
 Each source of rights allows, denies or says nothing: one that denies wins over all that allow, and what none allows is

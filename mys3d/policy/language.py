@@ -1,7 +1,7 @@
-"""Policies: what a document says about a request.        Floor: policy (pure). Called by: decide, operations.
+"""Policies: what a document says about a request.
 
-Law: a document is read as a whole or refused with the place of its fault; nothing in it is ignored. Texts are at most
-`limits.policy_bytes_max` without their spaces, and both parsing and evaluating count their work (`policy.work`).
+Invariant: a document is read as a whole or refused with the place of its fault; nothing in it is ignored. Texts are at
+most `limits.policy_bytes_max` without their spaces, and both parsing and evaluating count their work (`policy.work`).
 Source: IAM User Guide, "Grammar of the IAM JSON policy language"; S3 User Guide, "Bucket policies".
 """
 

@@ -1,9 +1,9 @@
-"""Policies that were written for MinIO.        Floor: policy (pure). Called by: stored, admin, operations, minio.
+"""Policies that were written for MinIO.
 
 Such a policy is stored as `{"MinIO": ORIGINAL}`. That text keeps the original, and says by itself how it is to be read,
 wherever it is stored, shown or copied. Parsing translates it into the statements that every other policy has.
 
-Law: it means what it meant at MinIO, or allows less; docs/access/minio-policies.md lists where.
+Invariant: it means what it meant at MinIO, or allows less; docs/access/minio-policies.md lists where.
 Source: docs/decisions/0075.
 """
 

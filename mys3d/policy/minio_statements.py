@@ -1,9 +1,9 @@
-"""Statements for MinIO as ours.        Floor: policy (pure). Called by: minio.
+"""Statements for MinIO as ours.
 
 One statement becomes several: for buckets, for objects, and for administration, because MinIO compares each of these
 with its resources in another way.
 
-Law: the result allows no request that MinIO denies. What cannot be translated is refused.
+Invariant: the result allows no request that MinIO denies. What cannot be translated is refused.
 Source: the behaviour of MinIO RELEASE.2025-01-20, as `make minio-policies` compares it; docs/access/minio-policies.md.
 """
 

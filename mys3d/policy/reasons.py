@@ -1,4 +1,4 @@
-"""Why a decision is what it is, and the smallest change to it.        Floor: policy (pure). Called by: audit, admin.
+"""Why a decision is what it is, and the smallest change to it.
 
 Invariant: a change is only proposed after the same sources of rights have allowed the request with it. What nothing can
 allow is said to be so. An explanation has a budget: beyond it, only what decided is reported.

@@ -1,4 +1,4 @@
-"""Remedies that allow what was refused, each as a call and a command.        Floor: policy (pure). Called by: reasons.
+"""Remedies that allow what was refused, each as a call and a command.
 
 Invariant: a remedy does what `reasons` has tried, and nothing else. Its call and its command are made from the same
 values. Calls of S3 and IAM have the names and fields of the AWS SDKs.

@@ -1,6 +1,7 @@
-"""Does a text deny less with Amazon's meaning than with MinIO's?        Floor: policy (pure). Called by: admin.
+"""Does a text deny less with Amazon's meaning than with MinIO's?
 
-Law: each answer is an example that proves it: a request that some Deny applies to at MinIO, and none applies to here.
+Invariant: each answer is an example that proves it: a request that some Deny applies to at MinIO, and none applies to
+here.
 LIMIT: it tries a few resources of each statement, so it can miss a difference. Of conditions it only knows which keys
 had no value in release 0.2.
 """

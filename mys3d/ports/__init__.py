@@ -1,9 +1,8 @@
-"""The interfaces between the engine and the drivers.        Floor: ports. Called by: engine, operations; kept by:
-drivers.
+"""The interfaces between the engine and the drivers.
 
-Law: code above this page sees only these Protocols; `node.py` alone decides which driver implements each.
-`ObjectPorts` is the subset that requests on the S3 port may use, because gateways serve them too.
-Every method that waits has a deadline from `limits/` and fails with one of the five error kinds.
+Invariant: code above this page sees only these Protocols; `node.py` alone decides which driver implements each.
+`ObjectPorts` is the subset that requests on the S3 port may use, because gateways serve them too. Every method that
+waits has a deadline from `limits/` and fails with one of the five error kinds.
 """
 
 from collections.abc import Callable, Iterable, Sequence

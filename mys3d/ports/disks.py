@@ -1,7 +1,7 @@
-"""The disks of this node, and the copies on them.        Floor: ports. Called by: duties, admin, node; kept by: blobs.
+"""The disks of this node, and the copies on them.
 
-Law: every change is on the roster before its call returns, so it outlasts a restart with the same configuration. Paths
-are absolute. A directory is named by `DirectoryUsage.path`, or by the directory around it.
+Invariant: every change is on the roster before its call returns, so it outlasts a restart with the same configuration.
+Paths are absolute. A directory is named by `DirectoryUsage.path`, or by the directory around it.
 """
 
 from collections.abc import Callable, Sequence

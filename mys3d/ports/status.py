@@ -1,6 +1,6 @@
-"""What a node reports of itself.        Floor: ports. Called by: duties, admin, peers; kept by: drivers.
+"""What a node reports of itself.
 
-Law: these records travel between releases as maps, so a new field has a default that means "it did not say".
+Invariant: these records travel between releases as maps, so a new field has a default that means "it did not say".
 """
 
 from dataclasses import dataclass, field

@@ -1,6 +1,6 @@
-"""Signed requests to one bucket of another S3 store.        Floor: remote. Called by: backup, duties.
+"""Signed requests to one bucket of another S3 store.
 
-Law: every upload carries its MD5, and its ETag is compared with it. A listing is complete, or raises. botocore is
+Invariant: every upload carries its MD5, and its ETag is compared with it. A listing is complete, or raises. botocore is
 loaded at the first request, in a thread, so a node that talks to no other store does not pay for it.
 Source: S3 API, PutObject (Content-MD5), and Object (when the ETag is an MD5).
 """

@@ -1,7 +1,7 @@
-"""Finds a bucket and its credentials as AWS tools do: in variables and profiles.        Floor: remote.
+"""Finds a bucket and its credentials as AWS tools do: in variables and profiles.
 
-Called by: cli. Law: this blocks, so only commands call it. The metadata service of a cloud is asked only if a
-profile names it as its `credential_source`.
+Invariant: this blocks, so only commands call it. The metadata service of a cloud is asked only if a profile names it as
+its `credential_source`.
 Source: AWS SDKs and Tools Reference Guide, "Standardized credential providers" and "Service-specific endpoints".
 """
 

@@ -1,4 +1,4 @@
-"""How a request to another store fails, beside a broken connection.        Floor: remote. Called by: client, duties."""
+"""How a request to another store fails, beside a broken connection."""
 
 from typing import Final
 

@@ -1,6 +1,6 @@
-"""Large reusable buffers.        Floor: ground. Called by: peers, engine, blobs; made by node.
+"""Large reusable buffers.
 
-Law: a buffer is reused only when no view of it is left. No one has to give it back: Python refuses to resize a
+Invariant: a buffer is reused only when no view of it is left. No one has to give it back: Python refuses to resize a
 bytearray while a view of it exists, in any queue, thread or traceback. Measured: to receive 4 MiB costs 0.24 ns a byte
 into a new bytearray and 0.15 into a used one, because the kernel need not find pages and fill them with zeros.
 """

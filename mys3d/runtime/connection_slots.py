@@ -1,11 +1,10 @@
-"""Limits the number of connections, and decides which one to close for a new one.        Floor: ground. Called by: web,
-peers.
+"""Limits the number of connections, and decides which one to close for a new one.
 
-Law: below the limit no connection is closed. At the limit, a new one replaces an idle one: of the origin with the most
-idle connections, the one that has been idle for the longest time. So no address can take all places, and a connection
-that is being served stays. An origin is an IPv4 address, or the /64 of an IPv6 one: a host may use any address of its
-/64 (RFC 4291, 2.5.1). Behind a proxy all clients are one origin, so an origin may use all places while no other needs
-one.
+Invariant: below the limit no connection is closed. At the limit, a new one replaces an idle one: of the origin with the
+most idle connections, the one that has been idle for the longest time. So no address can take all places, and a
+connection that is being served stays. An origin is an IPv4 address, or the /64 of an IPv6 one: a host may use any
+address of its /64 (RFC 4291, 2.5.1). Behind a proxy all clients are one origin, so an origin may use all places while
+no other needs one.
 """
 
 import ipaddress

@@ -1,12 +1,12 @@
-"""Metrics: for Prometheus, and for a node's own decisions.        Floor: ground. Called by: any room.
+"""Metrics: for Prometheus, and for a node's own decisions.
 
 A metric is declared in one line, in the module that counts, and `GET /metrics` serves it from then on:
 
     REPAIRED = Counter("mys3d_repaired_blobs_total", "Blobs fetched because a copy was missing.", "outcome")
     REPAIRED.add(1, "fetched")
 
-Law: counting never locks and never fails; a meter is written by one thread only. A label is one of a few known words,
-never a text from a request: no bucket, no key, no user.
+Invariant: counting never locks and never fails; a meter is written by one thread only. A label is one of a few known
+words, never a text from a request: no bucket, no key, no user.
 Source: Prometheus, "Metric and label naming".
 """
 

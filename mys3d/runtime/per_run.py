@@ -1,6 +1,6 @@
-"""Locks and the like that all tasks of one event loop share.        Floor: ground. Called by: engine, admin, web.
+"""Locks and the like that all tasks of one event loop share.
 
-Law: each run of Trio gets its own, made at the first use, so nothing of one run is held or awaited in the next.
+Invariant: each run of Trio gets its own, made at the first use, so nothing of one run is held or awaited in the next.
 """
 
 from collections.abc import Callable

@@ -1,6 +1,7 @@
-"""Keeps threads from delaying the event loop.        Floor: ground. Called by: auth, remote, the APIs, blobs.
+"""Keeps threads from delaying the event loop.
 
-Law: of the work that holds the GIL only one piece runs, because each further such thread would only delay the loop.
+Invariant: of the work that holds the GIL only one piece runs, because each further such thread would only delay the
+loop.
 """
 
 import os

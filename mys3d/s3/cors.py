@@ -1,7 +1,7 @@
-"""CORS: which pages of other origins may use a bucket.        Floor: s3 (pure). Called by: operations.
+"""CORS: which pages of other origins may use a bucket.
 
-Law: the first rule that matches decides, and the response names only what that rule allows; without these headers a
-browser hides the response from the page. No rule gives access: permissions are checked as for any other request.
+Invariant: the first rule that matches decides, and the response names only what that rule allows; without these headers
+a browser hides the response from the page. No rule gives access: permissions are checked as for any other request.
 Source: S3 User Guide, "Using cross-origin resource sharing (CORS)"; S3 API, PutBucketCors; Fetch, "CORS protocol".
 """
 

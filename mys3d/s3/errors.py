@@ -1,9 +1,7 @@
 """The error catalogue: code -> HTTP status and message; and the S3 code of each refusal by the registry.
 
-Floor: s3 (pure). Called by: operations, web.
-
-Law: HTTP status codes of errors exist only here; every `Reason` of the registry has a code. Messages are
-worded exactly as those of Amazon S3, because clients match them.
+Invariant: HTTP status codes of errors exist only here; every `Reason` of the registry has a code. Messages are worded
+exactly as those of Amazon S3, because clients match them.
 Source: S3 API Reference, "Error responses", list of error codes.
 """
 

@@ -1,7 +1,8 @@
-"""Lifecycle rules as XML.        Floor: s3 (pure). Called by: operations.
+"""Lifecycle rules as XML.
 
-Law: a document that Amazon accepts is read back as it was written. Conditions that stand side by side without `And`, as
-Ceph allows, must all hold: no condition is ever dropped, because the rule would then delete more than was meant.
+Invariant: a document that Amazon accepts is read back as it was written. Conditions that stand side by side without
+`And`, as Ceph allows, must all hold: no condition is ever dropped, because the rule would then delete more than was
+meant.
 Source: S3 API, PutBucketLifecycleConfiguration, PutBucketLifecycle.
 """
 

@@ -1,6 +1,7 @@
-"""The notification configuration of a bucket.        Floor: s3 (pure). Called by: operations, admin.
+"""The notification configuration of a bucket.
 
-Law: an ARN only names a target; its region and account are ignored. One change reaches a target by one rule at most.
+Invariant: an ARN only names a target; its region and account are ignored. One change reaches a target by one rule at
+most.
 Source: S3 API, NotificationConfiguration; S3 User Guide, "Configuring event notifications using object key name
 filtering".
 """

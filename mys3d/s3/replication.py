@@ -1,6 +1,6 @@
-"""The replication configuration of a bucket, as XML and as rules.        Floor: s3 (pure).
+"""The replication configuration of a bucket, as XML and as rules.
 
-Called by: operations, admin. Law: a destination names a target that an operator has defined, never an address.
+Invariant: a destination names a target that an operator has defined, never an address.
 Source: S3 API, PutBucketReplication; MinIO adds DeleteReplication, and its clients send empty elements.
 """
 

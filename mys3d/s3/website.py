@@ -1,7 +1,7 @@
-"""Websites in buckets: what is configured, and where a request is sent.        Floor: s3 (pure). Called by: operations.
+"""Websites in buckets: what is configured, and where a request is sent.
 
-Law: a configuration is refused as a whole when some part of it would never have an effect. What a visitor sends is text
-in every page and in every header.
+Invariant: a configuration is refused as a whole when some part of it would never have an effect. What a visitor sends
+is text in every page and in every header.
 Source: S3 API, PutBucketWebsite; S3 User Guide, "Hosting a static website using Amazon S3", "Configuring a redirect".
 """
 

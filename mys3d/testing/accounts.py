@@ -1,4 +1,4 @@
-"""Gives each test a new account on a running store, and deletes it afterwards.        Floor: top. Called by: plugin.
+"""Gives each test a new account on a running store, and deletes it afterwards.
 
 Invariant: a test finds nothing of an earlier one. What cannot be deleted, such as a locked object, costs a new store.
 Source: docs/decisions/0090-a-pytest-plugin.md.

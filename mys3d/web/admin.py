@@ -1,6 +1,6 @@
-"""The admin API of a node, as JSON.        Floor: web. Called by: app.
+"""The admin API of a node, as JSON.
 
-Law: no call runs unless the guard admits the caller; `app` consults it before a request comes here.
+Invariant: no call runs unless the guard admits the caller; `app` consults it before a request comes here.
 """
 
 from collections.abc import Awaitable, Callable, Mapping

@@ -1,8 +1,8 @@
-"""HTTP requests to other servers.        Floor: web. Implements ports.Http. Called by: node, fetching.
+"""HTTP requests to other servers. Implements ports.Http.
 
-Law: an answer is bounded in time and size, a certificate is always verified, no redirect is followed, and the metadata
-service of a cloud is never dialled. An error names the server, but not the path or a header: they may hold secrets.
-Requests go through the proxy that the environment names.
+Invariant: an answer is bounded in time and size, a certificate is always verified, no redirect is followed, and the
+metadata service of a cloud is never dialled. An error names the server, but not the path or a header: they may hold
+secrets. Requests go through the proxy that the environment names.
 Source: RFC 9112, sections 6.3 (length of a body), 9.3.1 (retries) and 9.5 (answers before the end of a request).
 """
 

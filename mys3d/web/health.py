@@ -1,4 +1,4 @@
-"""Is this node alive, ready, and is its cluster well?        Floor: web. Called by: app, for load balancers.
+"""Is this node alive, ready, and is its cluster well?
 
 Invariant: answered without authentication, and so without a name, an address or a size of anything. MinIO's addresses
 give the same answers with MinIO's status codes and headers, and its cluster is well while it accepts writes: a load

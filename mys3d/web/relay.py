@@ -1,6 +1,6 @@
-"""Transfers through the console's port, for a browser that cannot reach the S3 port.        Floor: web.
+"""Transfers through the console's port, for a browser that cannot reach the S3 port.
 
-Called by: app, links. The address `transfer?link=...` holds a presigned URL of an object, which alone authenticates the
+The address `transfer?link=...` holds a presigned URL of an object, which alone authenticates the
 request: the cookie of the session counts for nothing here.
 
 Invariant: no object becomes a page, a script or a stylesheet of the console's origin. Only pictures, films, sound and

@@ -1,4 +1,4 @@
-"""Policies that read the audience of a token as release 0.2 did.        Floor: admin. Called by: damage.
+"""Policies that read the audience of a token as release 0.2 did.
 
 Invariant: a policy is named only if a change of its text would change which tokens or sessions it admits.
 """

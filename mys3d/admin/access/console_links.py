@@ -1,7 +1,7 @@
-"""Links that sign in to the console of this node.        Floor: admin. Called by: the calls, console.
+"""Links that sign in to the console of this node.
 
-Law: a link works once. It is a secret behind the # of an address, which browsers send to no server and proxies never
-see. The node remembers only its digest, and forgets it when it restarts.
+Invariant: a link works once. It is a secret behind the # of an address, which browsers send to no server and proxies
+never see. The node remembers only its digest, and forgets it when it restarts.
 """
 
 from base64 import urlsafe_b64encode

@@ -1,4 +1,4 @@
-"""Policies of release 0.2 whose Deny protects less than it does at MinIO.        Floor: admin. Called by: damage.
+"""Policies of release 0.2 whose Deny protects less than it does at MinIO.
 
 Invariant: after its remedy a policy is no longer named. Release 0.2 did not record through which API a policy came, so
 one that was never meant for MinIO can be named too.

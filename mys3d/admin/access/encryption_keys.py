@@ -1,4 +1,4 @@
-"""The keys that encrypt objects: made, given new versions, listed.        Floor: admin. Called by: services.
+"""The keys that encrypt objects: made, given new versions, listed.
 
 Invariant: a key is made here and is never shown, to no one.
 """

@@ -1,7 +1,7 @@
-"""Storing policies that were written for MinIO.        Floor: admin. Called by: minio, the import.
+"""Storing policies that were written for MinIO.
 
-Law: no node reads such a policy as allowing more than it did at MinIO. While some member still runs release 0.2, only
-a policy that allows no more with Amazon's meaning is stored, and keeps that meaning; any other one is refused.
+Invariant: no node reads such a policy as allowing more than it did at MinIO. While some member still runs release 0.2,
+only a policy that allows no more with Amazon's meaning is stored, and keeps that meaning; any other one is refused.
 Source: docs/decisions/0075.
 """
 

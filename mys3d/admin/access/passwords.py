@@ -1,4 +1,4 @@
-"""Passwords of users, for the console.        Floor: admin. Called by: the table of calls, iam.
+"""Passwords of users, for the console.
 
 Invariant: another password ends the sessions that the one before began, on every node once the call has returned.
 """

@@ -1,7 +1,7 @@
-"""The limit on the policies of one caller.        Floor: admin. Called by: rights, iam.
+"""The limit on the policies of one caller.
 
-Law: no change lets the policies of a user or role grow beyond `limits.caller_policy_bytes_max`. A change that does not
-add to them is always accepted, so a caller that release 0.2 left above the limit can detach.
+Invariant: no change lets the policies of a user or role grow beyond `limits.caller_policy_bytes_max`. A change that
+does not add to them is always accepted, so a caller that release 0.2 left above the limit can detach.
 LIMIT: changes through several nodes at the same moment can together exceed it. Decisions stay bounded by their budget.
 """
 

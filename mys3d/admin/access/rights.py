@@ -1,4 +1,4 @@
-"""What users and groups may do: their policies, groups and limits.        Floor: admin. Called by: the table of calls.
+"""What users and groups may do: their policies, groups and limits.
 
 Invariant: a policy is read before it is stored, so every stored one can be evaluated. When a call has returned, no node
 decides as before: whoever is not root waits for a barrier with each request.

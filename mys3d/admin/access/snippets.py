@@ -1,7 +1,7 @@
-"""What to paste into clients, so that they use one bucket.        Floor: admin (pure). Called by: cli, web.
+"""What to paste into clients, so that they use one bucket.
 
-Law: a snippet works as it stands, and names the endpoint where the client reads it: nothing is sent to Amazon because a
-setting was overlooked. Each keeps to the reference of its program; tests run them.
+Invariant: a snippet works as it stands, and names the endpoint where the client reads it: nothing is sent to Amazon
+because a setting was overlooked. Each keeps to the reference of its program; tests run them.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""Policies that grant access by tags which uploaders may be able to set.        Floor: admin. Called by: damage.
+"""Policies that grant access by tags which uploaders may be able to set.
 
 Invariant: it warns only while some policy lets uploads carry tags without s3:PutObjectTagging: a ready-made one that is
 in use, or one that release 0.2 has stored.

@@ -1,4 +1,4 @@
-"""Users, their access keys, and root's.        Floor: admin. Called by: the table of calls, backup.
+"""Users, their access keys, and root's.
 
 Invariant: the secret of a user is shown once, in the answer to the call that made it; it is stored encrypted. Once a
 new secret is applied, the previous one is refused, unless it is kept for a stated time. Root's secret is shown to

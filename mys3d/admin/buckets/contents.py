@@ -1,4 +1,4 @@
-"""Buckets: list, create, count and empty them.        Floor: admin. Called by: the table of calls.
+"""Buckets: list, create, count and empty them.
 
 Invariant: only what an operator was shown is deleted: what was there when it was counted. Every step follows the rules
 of the registry, and each call does a bounded part, so that it can be interrupted and repeated at any moment. A visitor

@@ -1,7 +1,7 @@
-"""A bucket and the key for it, to hand over to someone.        Floor: admin. Called by: the table of calls.
+"""A bucket and the key for it, to hand over to someone.
 
-Law: all of it is there after the call, or nothing: a step that fails takes back those before it. The secret is in the
-answer and nowhere else.
+Invariant: all of it is there after the call, or nothing: a step that fails takes back those before it. The secret is in
+the answer and nowhere else.
 """
 
 from collections.abc import Awaitable, Callable

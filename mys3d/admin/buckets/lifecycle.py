@@ -1,4 +1,4 @@
-"""What lifecycle rules have done.        Floor: admin. Called by: the table of calls.
+"""What lifecycle rules have done.
 
 Invariant: the figures come from the registry, so every node gives the same ones.
 """

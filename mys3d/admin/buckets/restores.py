@@ -1,4 +1,4 @@
-"""Plan, begin, follow and cancel the restore of a snapshot.        Floor: admin. Called by: the table of calls.
+"""Plan, begin, follow and cancel the restore of a snapshot.
 
 Invariant: a plan is made in calls of about a second, and changes nothing. A call that is repeated after a lost response
 begins no second restore. A visitor of the console (`caller`) becomes the author of its restore, and learns only the

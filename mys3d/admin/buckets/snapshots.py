@@ -1,4 +1,4 @@
-"""Take, list, schedule and delete the snapshots of buckets.        Floor: admin. Called by: the table of calls.
+"""Take, list, schedule and delete the snapshots of buckets.
 
 Invariant: a call that is repeated after a lost response neither takes nor deletes a second snapshot.
 """

@@ -1,4 +1,4 @@
-"""The trash: turn it on, list it, empty it, restore from it.        Floor: admin. Called by: the table of calls.
+"""The trash: turn it on, list it, empty it, restore from it.
 
 Invariant: each call does a bounded part and says where the next one continues, so that it can be interrupted and
 repeated. Emptying removes nothing that was deleted after the operator looked. A visitor of the console (`caller`) also

@@ -1,4 +1,4 @@
-"""What buckets and users hold, their quotas, and compression.        Floor: admin. Called by: the table of calls.
+"""What buckets and users hold, their quotas, and compression.
 
 Invariant: the figures of one response are those of one log index, after every write that was acknowledged before the
 call.

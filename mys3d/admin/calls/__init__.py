@@ -1,6 +1,6 @@
-"""The table of the admin API: what each call is named, takes, and needs.    Floor: admin (pure). Called by: web, cli.
+"""The table of the admin API: what each call is named, takes, and needs.
 
-Law: a call is declared once, here: the HTTP API, the command line (`mys3d admin`) and its reference page read this
+Invariant: a call is declared only here. The API, the command line (`mys3d admin`) and its reference page read this
 table. It imports no engine, so that the command line prints the help of a call quickly. The handler of a call
 registers itself with `handlers.handles`.
 

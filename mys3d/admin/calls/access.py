@@ -1,4 +1,4 @@
-"""Calls about users, keys, groups and policies.        Floor: admin (pure)."""
+"""Calls about users, keys, groups and policies."""
 
 import enum
 from typing import Annotated

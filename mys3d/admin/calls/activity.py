@@ -1,4 +1,4 @@
-"""Calls that show what happened: refusals, the audit log, requests and load.        Floor: admin (pure)."""
+"""Calls that show what happened: refusals, the audit log, requests and load."""
 
 import enum
 from typing import Annotated

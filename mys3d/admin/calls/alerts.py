@@ -1,4 +1,4 @@
-"""Calls about the webhook that receives problems.        Floor: admin (pure). Called by: web, cli."""
+"""Calls about the webhook that receives problems."""
 
 from typing import Annotated
 

@@ -1,4 +1,4 @@
-"""Calls about buckets and what they hold.        Floor: admin (pure)."""
+"""Calls about buckets and what they hold."""
 
 from typing import Annotated
 

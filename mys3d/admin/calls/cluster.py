@@ -1,4 +1,4 @@
-"""Calls about the cluster: its nodes, settings, damage and backups.        Floor: admin (pure)."""
+"""Calls about the cluster: its nodes, settings, damage and backups."""
 
 from typing import Annotated, Optional, cast
 

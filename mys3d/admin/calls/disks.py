@@ -1,4 +1,4 @@
-"""Admin calls that manage disks and fault tolerance.        Floor: admin (pure).
+"""Admin calls that manage disks and fault tolerance.
 
 A disk may get the keys of the cluster, so the calls that choose one grant access, and their plans look at the files of
 the server. Only root may make them.

@@ -1,4 +1,4 @@
-"""Calls about the keys that encrypt objects.        Floor: admin (pure)."""
+"""Calls about the keys that encrypt objects."""
 
 from typing import Annotated
 

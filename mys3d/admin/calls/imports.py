@@ -1,4 +1,4 @@
-"""Calls that import another store.        Floor: admin (pure)."""
+"""Calls that import another store."""
 
 from typing import Annotated
 

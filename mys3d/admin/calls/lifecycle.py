@@ -1,4 +1,4 @@
-"""Calls about lifecycle rules.        Floor: admin (pure)."""
+"""Calls about lifecycle rules."""
 
 import msgspec
 

@@ -1,4 +1,4 @@
-"""Calls about the replication of buckets.        Floor: admin (pure). Called by: web, cli."""
+"""Calls about the replication of buckets."""
 
 from typing import Annotated
 

@@ -1,4 +1,4 @@
-"""Calls that restore the snapshot of a bucket.        Floor: admin (pure)."""
+"""Calls that restore the snapshot of a bucket."""
 
 from typing import Annotated
 

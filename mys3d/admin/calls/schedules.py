@@ -1,4 +1,4 @@
-"""Calls about scheduled backups.        Floor: admin (pure). Called by: web, cli."""
+"""Calls about scheduled backups."""
 
 from typing import Annotated, Literal
 

@@ -1,4 +1,4 @@
-"""Calls about the snapshots of buckets.        Floor: admin (pure)."""
+"""Calls about the snapshots of buckets."""
 
 from typing import Annotated, Final
 

@@ -1,4 +1,4 @@
-"""Calls about usage, quotas, compression, the trash and reclaiming space.        Floor: admin (pure)."""
+"""Calls about usage, quotas, compression, the trash and reclaiming space."""
 
 from typing import Annotated
 

@@ -1,4 +1,4 @@
-"""What a call is, and the fields that many calls have.        Floor: admin (pure)."""
+"""What a call is, and the fields that many calls have."""
 
 import enum
 from collections.abc import Callable, Mapping

@@ -1,4 +1,4 @@
-"""Calls about the targets of events and replication.        Floor: admin (pure). Called by: web, cli."""
+"""Calls about the targets of events and replication."""
 
 from typing import Annotated
 

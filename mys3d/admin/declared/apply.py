@@ -1,4 +1,4 @@
-"""Adds what a document declares and the cluster lacks.        Floor: admin. Called by: the table of calls, node.
+"""Adds what a document declares and the cluster lacks.
 
 Invariant: what exists is never changed. At the start of a node each thing is added once for the whole cluster: one that
 was deleted later stays away until someone applies the document by hand. What was begun is noted before, and finished by

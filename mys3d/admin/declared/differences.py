@@ -1,6 +1,6 @@
-"""Where the cluster differs from what a document declares.        Floor: admin (pure). Called by: apply.
+"""Where the cluster differs from what a document declares.
 
-Law: only what the document says is compared, in its own words. No secret is ever a part of an answer.
+Invariant: only what the document says is compared, in its own words. No secret is ever a part of an answer.
 """
 
 import json

@@ -1,7 +1,7 @@
-"""Reads the file that declares buckets and users, and the files and variables it names.     Floor: admin.
+"""Reads the file that declares buckets and users, and the files and variables it names.
 
-Called by: cli, node. Law: every fault is reported at once, with its line; no secret is ever a part of one. A secret
-that cannot be read is no fault here: it is needed only while its key is missing.
+Invariant: every fault is reported at once, with its line; no secret is ever a part of one. A secret that cannot be read
+is no fault here: it is needed only while its key is missing.
 """
 
 import json

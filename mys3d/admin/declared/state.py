@@ -1,4 +1,4 @@
-"""What a file may declare: buckets, policies, groups, users and their keys.        Floor: admin. Called by: apply, cli.
+"""What a file may declare: buckets, policies, groups, users and their keys.
 
 Invariant: a document is read as a whole before anything is changed, and all its faults are found at once. What it does
 not say is not decided by it: a field that is None is left as it is.

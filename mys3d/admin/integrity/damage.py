@@ -1,4 +1,4 @@
-"""What is damaged or lost, and the scrubs that look for it.        Floor: admin. Called by: the table of calls.
+"""What is damaged or lost, and the scrubs that look for it.
 
 Invariant: rows are checked in a snapshot, in a thread, while the node keeps working; nodes are compared range by range,
 each at one log index. Only objects that are lost for good are ever removed, and only the exact versions that an

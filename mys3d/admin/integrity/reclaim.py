@@ -1,6 +1,6 @@
-"""Begins a run of `duties.reclaim`, or tells how far it is.        Floor: admin. Called by: the calls.
+"""Begins a run of `duties.reclaim`, or tells how far it is.
 
-Law: the call returns at once; the run goes on whether or not anyone asks again.
+Invariant: the call returns at once; the run goes on whether or not anyone asks again.
 """
 
 import trio

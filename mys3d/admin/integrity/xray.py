@@ -1,4 +1,4 @@
-"""X-ray: which nodes and disks hold an object, read and verified now.        Floor: admin. Called by: the calls.
+"""X-ray: which nodes and disks hold an object, read and verified now.
 
 Invariant: a copy is called good only if its node has read it from the disk for this call and compared it with its name.
 A call reads a bounded part of the object. What is damaged or missing is repaired as if a client had found it.

@@ -1,5 +1,4 @@
-"""The webhook for problems, and the problems as alerts and metrics read them.        Floor: admin. Called by: services,
-node.
+"""The webhook for problems, and the problems as alerts and metrics read them.
 
 Invariant: the URL of the webhook is never shown again. Metrics only count problems: who may scrape them learns no
 names.

@@ -1,4 +1,4 @@
-"""Why a request was refused, who did what, and what would be decided.        Floor: admin. Called by: the calls.
+"""Why a request was refused, who did what, and what would be decided.
 
 Invariant: every node answers for all: it asks each member for its own lines, and names those that did not answer.
 Reasons are for operators; the client whose request was refused never sees them.

@@ -1,5 +1,4 @@
-"""What nodes do now and did lately: charts, requests, and when disks will be full.        Floor: admin. Called by: the
-calls, node.
+"""What nodes do now and did lately: charts, requests, and when disks will be full.
 
 Each node keeps its own chart history and recent requests; only the history survives a restart. The called node asks the
 others and puts their parts together; an answer names the nodes that it is about, and those that did not tell theirs.

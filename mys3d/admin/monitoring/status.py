@@ -1,4 +1,4 @@
-"""The state of the whole cluster, as one record and one sentence.        Floor: admin. Called by: the calls, node.
+"""The state of the whole cluster, as one record and one sentence.
 
 Invariant: the sentence never promises more than is true now. "Can lose N nodes" means: any N of the nodes that are up
 may be lost for good now, and every object stays readable and writes continue (health/tolerance.py).

@@ -1,4 +1,4 @@
-"""The warnings that follow from the registry.        Floor: admin. Called by: status.
+"""The warnings that follow from the registry.
 
 Invariant: they are made from the rows that this node has applied, without waiting, so they are known without a
 majority.

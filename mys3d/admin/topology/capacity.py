@@ -1,7 +1,7 @@
-"""The capacity that a node announces after its disks have changed.        Floor: admin. Called by: disk_changes.
+"""The capacity that a node announces after its disks have changed.
 
-Law: partitions are rebalanced only while all storage nodes are reachable, no other layout change runs, and there is
-enough free space. With up to three machines each holds everything, so nothing moves between them.
+Invariant: partitions are rebalanced only while all storage nodes are reachable, no other layout change runs, and there
+is enough free space. With up to three machines each holds everything, so nothing moves between them.
 """
 
 from collections.abc import Mapping

@@ -1,6 +1,6 @@
-"""What holds for the whole cluster: settings, join tokens, its own keys.        Floor: admin. Called by: the calls.
+"""What holds for the whole cluster: settings, join tokens, its own keys.
 
-Law: what is answered was applied: a change after its own commit, a question after a barrier.
+Invariant: what is answered was applied: a change after its own commit, a question after a barrier.
 """
 
 from collections.abc import Callable

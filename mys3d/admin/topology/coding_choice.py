@@ -1,4 +1,4 @@
-"""What erasure coding gives and costs, and when it cannot be chosen.        Floor: admin (pure). Called by: survive.
+"""What erasure coding gives and costs, and when it cannot be chosen.
 
 A setting is accepted only if the objects fit in the form that it calls for. The risk of loss is stated for the present
 setup and for the planned one by the same model, unless a failure has made that model too hopeful.

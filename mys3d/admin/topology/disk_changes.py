@@ -1,4 +1,4 @@
-"""Listing, adding, replacing and removing disks.        Floor: admin. Called by: the calls.
+"""Listing, adding, replacing and removing disks.
 
 Invariant: a dry run writes nothing. Only root may pass a server path, even in a dry run. A disk can be identified by
 its mount point, its blob directory, or a symlink to either. The driver decides what is safe, and the duties move

@@ -1,7 +1,7 @@
-"""What a node says of its disks when it starts.        Floor: admin. Called by: node.
+"""What a node says of its disks when it starts.
 
-Law: it says what new writes get, from what this node knows alone; it asks no other node. Whoever has less protection
-than several directories suggest reads that here, with the command that helps.
+Invariant: it says what new writes get, from what this node knows alone; it asks no other node. Whoever has less
+protection than several directories suggest reads that here, with the command that helps.
 """
 
 from collections import Counter

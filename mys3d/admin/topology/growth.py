@@ -1,6 +1,6 @@
-"""What a machine that joins or leaves does to the protection.        Floor: admin (pure).
+"""What a machine that joins or leaves does to the protection.
 
-Called by: cluster (tokens), greeting, members. Invariant: no step lowers the number of failures that are survived, with
+Invariant: no step lowers the number of failures that are survived, with
 or without a pause, unless a note has said so before. tests/admin/topology/test_growth.py compares them with the model.
 """
 

@@ -1,7 +1,7 @@
 """Drain, replace or remove a member, begin its maintenance, and decide whether it may be stopped.
 
 Invariant: a plan is shown before anything moves, and the change follows it. The operator's intent is stored in the
-member's row, so any leader can carry it out (duties/membership/changes.py). The removal of a node that answers, or of one of
+member's row, so any leader can carry it out (duties/membership). The removal of a node that answers, or of one of
 the last three that hold copies, has to be forced twice. "It may be stopped" means that reads and writes continue while
 it is away; if that is not certain, the answer is no.
 """

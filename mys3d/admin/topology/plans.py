@@ -1,6 +1,6 @@
-"""What a change of disks, machines or `survive` costs and protects, and how far it is.        Floor: admin (pure).
+"""What a change of disks, machines or `survive` costs and protects, and how far it is.
 
-Called by: survive, disk_changes, growth. Invariant: a plan compares two setups by the one model of failures
+Invariant: a plan compares two setups by the one model of failures
 (health/tolerance.py), and names every figure that becomes lower. Work is done only when the nodes report so.
 """
 

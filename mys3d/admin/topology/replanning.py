@@ -1,6 +1,6 @@
-"""Where shards would go after a change of disks, machines or settings.        Floor: admin.
+"""Where shards would go after a change of disks, machines or settings.
 
-Called by: survive, disk_changes, growth. A preview uses the functions of the planner (duties/erasure/planner.py), so it
+A preview uses the functions of the planner (duties/erasure/planner.py), so it
 shows the table that the planner will choose if nothing else changes.
 """
 

@@ -1,4 +1,4 @@
-"""The setting `survive`: what it gives now, and the plan to change it.        Floor: admin. Called by: the calls.
+"""The setting `survive`: what it gives now, and the plan to change it.
 
 Invariant: it is raised only if the disks and their room can keep the promise, by whichever call. It lowers protection,
 or switches erasure coding, only through the call that shows the plan.

@@ -1,7 +1,8 @@
-"""What a backup reads from a running cluster: frozen rows and their blobs.    Floor: admin. Called by: the calls.
+"""What a backup reads from a running cluster: frozen rows and their blobs.
 
-Law: garbage collection pauses before the rows are frozen, and for as long as the backup keeps calling, so every blob
-that the frozen rows name stays until it is copied (docs/decisions/0027-backups.md). Every byte returned was verified.
+Invariant: garbage collection pauses before the rows are frozen, and for as long as the backup keeps calling, so every
+blob that the frozen rows name stays until it is copied (docs/decisions/0027-backups.md). Every byte returned was
+verified.
 """
 
 from collections.abc import Sequence

@@ -1,8 +1,7 @@
-"""The backups of a cluster as status, warnings and metrics show them.        Floor: admin. Called by: status, warnings,
-schedules, node.
+"""The backups of a cluster as status, warnings and metrics show them.
 
-Law: all of it follows from the rows that this node has applied, so it is known without a majority. A warning ends with
-the backup that succeeds, and changes neither the health nor an exit code.
+Invariant: all of it follows from the rows that this node has applied, so it is known without a majority. A warning ends
+with the backup that succeeds, and changes neither the health nor an exit code.
 """
 
 from collections.abc import Iterator

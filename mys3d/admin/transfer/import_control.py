@@ -1,7 +1,7 @@
-"""Begins, confirms, cancels and finishes imports, and keeps the keys of their source.        Floor: admin.
+"""Begins, confirms, cancels and finishes imports, and keeps the keys of their source.
 
-Called by: imports, importer. All functions that propose raise Rejected, Unavailable and OutcomeUnknown.
-Law: the keys are sealed like the secret of a target, so a rotation of the cluster key covers them.
+All functions that propose raise Rejected, Unavailable and OutcomeUnknown.
+Invariant: the keys are sealed like the secret of a target, so a rotation of the cluster key covers them.
 """
 
 from collections.abc import Iterable

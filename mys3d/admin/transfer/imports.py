@@ -1,4 +1,4 @@
-"""Begin, confirm, follow, cancel and finish an import.        Floor: admin. Called by: the table of calls, status.
+"""Begin, confirm, follow, cancel and finish an import.
 
 Invariant: each call can be repeated after a lost response. No response contains the keys of the source. A plan that
 does not fit is confirmed only if the caller insists. Each function raises Rejected, Unavailable or OutcomeUnknown.

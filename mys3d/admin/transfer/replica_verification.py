@@ -1,4 +1,4 @@
-"""Compares a bucket with its replication target, page by page.        Floor: admin. Called by: services.
+"""Compares a bucket with its replication target, page by page.
 
 Invariant: one call compares a bounded number of versions and bytes, and returns where the next one continues. No copy
 is deleted or written here: a repair only queues versions. One that changes meanwhile is not reported.

@@ -1,4 +1,4 @@
-"""Sets up the replication of a bucket, and shows how far it is.        Floor: admin. Called by: services, minio.
+"""Sets up the replication of a bucket, and shows how far it is.
 
 Invariant: nothing is changed here before the other store has accepted the credentials. Adding can be repeated.
 """

@@ -1,4 +1,4 @@
-"""Sets, runs, pauses and removes backup schedules.        Floor: admin. Called by: services.
+"""Sets, runs, pauses and removes backup schedules.
 
 Invariant: a destination is stored only after this node has written to it. Its secret key is never shown again.
 """

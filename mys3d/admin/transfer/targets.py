@@ -1,4 +1,4 @@
-"""Adds, lists and removes the targets of events and replication.        Floor: admin. Called by: services.
+"""Adds, lists and removes the targets of events and replication.
 
 Invariant: the secret of a target is never shown again.
 """

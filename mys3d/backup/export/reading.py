@@ -1,6 +1,6 @@
-"""Reads the objects of an export from packs or volumes.        Floor: backup. Called by: job, plan.
+"""Reads the objects of an export from packs or volumes.
 
-Law: every blob is verified by its digest before it is used, and another copy or its shards are tried if it fails.
+Invariant: every blob is verified by its digest before it is used, and another copy or its shards are tried if it fails.
 Bodies are cut into blobs and decrypted by the engine's code, as for a GET.
 """
 

@@ -1,4 +1,4 @@
-"""`apply`: add what a file declares and the cluster lacks.        Floor: top. Called by: root.
+"""`apply`: add what a file declares and the cluster lacks.
 
 Invariant: nothing that exists is changed, and with a fault anywhere in the file nothing is. A new secret is shown once,
 or is in the file that was named for it before the command ends.

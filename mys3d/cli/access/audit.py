@@ -1,4 +1,4 @@
-"""`why`, `audit` and `policy simulate`: who may do what, and who did.        Floor: top. Called by: root, rights.
+"""`why`, `audit` and `policy simulate`: who may do what, and who did.
 
 Invariant: any node of the cluster answers for all. A node that did not answer is named, since it may know more.
 """

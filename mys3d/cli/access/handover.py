@@ -1,4 +1,4 @@
-"""`handover`: a bucket and a key for someone, with what to paste.        Floor: top. Called by: root."""
+"""`handover`: a bucket and a key for someone, with what to paste."""
 
 import click
 import msgspec

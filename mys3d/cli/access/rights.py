@@ -1,6 +1,6 @@
-"""`group`, `policy`, and what users may do.        Floor: top. Called by: root, access.
+"""`group`, `policy`, and what users may do.
 
-Law: a command that changes a right prints the rights as they are afterwards.
+Invariant: a command that changes a right prints the rights as they are afterwards.
 """
 
 from typing import Any

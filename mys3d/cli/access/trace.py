@@ -1,6 +1,6 @@
-"""`trace`: requests to S3 as they are served.        Floor: top. Called by: root.
+"""`trace`: requests to S3 as they are served.
 
-Law: nodes note fast requests only while this command asks.
+Invariant: nodes note fast requests only while this command asks.
 """
 
 import time

@@ -1,4 +1,4 @@
-"""`user`, `key` and `env`: users, their access keys, and root's.        Floor: top. Called by: root, bench.
+"""`user`, `key` and `env`: users, their access keys, and root's.
 
 Invariant: a printed key was accepted by S3 at that moment. The file of a generated key is read only if the node runs an
 earlier release, which cannot return the key.

@@ -1,6 +1,6 @@
-"""`backup`, and the way to its subcommands.        Floor: top. Called by: root.
+"""`backup`, and the way to its subcommands.
 
-Law: the plan is printed before anything is written; an interrupted run continues when the command is repeated.
+Invariant: the plan is printed before anything is written; an interrupted run continues when the command is repeated.
 """
 
 import json

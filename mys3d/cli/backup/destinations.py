@@ -1,7 +1,4 @@
-"""What the commands that read or write backups share: the destination, its errors, and progress.
-
-Floor: top. Called by: backup, restore, export.
-"""
+"""What the commands that read or write backups share: the destination, its errors, and progress."""
 
 import os
 import time

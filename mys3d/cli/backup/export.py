@@ -1,7 +1,7 @@
-"""`export`: writes the objects of a backup, or of stopped nodes, as plain files.        Floor: top. Called by: root.
+"""`export`: writes the objects of a backup, or of stopped nodes, as plain files.
 
-Law: the plan is printed before anything is written, and the source is never written to. Exit code 0 means that every
-selected object was exported, from metadata that is known to be complete.
+Invariant: the plan is printed before anything is written, and the source is never written to. Exit code 0 means that
+every selected object was exported, from metadata that is known to be complete.
 """
 
 import base64

@@ -1,4 +1,4 @@
-"""The state of a backup schedule as text.        Floor: top (pure). Called by: schedule, status_table."""
+"""The state of a backup schedule as text."""
 
 import time
 from collections.abc import Iterator

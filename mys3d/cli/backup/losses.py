@@ -1,6 +1,6 @@
-"""Lists the objects that a backup cannot restore.        Floor: top. Called by: restore, verify.
+"""Lists the objects that a backup cannot restore.
 
-Law: the terminal and JSON get a bounded number of them, and a file gets all.
+Invariant: the terminal and JSON get a bounded number of them, and a file gets all.
 """
 
 import json

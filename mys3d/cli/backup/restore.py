@@ -1,6 +1,6 @@
-"""`restore`.        Floor: top. Called by: root.
+"""`restore`.
 
-Law: the plan is printed before anything is written; an interrupted run continues when the command is repeated.
+Invariant: the plan is printed before anything is written; an interrupted run continues when the command is repeated.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""`backup schedule`: backups that the cluster makes by itself.        Floor: top. Called by: backup.
+"""`backup schedule`: backups that the cluster makes by itself.
 
 Invariant: the keys of a bucket come from the environment, as for `mys3d backup`, and never from an argument.
 """

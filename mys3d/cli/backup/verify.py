@@ -1,7 +1,7 @@
-"""`backup verify`.        Floor: top. Called by: backup.
+"""`backup verify`.
 
-Law: the answer says what was checked and what was not. The exit code tells damage that costs nothing yet (8) from a
-backup that cannot be restored completely (1).
+Invariant: the answer says what was checked and what was not. The exit code tells damage that costs nothing yet (8) from
+a backup that cannot be restored completely (1).
 """
 
 import json

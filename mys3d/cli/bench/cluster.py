@@ -1,7 +1,7 @@
-"""A cluster of mys3d whose nodes are machines on a switch, and the state of its copies.        Floor: top.
+"""A cluster of mys3d whose nodes are machines on a switch, and the state of its copies.
 
-Called by: network. Law: the nodes are started and joined by the ordinary commands, with default settings. Copies count
-as complete only when `xray` has read every blob on every home.
+Invariant: the nodes are started and joined by the ordinary commands, with default settings. Copies count as complete
+only when `xray` has read every blob on every home.
 """
 
 import secrets

@@ -1,6 +1,7 @@
-"""`mys3d bench`: measure this cluster, and others beside it.        Floor: top. Called by: root.
+"""`mys3d bench`: measure this cluster, and others beside it.
 
-Law: a run with errors fails unless they were allowed, and what was known when a run broke off is reported all the same.
+Invariant: a run with errors fails unless they were allowed, and what was known when a run broke off is reported all the
+same.
 """
 
 import math

@@ -1,6 +1,6 @@
-"""`mys3d bench kill-node`: kill a node under load, prove that nothing is lost.        Floor: top.
+"""`mys3d bench kill-node`: kill a node under load, prove that nothing is lost.
 
-Called by: commands. Law: it kills only nodes of `mys3d dev` on this machine, by the supervisor's own command.
+Invariant: it kills only nodes of `mys3d dev` on this machine, by the supervisor's own command.
 """
 
 import time

@@ -1,7 +1,7 @@
-"""`mys3d bench network`: large transfers through one node, on limited ports.        Floor: top. Called by: commands.
+"""`mys3d bench network`: large transfers through one node, on limited ports.
 
-Law: wrong options and missing programs are refused before anything starts, and the turns that were measured before a
-run broke off are reported all the same.
+Invariant: wrong options and missing programs are refused before anything starts, and the turns that were measured
+before a run broke off are reported all the same.
 """
 
 from collections.abc import Iterator, Mapping, Sequence

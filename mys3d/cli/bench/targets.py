@@ -1,9 +1,8 @@
-"""The stores that `mys3d bench` measures: those that run, and those started for this run.        Floor: top.
+"""The stores that `mys3d bench` measures: those that run, and those started for this run.
 
-Called by: commands, kill_node. Law: a secret need not be typed where others can read it: ready files, data directories
-and the environment do as well. Everything that is started here ends with us, however we end, because we hold its
-standard input; what it wrote is removed, unless we are killed. A server that does not start is named with the end of
-its log.
+Invariant: a secret need not be typed where others can read it: ready files, data directories and the environment do as
+well. Everything that is started here ends with us, however we end, because we hold its standard input; what it wrote is
+removed, unless we are killed. A server that does not start is named with the end of its log.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""`bucket`: list, create, compress, count, empty and delete buckets.        Floor: top. Called by: root.
+"""`bucket`: list, create, compress, count, empty and delete buckets.
 
 Invariant: nothing is deleted that was not counted and confirmed before. An interrupted command may be typed again.
 """

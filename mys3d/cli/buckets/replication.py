@@ -1,4 +1,4 @@
-"""`replicate`: keeps a copy of a bucket in another store.        Floor: top. Called by: root.
+"""`replicate`: keeps a copy of a bucket in another store.
 
 Invariant: a secret is typed or read from a file, never given as an argument. A target in trouble shows in the exit
 code.

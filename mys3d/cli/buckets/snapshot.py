@@ -1,4 +1,4 @@
-"""`snapshot`: take, list, schedule and delete the snapshots of buckets.        Floor: top. Called by: root.
+"""`snapshot`: take, list, schedule and delete the snapshots of buckets.
 
 Invariant: only the snapshot that the operator confirmed is deleted, even if its name was used again meanwhile.
 """

@@ -1,4 +1,4 @@
-"""`snapshot restore`, and the commands that follow, resume and cancel it.        Floor: top. Called by: snapshot.
+"""`snapshot restore`, and the commands that follow, resume and cancel it.
 
 Invariant: nothing begins before its plan was shown, nor while the plan says that it would be blocked. The restore runs
 in the cluster: this command only watches it, and exit code 0 of a command that watched means that every key was

@@ -1,4 +1,4 @@
-"""`target`: the servers that receive events and replicas.        Floor: top. Called by: root.
+"""`target`: the servers that receive events and replicas.
 
 Invariant: a secret is read from a file, because every account of a machine can see the arguments of a process.
 """

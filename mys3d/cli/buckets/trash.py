@@ -1,4 +1,4 @@
-"""`trash` and `undo`: keep what is deleted for some days, and restore it.        Floor: top. Called by: root.
+"""`trash` and `undo`: keep what is deleted for some days, and restore it.
 
 Invariant: only emptying the trash destroys something, so only that asks. An interrupted command may be typed again.
 """

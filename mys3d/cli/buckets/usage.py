@@ -1,4 +1,4 @@
-"""`usage` and `quota`: what buckets and users hold, and how much they may.        Floor: top. Called by: root."""
+"""`usage` and `quota`: what buckets and users hold, and how much they may."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""`alerts`: the webhook that receives the problems of the cluster.        Floor: top. Called by: root.
+"""`alerts`: the webhook that receives the problems of the cluster.
 
 Invariant: its URL is a secret, so it is typed or read from a file: every account can see the arguments of a process.
 """

@@ -1,4 +1,4 @@
-"""What `mys3d survive` prints about erasure coding.        Floor: top. Called by: disks."""
+"""What `mys3d survive` prints about erasure coding."""
 
 from collections.abc import Iterator
 

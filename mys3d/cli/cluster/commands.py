@@ -1,4 +1,4 @@
-"""Commands about the whole cluster: its state, settings, tokens and keys.        Floor: top. Called by: root."""
+"""Commands about the whole cluster: its state, settings, tokens and keys."""
 
 import shlex
 import sys

@@ -1,4 +1,4 @@
-"""`doctor` and `lost`: report damage and lost objects.        Floor: top. Called by: root.
+"""`doctor` and `lost`: report damage and lost objects.
 
 Invariant: a running node is queried; the files of a stopped one are read and not changed. Only objects that were listed
 before are removed, and none that an absent node may still hold. A warning changes neither the answer nor the exit code.

@@ -1,4 +1,4 @@
-"""`survive` and `disk`: the protection of a node's disks, and their life.        Floor: top. Called by: root.
+"""`survive` and `disk`: the protection of a node's disks, and their life.
 
 Invariant: the plan is shown before anything moves, and nothing begins without confirmation. Once begun, it continues
 without this command. After waiting, exit code 0 means that every copy, shard and mirror is made.

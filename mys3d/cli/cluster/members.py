@@ -1,4 +1,4 @@
-"""Commands that take a node out of the cluster's work, for a while or for good.        Floor: top. Called by: root.
+"""Commands that take a node out of the cluster's work, for a while or for good.
 
 Invariant: the plan is shown before anything moves, and nothing begins without confirmation. Once begun, it continues
 without this command.

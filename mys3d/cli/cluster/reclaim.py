@@ -1,4 +1,4 @@
-"""`reclaim`: frees the space of deleted objects now.        Floor: top. Called by: root.
+"""`reclaim`: frees the space of deleted objects now.
 
 Invariant: exit code 0 means that every node has finished and nothing stood in the way.
 """

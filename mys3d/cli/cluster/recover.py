@@ -1,7 +1,7 @@
-"""`recover`: makes a cluster of one from a surviving node.        Floor: top. Called by: root.
+"""`recover`: makes a cluster of one from a surviving node.
 
-Law: it reports what the node holds and what may be lost before it changes anything; the operator confirms by typing the
-node's name.
+Invariant: it reports what the node holds and what may be lost before it changes anything; the operator confirms by
+typing the node's name.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""`scrub`: reads every blob again, and shows the results.        Floor: top. Called by: root, status_table.
+"""`scrub`: reads every blob again, and shows the results.
 
 Invariant: damage that is not repaired yet is shown clearly, and a node that did not answer never counts as healthy.
 """

@@ -1,4 +1,4 @@
-"""The output of `mys3d status` for a person.        Floor: top (pure). Called by: status.
+"""The output of `mys3d status` for a person.
 
 Invariant: colour is never the only sign; every number carries its unit.
 """

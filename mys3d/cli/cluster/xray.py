@@ -1,4 +1,4 @@
-"""`xray`: which nodes and disks hold an object now.        Floor: top. Called by: root."""
+"""`xray`: which nodes and disks hold an object now."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence

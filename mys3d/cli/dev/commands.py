@@ -1,6 +1,6 @@
-"""`mys3d dev`, what it prints, and its commands while it runs.        Floor: top. Called by: root.
+"""`mys3d dev`, what it prints, and its commands while it runs.
 
-Law: every command that is printed works exactly as printed, in the directory it was printed in.
+Invariant: every command that is printed works exactly as printed, in the directory it was printed in.
 """
 
 import os

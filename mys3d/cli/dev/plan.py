@@ -1,7 +1,6 @@
-"""The names, ports and directories of a `mys3d dev` cluster.        Floor: top (pure). Called by: the supervisor and
-its commands.
+"""The names, ports and directories of a `mys3d dev` cluster.
 
-Law: names, ports and directories follow from the data directory, the first port and the number of nodes alone.
+Invariant: names, ports and directories follow from the data directory, the first port and the number of nodes alone.
 """
 
 import json

@@ -1,8 +1,8 @@
-"""The nodes of `mys3d dev` as processes: started, watched, restarted, killed.        Floor: top.
+"""The nodes of `mys3d dev` as processes: started, watched, restarted, killed.
 
-Called by: supervisor, commands. Law: a node that ends unexpectedly is started again, each time a little later; one that
-was killed on purpose stays down. A directory has one supervisor, by a lock that the kernel releases when its holder
-dies. A process of an earlier run is ended only when its own command line proves that it is a node of this directory.
+Invariant: a node that ends unexpectedly is started again, each time a little later; one that was killed on purpose
+stays down. A directory has one supervisor, by a lock that the kernel releases when its holder dies. A process of an
+earlier run is ended only when its own command line proves that it is a node of this directory.
 """
 
 import enum

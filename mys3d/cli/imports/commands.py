@@ -1,4 +1,4 @@
-"""`import`, and the commands that follow, confirm, cancel and finish one.        Floor: top. Called by: root.
+"""`import`, and the commands that follow, confirm, cancel and finish one.
 
 Invariant: nothing is copied before the plan was shown. The import runs in the cluster, and this command only watches
 it. Exit code 0 of a command that watched it to its end means that the comparison found no difference.

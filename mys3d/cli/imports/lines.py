@@ -1,4 +1,4 @@
-"""The plan, the progress and the result of an import, as text.        Floor: top (pure). Called by: imports, status.
+"""The plan, the progress and the result of an import, as text.
 
 Invariant: names and sentences of the source are never part of a suggested command.
 """

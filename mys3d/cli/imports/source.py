@@ -1,6 +1,6 @@
-"""The source that `mys3d import` names, and its keys.        Floor: top. Called by: imports.
+"""The source that `mys3d import` names, and its keys.
 
-Law: a secret comes from the environment or from a prompt without echo, never from an argument.
+Invariant: a secret comes from the environment or from a prompt without echo, never from an argument.
 """
 
 import os

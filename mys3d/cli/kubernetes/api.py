@@ -1,8 +1,8 @@
-"""Requests from a pod to its API server, and to the health checks of other pods.        Floor: top.
+"""Requests from a pod to its API server, and to the health checks of other pods.
 
-Called by: controller, commands. Law: both are inside the Kubernetes cluster, so no proxy is used. The token of the
-service account goes only to a server that the account's authority has certified; it is read for each request, because
-the kubelet renews it. Source: Kubernetes, "Accessing the Kubernetes API from a Pod".
+Invariant: both are inside the Kubernetes cluster, so no proxy is used. The token of the service account goes only to a
+server that the account's authority has certified; it is read for each request, because the kubelet renews it. Source:
+Kubernetes, "Accessing the Kubernetes API from a Pod".
 """
 
 import json

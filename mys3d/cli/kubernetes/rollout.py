@@ -1,7 +1,8 @@
-"""Which pod is replaced next, and how many pods the cluster needs.        Floor: top (pure). Called by: controller.
+"""Which pod is replaced next, and how many pods the cluster needs.
 
-Law: a node that serves is stopped only while all other pods are ready, no member is away or behind, and every node says
-that it could be stopped. What is not known counts as a no, and so does a reason that this release does not know.
+Invariant: a node that serves is stopped only while all other pods are ready, no member is away or behind, and every
+node says that it could be stopped. What is not known counts as a no, and so does a reason that this release does not
+know.
 """
 
 from collections.abc import Callable, Mapping

@@ -1,6 +1,6 @@
-"""Which account a node runs as when a container starts it as root.        Floor: top. Called by: start, join, server.
+"""Which account a node runs as when a container starts it as root.
 
-Law: the node owns its files and can do no more than its account. A mounted directory of any owner works: the node
+Invariant: the node owns its files and can do no more than its account. A mounted directory of any owner works: the node
 becomes that owner, and what belongs to root is given to the account of the image. Outside the image, which names its
 account in MYS3D_ACCOUNT, nothing is changed.
 """

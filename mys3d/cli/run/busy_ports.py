@@ -1,6 +1,6 @@
-"""Which ports are in use, and by which process.        Floor: top. Called by: start, join, dev, bench.
+"""Which ports are in use, and by which process.
 
-Law: a port is tested by binding it as a server does; the name of its owner is known on Linux only.
+Invariant: a port is tested by binding it as a server does; the name of its owner is known on Linux only.
 """
 
 import errno

@@ -1,4 +1,4 @@
-"""What a starting node says about its console.        Floor: top. Called by: start, dev.
+"""What a starting node says about its console.
 
 Invariant: a link that signs in is root's secret, so `start` prints it only to a terminal, and never into a log.
 """

@@ -1,7 +1,7 @@
-"""Ends a process when its standard input closes, or gracefully on a signal.        Floor: top.
+"""Ends a process when its standard input closes, or gracefully on a signal.
 
-Called by: serving, dev, bench. Law: a process that starts nodes holds the other end of their standard input, so that
-they end when it ends, in any way.
+Invariant: a process that starts nodes holds the other end of their standard input, so that they end when it ends, in
+any way.
 """
 
 import os

@@ -1,7 +1,7 @@
-"""`server`: runs a node with the arguments of `minio server`.        Floor: top. Called by: root.
+"""`server`: runs a node with the arguments of `minio server`.
 
-Law: what a command line of MinIO says means the same here, or is refused with the reason. Everything else is as with
-`start`: the directory remembers its node, and one node is already a cluster.
+Invariant: what a command line of MinIO says means the same here, or is refused with the reason. Everything else is as
+with `start`: the directory remembers its node, and one node is already a cluster.
 """
 
 import os

@@ -1,6 +1,6 @@
-"""Runs one node until it is stopped, and tunes its memory.        Floor: top. Called by: start, join.
+"""Runs one node until it is stopped, and tunes its memory.
 
-Law: SIGTERM, Ctrl-C and, for a node of `mys3d dev`, the end of its supervisor all stop a node gracefully.
+Invariant: SIGTERM, Ctrl-C and, for a node of `mys3d dev`, the end of its supervisor all stop a node gracefully.
 """
 
 import ctypes

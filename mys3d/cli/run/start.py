@@ -1,7 +1,7 @@
-"""`start` and `join`: the two commands that run a node.        Floor: top. Called by: root.
+"""`start` and `join`: the two commands that run a node.
 
-Law: every account of a machine can read the arguments of its processes, so a token can also come from standard input
-or a file. Arguments win over the environment.
+Invariant: every account of a machine can read the arguments of its processes, so a token can also come from standard
+input or a file. Arguments win over the environment.
 """
 
 import codecs

@@ -1,7 +1,8 @@
-"""A node that keeps nothing, for tests.        Floor: top. Called by: start.
+"""A node that keeps nothing, for tests.
 
-Law: everything lies in a new directory that is removed when the node ends, and never in one that someone named. Only
-here a cluster that was given no root key has one that everyone knows; outside a container no other machine reaches it.
+Invariant: everything lies in a new directory that is removed when the node ends, and never in one that someone named.
+Only here a cluster that was given no root key has one that everyone knows; outside a container no other machine reaches
+it.
 """
 
 import os

@@ -1,6 +1,7 @@
-"""What `join --witness` says and asks before it joins.        Floor: top. Called by: start.
+"""What `join --witness` says and asks before it joins.
 
-Law: writes on a single machine are switched on only by the flag or by a yes on a terminal, after their risk was shown.
+Invariant: writes on a single machine are switched on only by the flag or by a yes on a terminal, after their risk was
+shown.
 """
 
 import sys

@@ -1,9 +1,9 @@
-"""Brings the mirrors into agreement at a start.        Floor: driver. Called by: mirrors, mirrored_journal.
+"""Brings the mirrors into agreement at a start.
 
 Every listed mirror has every acknowledged write, so journals differ only by a write that was under way, or by damage.
-Law: the most advanced journal counts, and the others get its entries, term and vote by one ordinary write each, so a
-crash here leaves what a crash can always leave. A journal without segments is new only if no other has any. A mirror
-stays only if its own journal continues its own rows. Nothing is recorded here, and nothing is removed.
+Invariant: the most advanced journal counts, and the others get its entries, term and vote by one ordinary write each,
+so a crash here leaves what a crash can always leave. A journal without segments is new only if no other has any. A
+mirror stays only if its own journal continues its own rows. Nothing is recorded here, and nothing is removed.
 """
 
 import errno

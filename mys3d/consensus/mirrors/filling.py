@@ -1,10 +1,10 @@
-"""Fills a new mirror while the node serves.        Floor: driver. Called by: mirrors.
+"""Fills a new mirror while the node serves.
 
 The rows are copied twice: the second copy brings only the files that are new, so few batches wait meanwhile. Then the
 store receives every batch and takes part in every flush. The journal's segments are copied and verified; what was
 appended since then follows under the journal's lock, under which the mirror is also recorded.
-Law: until then no list names the place, so a crash or an error may leave anything in it. Its rows are flushed before
-its journal is copied, so its journal begins below its rows. Only files with our own names are removed.
+Invariant: until then no list names the place, so a crash or an error may leave anything in it. Its rows are flushed
+before its journal is copied, so its journal begins below its rows. Only files with our own names are removed.
 """
 
 import os

@@ -1,7 +1,7 @@
-"""One journal on several disks.        Floor: driver. Called by: consensus, as its `Disk`; mirrors.
+"""One journal on several disks.
 
-Law: a write goes to all mirrors at once, and returns only when every mirror of the last recorded list has it. A mirror
-that fails, or hangs after another has finished, is lost. A single mirror is written by the calling thread.
+Invariant: a write goes to all mirrors at once, and returns only when every mirror of the last recorded list has it. A
+mirror that fails, or hangs after another has finished, is lost. A single mirror is written by the calling thread.
 """
 
 from collections.abc import Callable

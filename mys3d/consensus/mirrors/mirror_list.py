@@ -1,8 +1,9 @@
-"""Which mirrors of journal and registry are in use.        Floor: driver. Called by: mirrors and its parts.
+"""Which mirrors of journal and registry are in use.
 
-Law: the last mirror is never lost, and when all fail together none is: their errors are the node's. A mirror is lost in
-memory at once, from any thread, and is not used again. The loss is recorded under the journal's lock, before any write
-of the journal returns. A mirror is closed only after its last job has ended, which on a hung disk may be never.
+Invariant: the last mirror is never lost, and when all fail together none is: their errors are the node's. A mirror is
+lost in memory at once, from any thread, and is not used again. The loss is recorded under the journal's lock, before
+any write of the journal returns. A mirror is closed only after its last job has ended, which on a hung disk may be
+never.
 """
 
 import errno

@@ -1,8 +1,8 @@
-"""A journal and a registry that are kept on several disks.        Floor: driver. Called by: node.
+"""A journal and a registry that are kept on several disks.
 
 Raft sees one `Disk` and one `SnapshotStore`. The node chooses the places and keeps the list of mirrors durably.
-Law: every mirror of the last recorded list has every acknowledged write, and rows that its own journal continues, so
-the node can start from any one of them. With one mirror everything happens as without this module.
+Invariant: every mirror of the last recorded list has every acknowledged write, and rows that its own journal continues,
+so the node can start from any one of them. With one mirror everything happens as without this module.
 Source: docs/formats/journal.md, "Mirrors".
 """
 

@@ -1,7 +1,7 @@
-"""Reads rows from one mirror, and from the next when that fails.        Floor: driver. Called by: mirrored_store.
+"""Reads rows from one mirror, and from the next when that fails.
 
-Law: a reader changes only to a mirror with the same rows, so its caller notices nothing; a scan continues after the
-last row that it returned. Where there is no such mirror, the error reaches the caller.
+Invariant: a reader changes only to a mirror with the same rows, so its caller notices nothing; a scan continues after
+the last row that it returned. Where there is no such mirror, the error reaches the caller.
 LIMIT: lookups run on the event loop, so one that has to read from a hung disk stops the node until that read fails.
 """
 

@@ -1,6 +1,6 @@
-"""Snapshots for other nodes, and from them, on one of the mirrors.        Floor: driver. Called by: mirrored_store.
+"""Snapshots for other nodes, and from them, on one of the mirrors.
 
-Law: the failure of a disk that another mirror can stand in for is Unavailable to the caller, who starts again. A
+Invariant: the failure of a disk that another mirror can stand in for is Unavailable to the caller, who starts again. A
 received snapshot is installed on the mirror that received it: once it is complete, all other mirrors are lost, that is
 recorded, and none is added until it is installed or abandoned. So an install has the steps that it has on one disk.
 """

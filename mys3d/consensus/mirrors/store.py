@@ -1,10 +1,10 @@
-"""The registry's rows on several disks.        Floor: driver. Called by: consensus, as its `SnapshotStore`; mirrors.
+"""The registry's rows on several disks.
 
-Every mirror has a store that receives every batch. Law: only a *level* mirror is read, one whose rows are those of the
-last write. A write succeeds when a level mirror took it, and changes nothing otherwise. A mirror that stalls keeps its
-batches in a bounded backlog. One that is ahead after a crash skips the batches that it has; the batch that passes its
-index is right for it too, because a batch holds the last value of every row that its entries wrote. `flush` returns
-when every mirror has all rows on disk, so a journal is cut only below every store.
+Every mirror has a store that receives every batch. Invariant: only a *level* mirror is read, one whose rows are those
+of the last write. A write succeeds when a level mirror took it, and changes nothing otherwise. A mirror that stalls
+keeps its batches in a bounded backlog. One that is ahead after a crash skips the batches that it has; the batch that
+passes its index is right for it too, because a batch holds the last value of every row that its entries wrote. `flush`
+returns when every mirror has all rows on disk, so a journal is cut only below every store.
 """
 
 import math

@@ -1,7 +1,7 @@
-"""Runs one job for each mirror at the same time.        Floor: driver. Called by: mirror_list, mirrored_journal.
+"""Runs one job for each mirror at the same time.
 
-Law: the waiting thread makes no call to a disk itself, so it can leave a job that hangs behind. It is woken once, by
-the job that ends last. Time is counted in waits, so a process that was suspended does not take its disks for hung.
+Invariant: the waiting thread makes no call to a disk itself, so it can leave a job that hangs behind. It is woken once,
+by the job that ends last. Time is counted in waits, so a process that was suspended does not take its disks for hung.
 """
 
 import itertools

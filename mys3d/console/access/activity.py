@@ -1,4 +1,4 @@
-"""What happened, and what happens now.        Floor: web. Called by: frame."""
+"""What happened, and what happens now."""
 
 from functools import partial
 

@@ -1,4 +1,4 @@
-"""Say in words what a line of the audit log is about.        Floor: web. Called by: activity, why.
+"""Say in words what a line of the audit log is about.
 
 A sentence names the attempt, so it is also true of a request that was denied. An operation without a sentence of its
 own is shown by its description or name, with what it concerns. Names and keys are always escaped.

@@ -1,7 +1,7 @@
-"""Policies that can be clicked together.        Floor: web (pure). Called by: policies.
+"""Policies that can be clicked together.
 
-Law: a document is only shown as clicks when the same clicks write it again, statement by statement. So nothing that
-someone wrote by hand is lost.
+Invariant: a document is only shown as clicks when the same clicks write it again, statement by statement. So nothing
+that someone wrote by hand is lost.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""The keys that encrypt objects: listed, created and rotated.        Floor: web. Called by: frame."""
+"""The keys that encrypt objects: listed, created and rotated."""
 
 import re
 from typing import Final

@@ -1,4 +1,4 @@
-"""Groups: users that share policies.        Floor: web. Called by: frame."""
+"""Groups: users that share policies."""
 
 from functools import partial
 from http import HTTPStatus

@@ -1,6 +1,5 @@
-"""Create a key for one bucket, and show it on a card with what to paste into clients.        Floor: web.
+"""Create a key for one bucket, and show it on a card with what to paste into clients.
 
-Called by: frame.
 The secret is in one answer. A bucket that does not exist is created, after a confirmation.
 """
 

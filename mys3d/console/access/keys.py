@@ -1,4 +1,4 @@
-"""Access keys: those of the visitor, and those of any user for an administrator.        Floor: web. Called by: frame.
+"""Access keys: those of the visitor, and those of any user for an administrator.
 
 A secret is in one answer, and nowhere else: not in an address, a cookie, or a page that a browser keeps. A form with
 the field `own` is about the visitor's keys, and follows the rules of `own_keys`.

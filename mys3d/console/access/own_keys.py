@@ -1,4 +1,4 @@
-"""The rules by which a visitor of the console manages its own access keys.        Floor: web. Called by: keys.
+"""The rules by which a visitor of the console manages its own access keys.
 
 As with MinIO's service accounts, no policy has to allow it, but nothing may deny it: neither under IAM's name for the
 action nor under MinIO's. A key never does more than its user, and the pipeline refuses a new or enabled key to a

@@ -1,4 +1,4 @@
-"""Give permissions to users and groups, and take them away.        Floor: web. Called by: frame, the pages of users.
+"""Give permissions to users and groups, and take them away.
 
 No form grants anything by default: the access level and "all buckets" are explicit choices. Administrator access, and
 access to a bucket that does not exist, need a confirmation.

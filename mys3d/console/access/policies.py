@@ -1,4 +1,4 @@
-"""Policies that users and groups share, in a visual editor or as JSON.        Floor: web. Called by: frame.
+"""Policies that users and groups share, in a visual editor or as JSON.
 
 Switching between the two editors loses nothing. A change of a policy that is in use says whom it affects first.
 """

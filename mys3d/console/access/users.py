@@ -1,4 +1,4 @@
-"""Users: the list, the page of one, and its forms.        Floor: web. Called by: frame.
+"""Users: the list, the page of one, and its forms.
 
 A user that is created here may do nothing until it is given permissions. What a visitor may not see is left out, and
 the page names the missing permission.

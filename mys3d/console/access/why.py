@@ -1,4 +1,4 @@
-"""Why a request was refused, and who may do what.        Floor: web. Called by: frame.
+"""Why a request was refused, and who may do what.
 
 Invariant: reasons are for those who may see them. Everyone else learns of a request of their own what S3 answered and
 which permission it needs, which does not depend on whether an object exists.

@@ -1,4 +1,4 @@
-"""The tab General of a bucket's settings: figures, trend, compression and tags.        Floor: web. Called by: frame."""
+"""The tab General of a bucket's settings: figures, trend, compression and tags."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,6 +1,6 @@
-"""The tab Access of a bucket: public access, its block, the ACL and object ownership.        Floor: web.
+"""The tab Access of a bucket: public access, its block, the ACL and object ownership.
 
-Called by: frame. The forms of the bucket policy and of CORS are in `bucket_policy` and `bucket_cors`.
+The forms of the bucket policy and of CORS are in `bucket_policy` and `bucket_cors`.
 """
 
 import json

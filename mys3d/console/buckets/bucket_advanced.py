@@ -1,6 +1,6 @@
-"""The tab Advanced of a bucket: website, access logging, requester pays and tag-based access.        Floor: web.
+"""The tab Advanced of a bucket: website, access logging, requester pays and tag-based access.
 
-Called by: frame. Transfer acceleration is not offered, because it has no effect here.
+Transfer acceleration is not offered, because it has no effect here.
 """
 
 from typing import Final

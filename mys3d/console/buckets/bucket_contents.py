@@ -1,7 +1,7 @@
-"""Counting what a bucket or folder holds, emptying it, and deleting the bucket.        Floor: web. Called by: frame.
+"""Counting what a bucket or folder holds, emptying it, and deleting the bucket.
 
-Law: nothing is deleted before its number was shown and the name of the bucket was typed. The page asks for one part
-after another, so it shows how far it is, and closing it stops the work.
+Invariant: nothing is deleted before its number was shown and the name of the bucket was typed. The page asks for one
+part after another, so it shows how far it is, and closing it stops the work.
 """
 
 import re

@@ -1,4 +1,4 @@
-"""The forms for the CORS rules of a bucket.        Floor: web. Called by: frame."""
+"""The forms for the CORS rules of a bucket."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""Read and write the documents of a bucket as the visitor.        Floor: web. Called by: the tabs of its settings.
+"""Read and write the documents of a bucket as the visitor.
 
 A form changes the stored document, so the parts that it does not show stay. It sends the `mark` of what its page
 showed, and is refused if someone has changed the document since.

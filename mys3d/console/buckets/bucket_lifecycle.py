@@ -1,6 +1,6 @@
-"""The tab Lifecycle of a bucket: its rules in sentences, and the forms that change them.        Floor: web.
+"""The tab Lifecycle of a bucket: its rules in sentences, and the forms that change them.
 
-Called by: frame. A new or changed rule that deletes is saved only after the visitor has seen what it would delete now.
+A new or changed rule that deletes is saved only after the visitor has seen what it would delete now.
 """
 
 from collections.abc import Sequence

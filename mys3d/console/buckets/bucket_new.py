@@ -1,4 +1,4 @@
-"""Create a bucket with versioning, object lock, a trash and a quota.        Floor: web. Called by: frame.
+"""Create a bucket with versioning, object lock, a trash and a quota.
 
 The whole form is checked before the bucket exists. If a later step fails, the others are still taken, and the page
 says which took effect.

@@ -1,4 +1,4 @@
-"""The forms that change a bucket policy: as JSON, or one statement at a time.        Floor: web. Called by: frame.
+"""The forms that change a bucket policy: as JSON, or one statement at a time.
 
 Each of them asks first if the new policy makes something public, or ends the meaning that it had at MinIO.
 """

@@ -1,4 +1,4 @@
-"""The tab Data protection of a bucket: versioning, object lock and encryption.        Floor: web. Called by: frame."""
+"""The tab Data protection of a bucket: versioning, object lock and encryption."""
 
 from typing import Final
 

@@ -1,6 +1,6 @@
-"""The configuration documents of a bucket that the console reads and writes.        Floor: web (pure).
+"""The configuration documents of a bucket that the console reads and writes.
 
-Called by: the tabs of a bucket's settings. The permissions, the address and the root element of a document come from
+The permissions, the address and the root element of a document come from
 the operation table. A tree holds a document with the names of its XML elements or JSON fields.
 """
 

@@ -1,7 +1,4 @@
-"""Lifecycle rules in sentences, and the question before they are saved.        Floor: web.
-
-Called by: bucket_lifecycle.
-"""
+"""Lifecycle rules in sentences, and the question before they are saved."""
 
 from collections.abc import Sequence
 from functools import partial

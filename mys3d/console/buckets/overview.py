@@ -1,4 +1,4 @@
-"""The list of buckets.        Floor: web. Called by: frame.
+"""The list of buckets.
 
 A page costs the same however many buckets there are; a search reads a bounded number of names.
 """

@@ -1,4 +1,4 @@
-"""Read a configuration as people paste it, and write one as the AWS CLI does.        Floor: web. Called by: the pages.
+"""Read a configuration as people paste it, and write one as the AWS CLI does.
 
 Accepted are the JSON of the AWS CLI and of `mc`, and XML: alone, in a Markdown fence or inside a shell command, and
 with comments, trailing commas or typographic quotes. An unknown or repeated field is refused, never skipped: a

@@ -1,4 +1,4 @@
-"""Make a bucket or one of its folders public, and private again.        Floor: web. Called by: bucket_access.
+"""Make a bucket or one of its folders public, and private again.
 
 Closing a bucket takes effect with its first request, whatever policies and ACLs say. Opening lets everyone do what was
 asked for and nothing else. Statements about named users stay.

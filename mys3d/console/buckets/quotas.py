@@ -1,4 +1,4 @@
-"""The form for the quota of a bucket or a user.        Floor: web. Called by: frame."""
+"""The form for the quota of a bucket or a user."""
 
 from quart import Response
 

@@ -1,4 +1,4 @@
-"""Restore a bucket from a snapshot: options, plan, progress.        Floor: web. Called by: frame, snapshots.
+"""Restore a bucket from a snapshot: options, plan, progress.
 
 Nothing begins before its plan was shown and confirmed. The plan is made a part with each request. The restore runs in
 the cluster, so its page can be closed.

@@ -1,7 +1,4 @@
-"""The event rules or the replication rules of a bucket as one document, and as a text to edit.        Floor: web.
-
-Called by: bucket_events, replication_rules.
-"""
+"""The event rules or the replication rules of a bucket as one document, and as a text to edit."""
 
 from dataclasses import dataclass
 from typing import Any, Final

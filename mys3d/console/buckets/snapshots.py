@@ -1,4 +1,4 @@
-"""The snapshots of a bucket: list, take, schedule, delete.        Floor: web. Called by: frame.
+"""The snapshots of a bucket: list, take, schedule, delete.
 
 Everything is a call of the admin API, with the visitor's permissions. A snapshot is browsed on the pages of objects,
 under its bucket name.

@@ -1,4 +1,4 @@
-"""The trash of a bucket: list, restore, empty.        Floor: web. Called by: frame.
+"""The trash of a bucket: list, restore, empty.
 
 Everything is a call of the admin API, with the visitor's permissions. Long work is done a part with each request, so
 the page shows how far it is, and closing it stops the work.

@@ -1,4 +1,4 @@
-"""Plans and refusals about nodes and disks, in the words of the console.        Floor: web. Called by: the pages."""
+"""Plans and refusals about nodes and disks, in the words of the console."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,4 +1,4 @@
-"""The webhook that receives the problems of the cluster.        Floor: web. Called by: frame.
+"""The webhook that receives the problems of the cluster.
 
 Its URL and token are secrets: no page shows them again.
 """

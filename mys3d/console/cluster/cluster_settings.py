@@ -1,4 +1,4 @@
-"""The settings of the cluster, with units that people type.        Floor: web. Called by: frame.
+"""The settings of the cluster, with units that people type.
 
 A form sends each of its settings with the value that it showed (`was-NAME`), and only those that differ are changed:
 a page that stayed open does not undo the changes of others. Settings for tests are refused, and so are values that

@@ -1,4 +1,4 @@
-"""Maintenance, draining, replacement and removal of a node.        Floor: web. Called by: frame.
+"""Maintenance, draining, replacement and removal of a node.
 
 Each has a page with its plan. A node is removed only after its name was typed.
 """

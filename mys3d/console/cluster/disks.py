@@ -1,4 +1,4 @@
-"""Forms that add, replace and remove a disk of this node.        Floor: web. Called by: frame.
+"""Forms that add, replace and remove a disk of this node.
 
 Each shows its plan and asks. The calls act on the node that answers, so a form names the node that it was made for,
 and is refused if a load balancer has sent it to another one.

@@ -1,4 +1,4 @@
-"""Every call of the admin API as a form, for experts.        Floor: web. Called by: frame.
+"""Every call of the admin API as a form, for experts.
 
 Fields, their help and their bounds come from the records of the calls, as those of `mys3d admin` do. A call that
 changes something asks first. `settings` has no form here: its own page guards each setting.

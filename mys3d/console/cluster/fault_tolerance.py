@@ -1,4 +1,4 @@
-"""How many failures the cluster survives, `survive`, and erasure coding.        Floor: web. Called by: frame."""
+"""How many failures the cluster survives, `survive`, and erasure coding."""
 
 from quart import Response
 

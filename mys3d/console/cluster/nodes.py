@@ -1,4 +1,4 @@
-"""The nodes with their disks, and tokens for new nodes.        Floor: web. Called by: frame."""
+"""The nodes with their disks, and tokens for new nodes."""
 
 import shlex
 from typing import Any

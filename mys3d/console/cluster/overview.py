@@ -1,4 +1,4 @@
-"""The first page: is everything all right, and what to do if not.        Floor: web. Called by: frame."""
+"""The first page: is everything all right, and what to do if not."""
 
 from http import HTTPStatus
 

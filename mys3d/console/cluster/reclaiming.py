@@ -1,4 +1,4 @@
-"""The space that deleted objects still take, and reclaiming it at once.        Floor: web. Called by: frame."""
+"""The space that deleted objects still take, and reclaiming it at once."""
 
 from quart import Response
 

@@ -1,4 +1,4 @@
-"""The scrub of each node: its progress, what it found, and its controls.        Floor: web. Called by: frame."""
+"""The scrub of each node: its progress, what it found, and its controls."""
 
 from functools import partial
 from http import HTTPStatus

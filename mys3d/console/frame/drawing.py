@@ -1,7 +1,7 @@
-"""Drawing pages: templates, the files beside them, and headers.        Floor: web. Called by: frame.
+"""Drawing pages: templates, the files beside them, and headers.
 
-Law: whatever a user wrote is text. No page runs a script that is not a file of this package, and none is loaded from
-elsewhere; only the S3 port may be asked for more.
+Invariant: whatever a user wrote is text. No page runs a script that is not a file of this package, and none is loaded
+from elsewhere; only the S3 port may be asked for more.
 """
 
 import hashlib

@@ -1,4 +1,4 @@
-"""Durations as people type and read them.        Floor: web. Called by: the pages about the cluster."""
+"""Durations as people type and read them."""
 
 import math
 import re

@@ -1,8 +1,8 @@
-"""How someone gets into the console, and stays signed in.        Floor: web. Called by: sign_in, frame.
+"""How someone gets into the console, and stays signed in.
 
-Law: a session is a set of temporary credentials, sealed in a cookie: every node of the cluster knows it, and it ends
-with a sign-out, or with the access key or password that began it. Links to objects carry its access key and token as
-well, and people pass them on: so both open the console only together with a seal, which stands in the cookie alone.
+Invariant: a session is a set of temporary credentials, sealed in a cookie: every node of the cluster knows it, and it
+ends with a sign-out, or with the access key or password that began it. Links to objects carry its access key and token
+as well, and people pass them on: so both open the console only together with a seal, which stands in the cookie alone.
 What is unknown costs what a wrong secret does.
 """
 

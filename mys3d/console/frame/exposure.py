@@ -1,7 +1,7 @@
-"""What everyone may do in a bucket, without signing.        Floor: web. Called by: the pages about buckets.
+"""What everyone may do in a bucket, without signing.
 
-Law: it is asked of the same decision that requests get, so it never says "private" of a bucket that is not. LIMIT: an
-object may have an access list of its own; that is said to be possible, and not looked for.
+Invariant: it is asked of the same decision that requests get, so it never says "private" of a bucket that is not.
+LIMIT: an object may have an access list of its own; that is said to be possible, and not looked for.
 Source: S3 User Guide, "Blocking public access to your Amazon S3 storage", "The meaning of public".
 """
 

@@ -1,4 +1,4 @@
-"""Read the fields of a form, refuse one of them, and ask for a confirmation.        Floor: web. Called by: the pages.
+"""Read the fields of a form, refuse one of them, and ask for a confirmation.
 
 `static/forms.js` sends forms with the header `console-form`, and reads the header `console-answer`: `error` (shown next
 to the field that `console-field` names), `question` (a dialog, after which the same form comes again with the field

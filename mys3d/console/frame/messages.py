@@ -1,4 +1,4 @@
-"""Turn an error into a sentence for the reader of a page.        Floor: web. Called by: frame.
+"""Turn an error into a sentence for the reader of a page.
 
 Invariant: no sentence contains an S3 error code, a complaint about XML or the text of an unexpected exception.
 """

@@ -1,4 +1,4 @@
-"""What the console may use of its node.        Floor: web. Made by: node."""
+"""What the console may use of its node. Made by: node."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass

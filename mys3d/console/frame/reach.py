@@ -1,4 +1,4 @@
-"""Find out whether, and where, the browser reaches the S3 port.        Floor: web. Called by: frame, node.
+"""Find out whether, and where, the browser reaches the S3 port.
 
 `static/reach.js` asks each candidate address whether it is this cluster, and keeps the result in a cookie. The cookie
 only chooses among the candidates of this module. Until it says that the S3 port answers, transfers use `relay`.

@@ -1,6 +1,6 @@
-"""What S3 answers to the console.        Floor: web. Called by: visitor.
+"""What S3 answers to the console.
 
-Law: a body is read to its end or closed, and never longer than a page of a list.
+Invariant: a body is read to its end or closed, and never longer than a page of a list.
 """
 
 from collections.abc import AsyncGenerator, Mapping

@@ -1,7 +1,7 @@
-"""Long work of a page, in slices between which other requests are served.        Floor: web. Called by: the pages.
+"""Long work of a page, in slices between which other requests are served.
 
-Law: all pages of a node together run one slice at a time, with a pause after it. A mere checkpoint is too little: a
-request needs many rounds of the event loop, and would wait for a slice of every busy page in each of them.
+Invariant: all pages of a node together run one slice at a time, with a pause after it. A mere checkpoint is too little:
+a request needs many rounds of the event loop, and would wait for a slice of every busy page in each of them.
 """
 
 from collections.abc import AsyncIterator, Iterable

@@ -1,6 +1,4 @@
-"""The frame of all pages: the table of pages, who may see them, and how they are drawn.        Floor: web.
-
-Called by: routes, the pages.
+"""The frame of all pages: the table of pages, who may see them, and how they are drawn.
 
     @page("/buckets")
     async def show_buckets(visit: Visit) -> Response:
@@ -11,9 +9,9 @@ Called by: routes, the pages.
         await visit.visitor.s3("PUT", visit.given["bucket"])
         return visit.go("buckets", visit.t("{bucket} was created.", bucket=visit.given["bucket"]))
 
-Law: an address has one segment and links are relative, so that the console works under any path. Nothing changes by
-GET. A change comes from a page of this origin, with the token of the session: a cookie counts on every port of a host
-name, and other pages live there.
+Invariant: an address has one segment and links are relative, so that the console works under any path. Nothing changes
+by GET. A change comes from a page of this origin, with the token of the session: a cookie counts on every port of a
+host name, and other pages live there.
 Source: OWASP, "Cross-Site Request Forgery Prevention"; CSP Level 3; RFC 6265, 8.5.
 """
 

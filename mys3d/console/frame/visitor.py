@@ -1,7 +1,7 @@
-"""Who is signed in to the console, and what they do through it.        Floor: web. Called by: the pages.
+"""Who is signed in to the console, and what they do through it.
 
-Law: whatever a page does, it does as its visitor: S3 requests are signed with the visitor's credentials and take the
-way of all others, and a call of the admin API needs the right `mys3d:` and the name of its record.
+Invariant: whatever a page does, it does as its visitor: S3 requests are signed with the visitor's credentials and take
+the way of all others, and a call of the admin API needs the right `mys3d:` and the name of its record.
 """
 
 import os

@@ -1,6 +1,7 @@
-"""The words of the console in the language of its reader.        Floor: web. Called by: frame.
+"""The words of the console in the language of its reader.
 
-Law: English stands in the templates, and is what a catalogue translates from. What has no translation stays English.
+Invariant: English stands in the templates, and is what a catalogue translates from. What has no translation stays
+English.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""An action on many objects, a part with each request.        Floor: web. Called by: deleting, undeleting, moving.
+"""An action on many objects, a part with each request.
 
 The page holds the whole state and sends the next request by itself. So no request takes long, any node can continue,
 and closing the page stops the action. It always ends by saying what was done and what was not.

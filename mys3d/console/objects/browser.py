@@ -1,4 +1,4 @@
-"""The file browser: what is in a folder, sorted and filtered.        Floor: web. Called by: frame, searching, folders.
+"""The file browser: what is in a folder, sorted and filtered.
 
 S3 lists by name only. So a page reads a window of 2,000 entries, and sorts and filters within it. Its work
 does not grow with the folder, and it says when the folder is larger than the window.

@@ -1,4 +1,4 @@
-"""Delete objects, versions and folders.        Floor: web. Called by: frame.
+"""Delete objects, versions and folders.
 
 Nothing is deleted without a question unless the visitor can undo it with one click, and a folder is always counted
 first. What came into a folder after it was counted stays.

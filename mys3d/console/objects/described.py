@@ -1,6 +1,6 @@
-"""What S3 says of an object: details, metadata, tags and lock.        Floor: web. Called by: the pages of objects.
+"""What S3 says of an object: details, metadata, tags and lock.
 
-Law: what is edited is sent as a whole, so whatever S3 keeps of an object is read here.
+Invariant: what is edited is sent as a whole, so whatever S3 keeps of an object is read here.
 Source: S3 User Guide, "Working with object metadata"; RFC 2047 (metadata beyond ASCII).
 """
 

@@ -1,6 +1,6 @@
-"""Changes to one object: its versions, tags and metadata.        Floor: web. Called by: frame.
+"""Changes to one object: its versions, tags and metadata.
 
-Law: nothing is copied over a newer object: what a form changes is the object that its reader saw.
+Invariant: nothing is copied over a newer object: what a form changes is the object that its reader saw.
 Source: S3 User Guide, "Restoring previous versions", "Editing object metadata"; S3 API, CopyObject.
 """
 

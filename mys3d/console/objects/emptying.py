@@ -1,6 +1,6 @@
-"""Deletes keys, and all that was counted in a bucket or folder, as the visitor.        Floor: web. Called by: pages.
+"""Deletes keys, and all that was counted in a bucket or folder, as the visitor.
 
-Law: it is done by S3 requests of the visitor, so it deletes what the visitor may delete, and nothing else.
+Invariant: it is done by S3 requests of the visitor, so it deletes what the visitor may delete, and nothing else.
 """
 
 from collections.abc import Sequence

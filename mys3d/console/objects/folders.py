@@ -1,4 +1,4 @@
-"""Create a folder, and list folders to choose from.        Floor: web. Called by: frame.
+"""Create a folder, and list folders to choose from.
 
 A folder is what keys begin with. An empty object keeps one that has nothing else in it.
 Source: S3 User Guide, "Organizing objects in the Amazon S3 console by using folders".

@@ -1,4 +1,4 @@
-"""Presigned URLs of objects.        Floor: web. Called by: the pages of objects, transfers.
+"""Presigned URLs of objects.
 
 The browser gets the bytes of an object from the S3 port if it reaches it, and otherwise through `relay`.
 """

@@ -1,4 +1,4 @@
-"""Folders, objects and versions of a bucket, page by page.        Floor: web. Called by: the pages of objects.
+"""Folders, objects and versions of a bucket, page by page.
 
 Keys hold any characters, so lists are asked for in encoding-type=url. The documents are our own, and patterns read
 their thousands of elements several times as fast as an XML parser.

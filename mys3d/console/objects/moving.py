@@ -1,4 +1,4 @@
-"""Copy, move and rename objects and folders.        Floor: web. Called by: frame.
+"""Copy, move and rename objects and folders.
 
 Nothing at the destination is replaced unless the reader has confirmed that. A move within a bucket is a RenameObject,
 so the object always has exactly one of its names. A move to another bucket deletes only what it has copied.

@@ -1,6 +1,6 @@
-"""Which object a page is about, in addresses and forms.        Floor: web. Called by: the pages of objects.
+"""Which object a page is about, in addresses and forms.
 
-Law: a browser changes line breaks in the fields of a form, so a form names an object by its encoded path.
+Invariant: a browser changes line breaks in the fields of a form, so a form names an object by its encoded path.
 """
 
 from dataclasses import dataclass

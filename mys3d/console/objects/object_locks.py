@@ -1,4 +1,4 @@
-"""The retention and the legal hold of a version.        Floor: web. Called by: frame, object_page, deleting.
+"""The retention and the legal hold of a version.
 
 A form names the version that its reader saw. Whatever cannot be taken back, or ends a protection, is confirmed first.
 Source: S3 API, PutObjectRetention, PutObjectLegalHold; S3 User Guide, "Locking objects with Object Lock".

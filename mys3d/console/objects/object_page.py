@@ -1,4 +1,4 @@
-"""The page of one object.        Floor: web. Called by: frame."""
+"""The page of one object."""
 
 from http import HTTPStatus
 

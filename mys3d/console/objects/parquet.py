@@ -1,6 +1,7 @@
-"""The schema of a Parquet file, from its footer.        Floor: web (pure). Called by: previews.
+"""The schema of a Parquet file, from its footer.
 
-Law: a file is a stranger's: every length is checked before it is used, and depth and number of elements are bounded.
+Invariant: a file is a stranger's: every length is checked before it is used, and depth and number of elements are
+bounded.
 Source: Apache Parquet, "File Format" and parquet.thrift (FileMetaData, SchemaElement); Apache Thrift, "Thrift Compact
 protocol encoding".
 """

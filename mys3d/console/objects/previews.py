@@ -1,7 +1,8 @@
-"""What is in an object, at a glance.        Floor: web. Called by: frame.
+"""What is in an object, at a glance.
 
-Law: no stored page runs as a page of the console. The browser gets pictures, films and documents from the S3 port, each
-with a type that this module chose; all else is read here in part and shown as text. A preview reads a bounded part.
+Invariant: no stored page runs as a page of the console. The browser gets pictures, films and documents from the S3
+port, each with a type that this module chose; all else is read here in part and shown as text. A preview reads a
+bounded part.
 """
 
 import csv

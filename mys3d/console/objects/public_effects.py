@@ -1,6 +1,6 @@
-"""Say in sentences what is public in a bucket, and what a change would make public.        Floor: web.
+"""Say in sentences what is public in a bucket, and what a change would make public.
 
-Called by: the forms that can open a bucket. Each of them asks first, with these sentences.
+Each of them asks first, with these sentences.
 """
 
 from collections.abc import Sequence

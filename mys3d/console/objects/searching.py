@@ -1,7 +1,7 @@
-"""Searching names below a prefix.        Floor: web. Called by: frame.
+"""Searching names below a prefix.
 
-Law: S3 has no search, so this reads lists: a bounded number of keys with each request. It says how far it has looked,
-and goes on from there.
+Invariant: S3 has no search, so this reads lists: a bounded number of keys with each request. It says how far it has
+looked, and goes on from there.
 """
 
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""The objects and folders that an action concerns.        Floor: web. Called by: the pages of objects.
+"""The objects and folders that an action concerns.
 
 A browser changes line breaks in the fields of a form, so keys are encoded in them. A folder may hold any number of
 objects, so a selection is walked and counted a bounded part at a time.

@@ -1,7 +1,7 @@
-"""Presigned and public URLs, for people who have no access key.        Floor: web. Called by: frame, object_page.
+"""Presigned and public URLs, for people who have no access key.
 
-Law: the page says how long a link really lasts. One that temporary credentials sign ends with them, so the lasting key
-that began the session signs it, if one did: it may read what its visitor may, and its links are shorter.
+Invariant: the page says how long a link really lasts. One that temporary credentials sign ends with them, so the
+lasting key that began the session signs it, if one did: it may read what its visitor may, and its links are shorter.
 Source: S3 User Guide, "Sharing objects with presigned URLs"; ISO/IEC 18004 (QR codes).
 """
 

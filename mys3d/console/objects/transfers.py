@@ -1,6 +1,4 @@
-"""Uploads from the browser: their links, and the uploads in parts behind large files.        Floor: web.
-
-Called by: frame; static/sending.js.
+"""Uploads from the browser: their links, and the uploads in parts behind large files.
 
 Files are uploaded by presigned URLs that the visitor's own credentials sign, never through these pages. An
 upload in parts becomes an object only when its parts have the size of the file.

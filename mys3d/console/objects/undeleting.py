@@ -1,4 +1,4 @@
-"""Undo a deletion in the file browser.        Floor: web. Called by: frame, deleting.
+"""Undo a deletion in the file browser.
 
 A deletion is known by its selection and by two marks: indexes of the log for delete markers, times of the registry for
 the trash. What was deleted before or after it stays deleted, and an object that was written since is not replaced.

@@ -1,4 +1,4 @@
-"""Where the copies of an object are, read and verified now.        Floor: web. Called by: frame."""
+"""Where the copies of an object are, read and verified now."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,4 +1,4 @@
-"""A folder or a selection as one zip file, written while it is sent.        Floor: web. Called by: frame.
+"""A folder or a selection as one zip file, written while it is sent.
 
 The archive is streamed, with one buffer of one object in memory. Each object is read with the visitor's permissions.
 What cannot be read is named in a text inside the zip; an object is whole in it, or not in it at all.

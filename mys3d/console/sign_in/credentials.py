@@ -1,6 +1,6 @@
-"""Signing in and out.        Floor: web. Called by: frame.
+"""Signing in and out.
 
-Law: an answer never says whether an access key or a user exists, nor does the time that it takes.
+Invariant: an answer never says whether an access key or a user exists, nor does the time that it takes.
 """
 
 import os

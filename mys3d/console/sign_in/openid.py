@@ -1,8 +1,8 @@
-"""Signing in with an account of an OpenID Connect provider.        Floor: web. Called by: frame.
+"""Signing in with an account of an OpenID Connect provider.
 
-Law: the answer of a provider counts only in the browser that was sent there, within `limits.openid_seconds`, and for
-one sign-in. People who come back get what AssumeRoleWithWebIdentity gives for the token and the claims of
-UserInfo, and no more. When UserInfo fails, the sign-in fails: a policy may deny by a claim that only it has.
+Invariant: the answer of a provider counts only in the browser that was sent there, within `limits.openid_seconds`, and
+for one sign-in. People who come back get what AssumeRoleWithWebIdentity gives for the token and the claims of UserInfo,
+and no more. When UserInfo fails, the sign-in fails: a policy may deny by a claim that only it has.
 Source: OpenID Connect Core, 3.1, 5.3; RFC 7636 (PKCE); RFC 9207 (`iss`); RFC 9700, 2.1.
 """
 

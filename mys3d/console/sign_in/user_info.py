@@ -1,7 +1,7 @@
-"""Claims from the UserInfo endpoint of an OpenID provider.        Floor: web. Called by: openid.
+"""Claims from the UserInfo endpoint of an OpenID provider.
 
-Law: they are used only if they are about the subject of the ID token, and they only add to it. They never replace one
-of its claims, and never say how, when or for whom it was issued.
+Invariant: they are used only if they are about the subject of the ID token, and they only add to it. They never replace
+one of its claims, and never say how, when or for whom it was issued.
 Source: OpenID Connect Core, 5.3.2 and 5.4.
 """
 

@@ -1,4 +1,4 @@
-"""Backup schedules: watch, create, edit, run, pause, remove.        Floor: web. Called by: frame.
+"""Backup schedules: watch, create, edit, run, pause, remove.
 
 The call that saves a schedule first writes to its destination. No page shows the keys of a destination again.
 """

@@ -1,4 +1,4 @@
-"""The event rules of a bucket.        Floor: web. Called by: frame.
+"""The event rules of a bucket.
 
 A form changes one rule. The others, and the spelling of what it does not change, stay as they were written.
 """

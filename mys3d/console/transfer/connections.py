@@ -1,6 +1,6 @@
-"""What the forms of targets share: addresses, secrets, certificates, and why a connection failed.        Floor: web.
+"""What the forms of targets share: addresses, secrets, certificates, and why a connection failed.
 
-Called by: the pages of targets and replication. A secret goes from its field to the admin call, and onto no page.
+A secret goes from its field to the admin call, and onto no page.
 """
 
 import re

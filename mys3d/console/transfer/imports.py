@@ -1,4 +1,4 @@
-"""Import another store: source, plan, progress, comparison.        Floor: web. Called by: frame.
+"""Import another store: source, plan, progress, comparison.
 
 Nothing is copied before the plan was shown and confirmed. The import runs in the cluster, so its page can be closed.
 No page shows the keys of the source again.

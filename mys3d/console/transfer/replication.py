@@ -1,4 +1,4 @@
-"""The state of replication in all buckets, and what is done to one target.        Floor: web. Called by: frame."""
+"""The state of replication in all buckets, and what is done to one target."""
 
 from functools import partial
 

@@ -1,4 +1,4 @@
-"""Compare a bucket with its replication target, one page for each request.        Floor: web. Called by: frame.
+"""Compare a bucket with its replication target, one page for each request.
 
 The browser carries the cursor and the totals from one step to the next, so the node keeps nothing.
 """

@@ -1,6 +1,6 @@
-"""The forms that connect a bucket to another store, and that edit this connection.        Floor: web.
+"""The forms that connect a bucket to another store, and that edit this connection.
 
-Called by: frame. Nothing is saved before the other store has accepted the credentials.
+Nothing is saved before the other store has accepted the credentials.
 """
 
 import re

@@ -1,4 +1,4 @@
-"""The replication tab of a bucket, and its rules.        Floor: web. Called by: frame.
+"""The replication tab of a bucket, and its rules.
 
 A form changes one rule, and of that rule only what it shows. Rules are numbered by their priority, highest first.
 """

@@ -1,4 +1,4 @@
-"""The form that adds, tests and edits an event target.        Floor: web. Called by: frame.
+"""The form that adds, tests and edits an event target.
 
 The form has the fields of every kind, named KIND-OPTION, and only those of the chosen kind are read.
 """

@@ -1,4 +1,4 @@
-"""The list of event targets, and what is done to one of them.        Floor: web. Called by: frame."""
+"""The list of event targets, and what is done to one of them."""
 
 from functools import partial
 from http import HTTPStatus

@@ -1,9 +1,9 @@
 """Server access logs: lines are collected on each node, and become objects in the buckets that want them.
 
-Floor: duties. Called by: operations, node.
-Law: a request waits for no log. Lines wait in a bounded space; when it is full, the bucket with most of them loses its
-newest. Those, and lines that their target refuses, are counted. An orderly stop writes what is left; a node that dies
-loses what it had not written (Amazon promises no more). Lines that their author may not write wait in the same space.
+Invariant: a request waits for no log. Lines wait in a bounded space; when it is full, the bucket with most of them
+loses its newest. Those, and lines that their target refuses, are counted. An orderly stop writes what is left; a node
+that dies loses what it had not written (Amazon promises no more). Lines that their author may not write wait in the
+same space.
 Source: S3 User Guide, "Logging requests with server access logging", "Best-effort server log delivery".
 """
 

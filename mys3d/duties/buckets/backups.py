@@ -1,7 +1,8 @@
-"""Starts the backups and verifications that are due.        Floor: duties. Called by: node.
+"""Starts the backups and verifications that are due.
 
-Law: a run holds a lease in the registry, and ends before that can pass to another node. Leases are timed by how long a
-node has seen them unchanged, so the clocks of nodes need not agree. A node has one run at a time, and needs not lead.
+Invariant: a run holds a lease in the registry, and ends before that can pass to another node. Leases are timed by how
+long a node has seen them unchanged, so the clocks of nodes need not agree. A node has one run at a time, and needs not
+lead.
 Source: docs/decisions/0061.
 """
 

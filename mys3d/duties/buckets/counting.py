@@ -1,7 +1,7 @@
-"""Counts buckets that are older than their counters.        Floor: duties. Called by: node.
+"""Counts buckets that are older than their counters.
 
-Law: each step is a command that counts a few rows more, so a new leader continues where the last one stopped. Between
-two of them requests have their turn. New buckets are counted from the start and need none of this.
+Invariant: each step is a command that counts a few rows more, so a new leader continues where the last one stopped.
+Between two of them requests have their turn. New buckets are counted from the start and need none of this.
 """
 
 from functools import partial

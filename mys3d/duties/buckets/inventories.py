@@ -1,9 +1,8 @@
-"""Inventories: lists of the objects in a bucket, made every day or week.        Floor: duties. Called by: node,
-operations.
+"""Inventories: lists of the objects in a bucket, made every day or week.
 
-Law: a list is made file by file, and how far it has come is stored after each, so another leader continues there. Rows
-are read a page at a time with rests between, and no list is held in memory. A list that the target refuses, or that
-its author may no longer make, is tried again after an hour, and the log says why.
+Invariant: a list is made file by file, and how far it has come is stored after each, so another leader continues there.
+Rows are read a page at a time with rests between, and no list is held in memory. A list that the target refuses, or
+that its author may no longer make, is tried again after an hour, and the log says why.
 Source: S3 User Guide, "Cataloging and analyzing your data with S3 Inventory".
 """
 

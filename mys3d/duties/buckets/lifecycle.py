@@ -1,8 +1,8 @@
-"""Looks for objects and uploads whose lifecycle rule is due.        Floor: duties. Called by: node.
+"""Looks for objects and uploads whose lifecycle rule is due.
 
-Law: each bucket with rules gets a round in each period, and another when its rules have changed. A round reads only the
-prefixes that rules name, and its cursor is in the registry, so a new leader continues it. Buckets take turns, so a
-large one delays no other, and after each page and command the duty rests for requests.
+Invariant: each bucket with rules gets a round in each period, and another when its rules have changed. A round reads
+only the prefixes that rules name, and its cursor is in the registry, so a new leader continues it. Buckets take turns,
+so a large one delays no other, and after each page and command the duty rests for requests.
 """
 
 from collections.abc import Iterator, Sequence

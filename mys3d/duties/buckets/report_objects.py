@@ -1,7 +1,6 @@
-"""Objects that the store writes itself: access logs and inventories.        Floor: duties. Called by: access_logs,
-inventories.
+"""Objects that the store writes itself: access logs and inventories.
 
-Law: they are ordinary objects of the target bucket and of its owner, with its versioning, locks and encryption.
+Invariant: they are ordinary objects of the target bucket and of its owner, with its versioning, locks and encryption.
 """
 
 from collections.abc import AsyncIterator, Iterable

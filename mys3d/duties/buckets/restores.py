@@ -1,7 +1,7 @@
-"""The leader carries out the restores of snapshots; status names those that wait.        Floor: duties.
+"""The leader carries out the restores of snapshots; status names those that wait.
 
-Called by: node, admin. Law: the rows are the only state, so a new leader continues where the last one stopped. Restores
-take turns, a page each, and a blocked one is tried again until it can continue.
+Invariant: the rows are the only state, so a new leader continues where the last one stopped. Restores take turns, a
+page each, and a blocked one is tried again until it can continue.
 """
 
 from collections.abc import Iterator

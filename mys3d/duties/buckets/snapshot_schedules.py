@@ -1,7 +1,7 @@
-"""Takes the snapshots that the schedules of buckets ask for.        Floor: duties. Called by: node, watchlist.
+"""Takes the snapshots that the schedules of buckets ask for.
 
-Law: the registry decides again whether a snapshot is due, so a new leader takes no second one. Rows are read once an
-hour and after a change, and not at all while no bucket has a schedule.
+Invariant: the registry decides again whether a snapshot is due, so a new leader takes no second one. Rows are read once
+an hour and after a change, and not at all while no bucket has a schedule.
 """
 
 from collections.abc import Iterator

@@ -1,6 +1,6 @@
-"""Empties the trash of what has had its days.        Floor: duties. Called by: node.
+"""Empties the trash of what has had its days.
 
-Law: the registry decides again, on its own clock, whether something is due. The queue is the only state, so a new
+Invariant: the registry decides again, on its own clock, whether something is due. The queue is the only state, so a new
 leader continues where the last one stopped. Between two commands requests have their turn.
 """
 

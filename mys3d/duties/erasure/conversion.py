@@ -1,4 +1,4 @@
-"""Converts blobs between copies and shards, in the direction of the plan's goal.        Floor: duties. Called by: node.
+"""Converts blobs between copies and shards, in the direction of the plan's goal.
 
 The first home of a partition that is within reach converts its blobs; if two do, no harm is done. The work follows the
 blobs that are written. A partition is scanned only when it is new to this node or to the goal, or when blobs of it were

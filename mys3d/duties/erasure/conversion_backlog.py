@@ -1,4 +1,4 @@
-"""Which blobs this node has to convert, and when.        Floor: duties. Called by: conversion.
+"""Which blobs this node has to convert, and when.
 
 New blobs wait in a bounded queue until they are old enough. All others are *owed* by their partition, which is scanned
 for them once the last blob of unknown age in it is old enough. If such blobs keep coming, or the node keeps restarting,

@@ -1,4 +1,4 @@
-"""How much of the free space the conversion may take.        Floor: duties. Called by: converter.
+"""How much of the free space the conversion may take.
 
 It leaves a reserve to the writes of clients. A conversion that frees space in the end may also use the reserve, but in
 steps: all nodes together take at most half of what is free, and then wait until the old form has been dropped.

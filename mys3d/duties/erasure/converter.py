@@ -1,4 +1,4 @@
-"""Stores blobs in their other form, and has the registry record that.        Floor: duties. Called by: conversion.
+"""Stores blobs in their other form, and has the registry record that.
 
 A form is proposed only after every one of its places has confirmed a durable write, under the plan, the layout and the
 epoch that the command names. Nothing is dropped here, so any step may fail or be repeated. While the cluster serves

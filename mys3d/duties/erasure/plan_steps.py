@@ -1,4 +1,4 @@
-"""Which change of the plan of erasure coding comes next.        Floor: duties (pure). Called by: shard_planning.
+"""Which change of the plan of erasure coding comes next.
 
 A new plan begins only if it survives the promised failures and its shards fit. Failures never cause a conversion back
 to copies: without a plan that can replace the old one, the old one stays, and the obstacle says what is needed.

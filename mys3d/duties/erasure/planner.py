@@ -1,4 +1,4 @@
-"""The leader's watch over the disks that hold shards.        Floor: duties. Called by: node, admin.
+"""The leader's watch over the disks that hold shards.
 
 It turns what the members report into the steady picture from which `shard_plans` decides: a restart, a renamed device
 or a capacity that fluctuates changes nothing in that picture. It sleeps while coding is off and there is no plan, and

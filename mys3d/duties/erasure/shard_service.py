@@ -1,4 +1,4 @@
-"""What this node does with its shards for its peers.        Floor: duties. Called by: service.
+"""What this node does with its shards for its peers.
 
 A shard from a peer is stored only if its bytes match the digests that were computed when it was encoded.
 """

@@ -1,7 +1,7 @@
-"""Delivers events to their targets.        Floor: duties. Called by: node, admin.
+"""Delivers events to their targets.
 
-Law: an event leaves the outbox only after its target has accepted it, so another leader sends again what was in doubt.
-No event is sent while an earlier one of its key has failed. Each target has its own queue and its own task.
+Invariant: an event leaves the outbox only after its target has accepted it, so another leader sends again what was in
+doubt. No event is sent while an earlier one of its key has failed. Each target has its own queue and its own task.
 LIMIT: only the oldest `limits.changes_dropped_max` events of a target are tried. If it refuses them all, the rest wait
 until these are dropped or skipped.
 """

@@ -1,9 +1,8 @@
-"""Events wait while the author of their configuration may not learn what they tell.        Floor: duties.
+"""Events wait while the author of their configuration may not learn what they tell.
 
-Called by: events, operations.
-Law: held events stay in the queue of their target, and hold up no other bucket. They are sent in their order once the
-author has the permission again, or someone who has it saves the configuration. If their rule is removed meanwhile, they
-are discarded.
+Invariant: held events stay in the queue of their target, and hold up no other bucket. They are sent in their order once
+the author has the permission again, or someone who has it saves the configuration. If their rule is removed meanwhile,
+they are discarded.
 LIMIT: only the leader knows which events it held. One that was never looked at before its rule was removed is sent.
 """
 

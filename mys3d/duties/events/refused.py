@@ -1,7 +1,7 @@
-"""Decides when to give up an event that a webhook keeps refusing.        Floor: duties. Called by: events.
+"""Decides when to give up an event that a webhook keeps refusing.
 
-Law: only a status that blames the message counts, and only while every attempt gets one. A webhook that refuses all
-events is probably misconfigured, so its operator gets a day to repair it.
+Invariant: only a status that blames the message counts, and only while every attempt gets one. A webhook that refuses
+all events is probably misconfigured, so its operator gets a day to repair it.
 LIMIT: only the leader knows since when an event is refused. Another leader begins to count again.
 """
 

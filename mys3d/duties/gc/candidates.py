@@ -1,4 +1,4 @@
-"""Finds the records that may be removed, without reading the others.        Floor: duties. Called by: gc.
+"""Finds the records that may be removed, without reading the others.
 
 A record becomes unwanted only when it is written, when its blob loses its last reference or changes its form, or when
 its partition leaves this node or directory. The first three name a blob, which is a candidate until a look finds

@@ -1,9 +1,9 @@
-"""Copies and shards that nothing needs are deleted.        Floor: duties. Called by: node.
+"""Copies and shards that nothing needs are deleted.
 
-Law: a blob is deleted here only when at that moment, between two awaits, no applied row names it and its last touch was
-at epoch G - 2 or earlier; after a start nothing is deleted until G is two above the value read after a barrier. Of a
-named blob only the surplus is dropped, as `surplus` says. To protect running downloads, garbage is deleted by the
-second look that finds it, about a period after the first. `candidates` says where to look.
+Invariant: a blob is deleted here only when at that moment, between two awaits, no applied row names it and its last
+touch was at epoch G - 2 or earlier; after a start nothing is deleted until G is two above the value read after a
+barrier. Of a named blob only the surplus is dropped, as `surplus` says. To protect running downloads, garbage is
+deleted by the second look that finds it, about a period after the first. `candidates` says where to look.
 Source: docs/decisions/0010-garbage-collection-without-clocks.md; its model is tests/duties/gc_model.py.
 """
 

@@ -1,7 +1,8 @@
-"""Releases the blobs of dead bodies.        Floor: duties. Called by: node.
+"""Releases the blobs of dead bodies.
 
-Law: decided from applied state alone, so that a new leader continues where the last one stopped. A dead body keeps its
-names for `limits.reap_grace_ms`, so that running downloads can finish; then the names are removed, extent by extent.
+Invariant: decided from applied state alone, so that a new leader continues where the last one stopped. A dead body
+keeps its names for `limits.reap_grace_ms`, so that running downloads can finish; then the names are removed, extent by
+extent.
 """
 
 from functools import partial

@@ -1,4 +1,4 @@
-"""Frees the space of deleted objects now, on all nodes: `mys3d reclaim`.        Floor: duties. Called by: admin, node.
+"""Frees the space of deleted objects now, on all nodes: `mys3d reclaim`.
 
 Invariant: no rule of garbage collection is skipped. Epochs and dead bodies normally wait for a time in which running
 requests can finish; here they wait until every member has confirmed that those requests have finished. Without that

@@ -1,7 +1,7 @@
-"""Releases what only deleted snapshots held.        Floor: duties. Called by: node, reclaim.
+"""Releases what only deleted snapshots held.
 
-Law: the cursor of each sweep is in the registry, so a new leader continues where the last one stopped. Buckets take
-turns, one step each, and after each step the duty rests as long as the step took.
+Invariant: the cursor of each sweep is in the registry, so a new leader continues where the last one stopped. Buckets
+take turns, one step each, and after each step the duty rests as long as the step took.
 """
 
 from functools import partial

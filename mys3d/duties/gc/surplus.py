@@ -1,4 +1,4 @@
-"""Which records of a named blob a node does not need, and when it may drop them.        Floor: duties. Called by: gc.
+"""Which records of a named blob a node does not need, and when it may drop them.
 
 A record is a copy, or one shard in one directory. It is surplus if the blob's form, the layout and the plan do not want
 it here. It is dropped only when all wanted places have confirmed theirs in this epoch, which touches them, when epoch,

@@ -1,6 +1,6 @@
-"""Which members are away, and when they stop and start being homes.        Floor: duties. Called by: membership.
+"""Which members are away, and when they stop and start being homes.
 
-Law: a member is away when no member that answers the leader reaches it. The time is kept in its row, so the wait
+Invariant: a member is away when no member that answers the leader reaches it. The time is kept in its row, so the wait
 continues under another leader. The leader only marks a member as excluded, when `rebuilds` says so, and takes the mark
 back; `layouts` moves the partitions. Source: docs/decisions/0051-copies-are-rebuilt-and-votes-are-spread.md.
 """

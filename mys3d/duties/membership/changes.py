@@ -1,6 +1,6 @@
-"""How the cluster grows.        Floor: duties. Called by: node, operations of the admin API.
+"""How the cluster grows.
 
-Law: one step at a time, each decided from applied state alone, so that a new leader continues where the last one
+Invariant: one step at a time, each decided from applied state alone, so that a new leader continues where the last one
 stopped. `voting` decides who votes, `layouts` who is a home. A leaving member's row is removed when it has neither a
 vote nor a partition nor shards, and no layout changes: until then it may have the only copy of what was written during
 a change.

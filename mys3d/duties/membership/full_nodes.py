@@ -1,7 +1,7 @@
-"""Which nodes take no blobs at present.        Floor: duties. Called by: node.
+"""Which nodes take no blobs at present.
 
-Law: only a node that refused a push is polled, until it takes blobs again; so a healthy cluster sends no polls, and a
-disk with free space is used again within seconds.
+Invariant: only a node that refused a push is polled, until it takes blobs again; so a healthy cluster sends no polls,
+and a disk with free space is used again within seconds.
 """
 
 from mys3d import limits

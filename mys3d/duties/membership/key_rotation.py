@@ -1,8 +1,8 @@
-"""Rotate the keys of the cluster.        Floor: duties. Called by: node, the admin API, removal.
+"""Rotate the keys of the cluster.
 
-Law: a node that leaves gets none of the new keys, and its old ones become useless: the cluster key, the keys derived
-from it and the authority are replaced, and join tokens are dropped. Each step is one command, so that another leader
-can continue. Any node may reseal the secrets of access keys; a secret that was changed meanwhile is not touched.
+Invariant: a node that leaves gets none of the new keys, and its old ones become useless: the cluster key, the keys
+derived from it and the authority are replaced, and join tokens are dropped. Each step is one command, so that another
+leader can continue. Any node may reseal the secrets of access keys; a secret that was changed meanwhile is not touched.
 """
 
 from collections.abc import Callable, Sequence

@@ -1,7 +1,7 @@
-"""Which change of the layout comes next.        Floor: duties (pure). Called by: membership.
+"""Which change of the layout comes next.
 
-Law: a change that is running always ends. It does not wait for a home that stays silent; that home fetches what it
-lacks later. A change that includes a leaving node, or a new one that died, is replaced by one without it. No live
+Invariant: a change that is running always ends. It does not wait for a home that stays silent; that home fetches what
+it lacks later. A change that includes a leaving node, or a new one that died, is replaced by one without it. No live
 member gives up a copy before another live one has it. An excluded member is emptied like one that leaves.
 Source: docs/decisions/0026-layout-changes-always-finish.md, and 0051 for exclusion.
 """

@@ -1,7 +1,7 @@
-"""What becomes of the copies of a node that is away.        Floor: duties (pure). Called by: absences, status.
+"""What becomes of the copies of a node that is away.
 
-Law: the leader acts on the same answer that status shows. A rebuild never lowers the number of copies or the write
-quorum, starts only if the new copies fit, and does not start when a fault of the network is the likelier cause.
+Invariant: the leader acts on the same answer that status shows. A rebuild never lowers the number of copies or the
+write quorum, starts only if the new copies fit, and does not start when a fault of the network is the likelier cause.
 Source: docs/decisions/0051-copies-are-rebuilt-and-votes-are-spread.md.
 """
 

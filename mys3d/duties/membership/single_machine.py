@@ -1,9 +1,9 @@
-"""Decides when one of two machines writes alone, and copies those writes later.        Floor: duties. Called by: node.
+"""Decides when one of two machines writes alone, and copies those writes later.
 
-Law: only the machine that leads makes itself the single writer, when it has not reached the other one for a moment. So
-a cut link leaves one side that writes, and a machine that is slow or full is never left out. A blob stops counting as a
-single copy when another home has verified its own, when it is coded and can be read without its holder, or when there
-is no longer a second machine to bring it to or from.
+Invariant: only the machine that leads makes itself the single writer, when it has not reached the other one for a
+moment. So a cut link leaves one side that writes, and a machine that is slow or full is never left out. A blob stops
+counting as a single copy when another home has verified its own, when it is coded and can be read without its holder,
+or when there is no longer a second machine to bring it to or from.
 Source: docs/decisions/0058-two-machines-and-a-witness.md.
 """
 

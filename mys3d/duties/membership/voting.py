@@ -1,12 +1,12 @@
-"""Which members vote.        Floor: duties (pure). Called by: membership.
+"""Which members vote.
 
-Law: one change at a time, and none that would leave the voters who remain without a majority that answers. A voter who
-came back in another incarnation loses its vote first: it is not counted anyway. A dead one is replaced before it loses
-its vote, so that there is never one voter fewer. A drained one keeps its vote until others have its copies: a cluster
-that shrinks to two may lose one until then. Voters follow the number of members: 1, 2, 3, 3, 5, and are spread evenly
-over zones; there are three instead of five where only three survive the loss of any zone. A vote moves to another zone
-by adding a voter and then removing one. A witness votes while exactly two storage machines can, and keeps its vote
-until a third one has its own. Source: docs/decisions/0051-copies-are-rebuilt-and-votes-are-spread.md.
+Invariant: one change at a time, and none that would leave the voters who remain without a majority that answers. A
+voter who came back in another incarnation loses its vote first: it is not counted anyway. A dead one is replaced before
+it loses its vote, so that there is never one voter fewer. A drained one keeps its vote until others have its copies: a
+cluster that shrinks to two may lose one until then. Voters follow the number of members: 1, 2, 3, 3, 5, and are spread
+evenly over zones; there are three instead of five where only three survive the loss of any zone. A vote moves to
+another zone by adding a voter and then removing one. A witness votes while exactly two storage machines can, and keeps
+its vote until a third one has its own. Source: docs/decisions/0051-copies-are-rebuilt-and-votes-are-spread.md.
 """
 
 from collections import Counter

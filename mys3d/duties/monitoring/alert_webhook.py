@@ -1,4 +1,4 @@
-"""The webhook for problems: how it is stored, and one request to it.        Floor: duties. Called by: alerts, admin.
+"""The webhook for problems: how it is stored, and one request to it.
 
 Invariant: its URL is a secret. It is sealed like that of any target, and no error quotes it or the body of an answer.
 """

@@ -1,4 +1,4 @@
-"""Sends the problems of the cluster, and their end, to a webhook.        Floor: duties. Called by: node.
+"""Sends the problems of the cluster, and their end, to a webhook.
 
 Invariant: nothing here needs a leader or a majority. Of the nodes that reach each other, the one that has run longest
 sends. With each look it tells the others that it does, and merges its alerts with theirs; each keeps them in a file. An

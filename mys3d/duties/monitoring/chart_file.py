@@ -1,4 +1,4 @@
-"""Keep the charts of a node across restarts.        Floor: duties. Called by: node.
+"""Keep the charts of a node across restarts.
 
 The file is written at a stop, and at intervals only after requests, so that idle disks can sleep. It is optional: one
 that is damaged is ignored. Format: the BLAKE3 digest of the rest, then `Charts` as MessagePack.

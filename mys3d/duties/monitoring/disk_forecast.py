@@ -1,4 +1,4 @@
-"""When disks will be full, if they fill as in the last days.        Floor: duties. Called by: node, admin.
+"""When disks will be full, if they fill as in the last days.
 
 Invariant: only growth that went on counts: it is measured in three consecutive periods, and the slowest decides. So one
 large upload, a preallocated volume or a rebalance forecasts nothing. The hourly samples are bounded, and survive a

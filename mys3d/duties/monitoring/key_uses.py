@@ -1,7 +1,7 @@
-"""When access keys were last used.        Floor: duties. Called by: operations, node.
+"""When access keys were last used.
 
-Law: a request costs no write. A node remembers keys whose row is more than an hour old and writes them down together,
-so a key costs one row an hour on each node at most. What a node had not written down when it ended is lost.
+Invariant: a request costs no write. A node remembers keys whose row is more than an hour old and writes them down
+together, so a key costs one row an hour on each node at most. What a node had not written down when it ended is lost.
 """
 
 from itertools import islice

@@ -1,6 +1,5 @@
-"""Warnings that only one node can find: certificates, key server, OpenID providers.        Floor: duties.
+"""Warnings that only one node can find: certificates, key server, OpenID providers.
 
-Called by: node.
 Invariant: a node looks by itself, so a warning does not depend on a request that runs into the trouble. It is on the
 board of the node for as long as it is true. The certificates between nodes last 50 years, and are not watched.
 """

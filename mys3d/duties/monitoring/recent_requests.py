@@ -1,8 +1,7 @@
-"""The last requests to S3 of this node: slow ones, and all while someone watches.        Floor: duties. Called by: web,
-admin, node.
+"""The last requests to S3 of this node: slow ones, and all while someone watches.
 
-Law: a request compares its time with one number, `from_seconds`, and is noted only if it took as long. So a
-fast one costs nothing while nobody watches. Both lists are bounded, and a later call gets what is new.
+Invariant: a request compares its time with one number, `from_seconds`, and is noted only if it took as long. So a fast
+one costs nothing while nobody watches. Both lists are bounded, and a later call gets what is new.
 """
 
 import math

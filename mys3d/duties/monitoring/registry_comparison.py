@@ -1,8 +1,8 @@
-"""The rows of all nodes are the same.        Floor: duties. Called by: node, doctor.
+"""The rows of all nodes are the same.
 
-Law: rows are compared range by range, each at one log index, so that writes continue. A node whose digest differs from
-that of most members learns it from the log, and rebuilds its rows. If no majority agrees, no node does: the node's log
-names the nodes for an operator.
+Invariant: rows are compared range by range, each at one log index, so that writes continue. A node whose digest differs
+from that of most members learns it from the log, and rebuilds its rows. If no majority agrees, no node does: the node's
+log names the nodes for an operator.
 """
 
 from collections.abc import Mapping

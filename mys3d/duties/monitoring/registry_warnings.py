@@ -1,5 +1,4 @@
-"""Warnings that follow from the registry: targets, inventories and access keys.        Floor: duties. Called by: node,
-admin.
+"""Warnings that follow from the registry: targets, inventories and access keys.
 
 Invariant: a status reads only the few rows that may be in trouble, however many buckets and keys there are. Every node
 keeps the list of them, from applied commands and a slow scan. A warning is made from the present rows, so it ends at

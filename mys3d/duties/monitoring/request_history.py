@@ -1,6 +1,6 @@
-"""What this node served lately, in memory: throughput, latency, errors.        Floor: duties. Called by: node, admin.
+"""What this node served lately, in memory: throughput, latency, errors.
 
-Law: requests pay nothing for it. Every two seconds a task reads the metrics that are counted anyway, in less than
+Invariant: requests pay nothing for it. Every two seconds a task reads the metrics that are counted anyway, in less than
 0.2 ms. Steps of 2 s are kept for 15 minutes and steps of a minute for 7 days, in arrays: 0.5 MB when they are full.
 `chart_file` keeps them across restarts.
 """

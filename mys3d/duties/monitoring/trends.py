@@ -1,7 +1,7 @@
-"""How the size of buckets went, in memory.        Floor: duties. Called by: usage, admin, the console.
+"""How the size of buckets went, in memory.
 
-Law: it is bounded: the largest buckets, and for each of them one point an hour and the newest. That is 2 MB when all
-are full. `chart_file` keeps it across restarts.
+Invariant: it is bounded: the largest buckets, and for each of them one point an hour and the newest. That is 2 MB when
+all are full. `chart_file` keeps it across restarts.
 """
 
 from array import array

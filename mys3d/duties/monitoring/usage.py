@@ -1,7 +1,7 @@
-"""What the cluster holds, for metrics and trends.        Floor: duties. Called by: node, admin, minio, web.
+"""What the cluster holds, for metrics and trends.
 
-Law: every figure comes from the registry's counters, so no object is read for it. They are read on demand, and once an
-hour for the trends.
+Invariant: every figure comes from the registry's counters, so no object is read for it. They are read on demand, and
+once an hour for the trends.
 """
 
 from heapq import nlargest

@@ -1,4 +1,4 @@
-"""Copies this node should hold and does not.        Floor: duties. Called by: node, and by flows through ports.Repairs.
+"""Copies this node should hold and does not.
 
 Invariant: repair continues while a referenced blob is missing here. Missing blobs (found by a commit, a failed read or
 a scan) go into a bounded queue. If it overflows, a scan finds the rest again, so nothing is forgotten. No byte

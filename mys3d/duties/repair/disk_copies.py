@@ -1,7 +1,7 @@
-"""Keep each blob on the wanted number of this node's disks.        Floor: duties. Called by: node.
+"""Keep each blob on the wanted number of this node's disks.
 
-Law: `ports.copies.least_count` is never too high: it falls with each loss, and rises only by a comparison that no loss
-has overtaken. The wanted number rises with the entry that asks for it, and falls only after a barrier. With two
+Invariant: `ports.copies.least_count` is never too high: it falls with each loss, and rises only by a comparison that no
+loss has overtaken. The wanted number rises with the entry that asks for it, and falls only after a barrier. With two
 machines, a surplus copy may be the second one of a write that reached this machine alone: it stays until the other
 machine lacks nothing. Source: docs/decisions/0057-disks-are-failure-domains.md.
 """

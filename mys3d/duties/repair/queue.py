@@ -1,4 +1,4 @@
-"""The order in which missing blobs are fetched.        Floor: duties. Called by: repair, shard_repair, conversion.
+"""The order in which missing blobs are fetched.
 
 A blob waits until it is due, and then until no blob of a more endangered partition is due. Whoever adds blobs bounds
 their number.

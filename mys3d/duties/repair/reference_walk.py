@@ -1,6 +1,5 @@
-"""Walks the referenced blobs of one form, page by page.        Floor: duties.
+"""Walks the referenced blobs of one form, page by page.
 
-Called by: repair, shard_repair, shard_losses, conversion.
 Each page comes from rows that are at least as new as those at the start of the walk.
 """
 

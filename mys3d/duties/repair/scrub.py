@@ -1,10 +1,11 @@
-"""Reads every blob again, to find damage while another copy is good.        Floor: duties. Called by: node.
+"""Reads every blob again, to find damage while another copy is good.
 
-Law: a round reads every blob that was held from its beginning to its end, across restarts. A damaged copy is removed
-and queued for repair before the round continues. The scrub never uses more than half of a disk's time, and an automatic
-round stays below its rate. A round begins every 14 days, and whenever an operator starts one. Shards are read and
-counted like copies; their repair hears of damage from the store. Each coded blob is also compared with all its shards,
-by one node and in addition to the rate. Blobs in which a read has met a wrong shard are checked even during a pause.
+Invariant: a round reads every blob that was held from its beginning to its end, across restarts. A damaged copy is
+removed and queued for repair before the round continues. The scrub never uses more than half of a disk's time, and an
+automatic round stays below its rate. A round begins every 14 days, and whenever an operator starts one. Shards are read
+and counted like copies; their repair hears of damage from the store. Each coded blob is also compared with all its
+shards, by one node and in addition to the rate. Blobs in which a read has met a wrong shard are checked even during a
+pause.
 """
 
 import dataclasses

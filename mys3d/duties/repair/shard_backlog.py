@@ -1,4 +1,4 @@
-"""Which shards this node should hold, and which of them it lacks.        Floor: duties. Called by: shard_repair.
+"""Which shards this node should hold, and which of them it lacks.
 
 What it writes into `ports.coding` is never too optimistic. A loss counts at once, either as a missing shard or as
 `is_checking`, and stops counting only after a scan that no other loss has overtaken.

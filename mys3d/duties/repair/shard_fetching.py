@@ -1,4 +1,4 @@
-"""Fetches the shards that this node lacks of one blob.        Floor: duties. Called by: shard_repair, shard_scan.
+"""Fetches the shards that this node lacks of one blob.
 
 A shard that exists anywhere is copied, with the digests of its pieces from when it was encoded. Any other one is
 computed from the blob, and then one decode gives all shards that this node needs of it.

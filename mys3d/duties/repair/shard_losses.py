@@ -1,4 +1,4 @@
-"""Coded blobs that cannot be rebuilt.        Floor: duties. Called by: shard_repair, admin.
+"""Coded blobs that cannot be rebuilt.
 
 Repair notices such a blob if it has a directory to store a shard of it in. If all its missing shards belong into failed
 directories or onto removed nodes, nothing tries to rebuild it. So while there are such places, the partitions with

@@ -1,4 +1,4 @@
-"""One walk through some partitions, for the shards that this node lacks.        Floor: duties. Called by: shard_repair.
+"""One walk through some partitions, for the shards that this node lacks.
 
 A directory that is full, has failed or hangs costs one attempt in a scan, and the other directories get their shards.
 """

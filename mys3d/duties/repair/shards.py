@@ -1,4 +1,4 @@
-"""Shards that this node should hold and does not.        Floor: duties. Called by: repair.
+"""Shards that this node should hold and does not.
 
 Each node keeps its own slots of `plan.wanted` complete. After a start, a snapshot, a lost directory or a new plan it
 first counts what is missing, so that the status is exact, and then repairs partition by partition, the most endangered

@@ -1,6 +1,6 @@
-"""How much repair has in flight, and how fast it fetches.        Floor: duties. Called by: repair.
+"""How much repair has in flight, and how fast it fetches.
 
-Law: about a second of the link is in flight, so a request never waits long behind repair. The window grows while
+Invariant: about a second of the link is in flight, so a request never waits long behind repair. The window grows while
 fetches are quick and shrinks when they are slow. The cluster's `repair_bytes_per_second` is an upper limit. Where the
 link is the bottleneck, repair pauses for the bytes that requests have moved, but keeps a quarter of the time.
 Source: RFC 5681 for slow start; RFC 6817 (LEDBAT) for delay as the signal.

@@ -1,8 +1,8 @@
-"""One job of replication: brings the copy of one version up to date.        Floor: duties. Called by: replication.
+"""One job of replication: brings the copy of one version up to date.
 
-Law: a job compares the version as it is now with what the target is known to have, so it can run late or twice. A
-version is sent only after the older ones of its key, unless those were refused for good, and never after a newer one.
-A mys3d knows a replica by its origin. Another store knows it by the id that it gave, or has only the newest. After a
+Invariant: a job compares the version as it is now with what the target is known to have, so it can run late or twice. A
+version is sent only after the older ones of its key, unless those were refused for good, and never after a newer one. A
+mys3d knows a replica by its origin. Another store knows it by the id that it gave, or has only the newest. After a
 deletion there, the version that is current here is checked, and sent again if the target does not show it.
 """
 

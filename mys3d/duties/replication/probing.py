@@ -1,7 +1,7 @@
-"""Finds out by experiment what a replication target supports.        Floor: duties. Called by: replication, admin.
+"""Finds out by experiment what a replication target supports.
 
-Law: a denied experiment proves nothing. Probe objects have a few bytes, lie under the prefix of a rule, and are deleted
-again. Wherever a listing can show the result it is used, because a key that may only write can still list.
+Invariant: a denied experiment proves nothing. Probe objects have a few bytes, lie under the prefix of a rule, and are
+deleted again. Wherever a listing can show the result it is used, because a key that may only write can still list.
 """
 
 import base64

@@ -1,6 +1,6 @@
-"""The bucket of a replication target.        Floor: duties. Called by: copying, replication, admin.
+"""The bucket of a replication target.
 
-Law: an answer is not trusted: what is kept of it is bounded.
+Invariant: an answer is not trusted: what is kept of it is bounded.
 """
 
 from collections.abc import Mapping

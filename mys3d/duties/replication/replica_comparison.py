@@ -1,6 +1,6 @@
-"""Compares a version with what a replication target has.        Floor: duties. Called by: copying, admin.
+"""Compares a version with what a replication target has.
 
-Law: it only reads. What the operator allowed the copies to lack is not a difference.
+Invariant: it only reads. What the operator allowed the copies to lack is not a difference.
 """
 
 import enum

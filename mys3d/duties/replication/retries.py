@@ -1,7 +1,7 @@
-"""Decides when a failed replication job runs again.        Floor: duties. Called by: replication.
+"""Decides when a failed replication job runs again.
 
-Law: a transient failure is retried with exponential backoff, a denial a few times, and a permanent refusal not at all.
-Any of them runs again at once when the target is probed again, or the rules or the version change.
+Invariant: a transient failure is retried with exponential backoff, a denial a few times, and a permanent refusal not at
+all. Any of them runs again at once when the target is probed again, or the rules or the version change.
 """
 
 import zlib

@@ -1,7 +1,7 @@
-"""What the jobs of one link share, and what is known of its target.        Floor: duties.
+"""What the jobs of one link share, and what is known of its target.
 
-Called by: copying, replication, admin. Law: a version id of the target is used only if the target has proven that it
-obeys them. Another store that has not is taken to hold only the version of each key that was sent last.
+Invariant: a version id of the target is used only if the target has proven that it obeys them. Another store that has
+not is taken to hold only the version of each key that was sent last.
 """
 
 from collections.abc import Iterator

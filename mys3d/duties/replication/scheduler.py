@@ -1,6 +1,6 @@
-"""Replication: the leader works through the queues of all links.        Floor: duties. Called by: node.
+"""Replication: the leader works through the queues of all links.
 
-Law: jobs of one key run one after the other, and the result of each is committed before the next begins, so a new
+Invariant: jobs of one key run one after the other, and the result of each is committed before the next begins, so a new
 leader repeats at most one request a key. New and failed jobs have separate queues and workers, so failures delay no
 other key. Unreachable targets are tried again for ever, with growing pauses; `backoff` decides for failed jobs. Without
 a replicated bucket the duty sleeps.

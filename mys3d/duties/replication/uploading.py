@@ -1,8 +1,8 @@
-"""Sends the bytes of one version to a target.        Floor: duties. Called by: copying.
+"""Sends the bytes of one version to a target.
 
-Law: the target checks each body against its MD5. An object in parts is sent in the same parts, so it keeps its entity
-tag, unless the target takes only parts of one size. Another attempt continues its upload. The stored bytes of an object
-with a customer's key are sent as they are.
+Invariant: the target checks each body against its MD5. An object in parts is sent in the same parts, so it keeps its
+entity tag, unless the target takes only parts of one size. Another attempt continues its upload. The stored bytes of an
+object with a customer's key are sent as they are.
 """
 
 import base64

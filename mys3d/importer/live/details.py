@@ -1,7 +1,7 @@
-"""The tags and locks of the versions in a bucket of a running store.        Floor: importer. Called by: live_versions.
+"""The tags and locks of the versions in a bucket of a running store.
 
-Law: stores silently omit the tags and locks that a key may not read, so a missing header alone proves nothing.
-A version is unreadable rather than imported without them.
+Invariant: stores silently omit the tags and locks that a key may not read, so a missing header alone proves nothing. A
+version is unreadable rather than imported without them.
 LIMIT: the permission to read tags is tested in the first top-level folders of a bucket, not for each key. If a policy
 denies it only elsewhere, Amazon's tags are missed there, and at MinIO later changes of tags.
 Source: S3 API, GetObject ("x-amz-tagging-count") and HeadObject (permissions for the lock headers).

@@ -1,7 +1,7 @@
-"""The keys of a bucket of a running store, each with all its versions.        Floor: importer. Called by: live.
+"""The keys of a bucket of a running store, each with all its versions.
 
-Law: the versions of a key come from one page if they fit on one. The key at the end of a page is therefore listed again
-on the next: a version marker that is deleted between two requests would make MinIO repeat or skip versions.
+Invariant: the versions of a key come from one page if they fit on one. The key at the end of a page is therefore listed
+again on the next: a version marker that is deleted between two requests would make MinIO repeat or skip versions.
 LIMIT: MinIO does not list the keys below `a/` while the key `a` has a version. `history` notices such a key when it is
 asked for it, but nothing can discover it.
 Source: S3 API, ListObjectVersions and ListObjects.

@@ -1,8 +1,7 @@
-"""The first requests to a running store: whether it can be imported, and what it is.        Floor: importer.
+"""The first requests to a running store: whether it can be imported, and what it is.
 
-Called by: live.
-Law: a mistake in the address or the keys gets a sentence that says what to change. A temporary failure never changes
-the identity of a store.
+Invariant: a mistake in the address or the keys gets a sentence that says what to change. A temporary failure never
+changes the identity of a store.
 LIMIT: only a key with the permission admin:ServerInfo learns the id of a MinIO or a mys3d. With any other key the
 identity is the address.
 """

@@ -1,7 +1,7 @@
-"""One page of a listing of a running store, parsed.        Floor: importer. Called by: live_listing.
+"""One page of a listing of a running store, parsed.
 
-Law: versions and delete markers keep the order in which the store lists them, whatever their dates. A page that is not
-valid in every row is refused whole, because a missing row would count as a deleted version.
+Invariant: versions and delete markers keep the order in which the store lists them, whatever their dates. A page that
+is not valid in every row is refused whole, because a missing row would count as a deleted version.
 Source: S3 API, ListObjectVersions and ListObjects.
 """
 

@@ -1,7 +1,7 @@
-"""Requests to the running store that is imported.        Floor: importer. Called by: the other `live` modules.
+"""Requests to the running store that is imported.
 
-Law: only GET and HEAD are sent, and only to the given address or to another regional endpoint of Amazon. A request that
-keeps failing is blamed on its object only while the store answers others.
+Invariant: only GET and HEAD are sent, and only to the given address or to another regional endpoint of Amazon. A
+request that keeps failing is blamed on its object only while the store answers others.
 Source: S3 API, "Error responses"; S3 User Guide, "Request redirection and the REST API".
 """
 

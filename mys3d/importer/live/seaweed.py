@@ -1,8 +1,8 @@
-"""The versions in a bucket of SeaweedFS, listed prefix by prefix.        Floor: importer. Called by: live.
+"""The versions in a bucket of SeaweedFS, listed prefix by prefix.
 
-Law: only a page that is not truncated is believed. SeaweedFS 4.18 fills a page in the order of its directories and then
-sorts it, so a truncated page omits keys and versions that sort before its last one. A prefix with more than a page is
-therefore split by its next character.
+Invariant: only a page that is not truncated is believed. SeaweedFS 4.18 fills a page in the order of its directories
+and then sorts it, so a truncated page omits keys and versions that sort before its last one. A prefix with more than a
+page is therefore split by its next character.
 """
 
 from collections.abc import AsyncGenerator

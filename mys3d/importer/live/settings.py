@@ -1,6 +1,7 @@
-"""The settings of a bucket of a running store, and MinIO's users.        Floor: importer. Called by: live.
+"""The settings of a bucket of a running store, and MinIO's users.
 
-Law: a setting counts as absent only if the store says that the bucket does not have it, or that it has no such feature.
+Invariant: a setting counts as absent only if the store says that the bucket does not have it, or that it has no such
+feature.
 Source: S3 API, the GetBucket... operations; MinIO's admin API, version 3.
 """
 

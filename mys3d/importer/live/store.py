@@ -1,6 +1,6 @@
-"""A running S3 store as the source of an import.        Floor: importer. Implements source.Source.
+"""A running S3 store as the source of an import. Implements source.Source.
 
-Law: it is only read (see live_requests). What was learned about a bucket is learned again for each walk over it.
+Invariant: it is only read (see live_requests). What was learned about a bucket is learned again for each walk over it.
 Source: S3 API, ListBuckets.
 """
 

@@ -1,8 +1,7 @@
-"""Reading one version from a running store: its details, parts, checksums and bytes.        Floor: importer.
+"""Reading one version from a running store: its details, parts, checksums and bytes.
 
-Called by: live.
-Law: every request names the version, and every answer must have its ETag and the expected length, so the
-bytes of two versions are never mixed. Bytes are passed on as they are stored, whatever their Content-Encoding.
+Invariant: every request names the version, and every answer must have its ETag and the expected length, so the bytes of
+two versions are never mixed. Bytes are passed on as they are stored, whatever their Content-Encoding.
 Source: S3 API, GetObject, HeadObject and GetObjectAttributes; S3 User Guide, "Checking object integrity".
 """
 

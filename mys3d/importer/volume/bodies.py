@@ -1,7 +1,7 @@
-"""Read the bytes of a version from a volume.        Floor: importer. Called by: reader.
+"""Read the bytes of a version from a volume.
 
-Law: in the format without bitrot checksums, the last bytes of a whole object are returned only after it has matched
-its ETag, if that is an MD5.
+Invariant: in the format without bitrot checksums, the last bytes of a whole object are returned only after it has
+matched its ETag, if that is an MD5.
 """
 
 import hashlib

@@ -1,4 +1,4 @@
-"""Recognise the volume of a MinIO, and what state it was left in.        Floor: importer. Called by: reader.
+"""Recognise the volume of a MinIO, and what state it was left in.
 
 All functions block, and run in a thread.
 """

@@ -1,8 +1,8 @@
-"""The only access to the files of a volume.        Floor: importer. Called by: the other modules of `volume`.
+"""The only access to the files of a volume.
 
-Law: everything is opened read-only and one name at a time, so that no symbolic link is followed. Only regular files are
-read. Something is absent only if the file system says so; every other failure raises Unreadable.
-All functions block, and run in a thread.
+Invariant: everything is opened read-only and one name at a time, so that no symbolic link is followed. Only regular
+files are read. Something is absent only if the file system says so; every other failure raises Unreadable. All
+functions block, and run in a thread.
 """
 
 import enum

@@ -1,8 +1,8 @@
-"""The volume of a MinIO that no longer runs, as the source of an import.        Floor: importer. Called by: the job.
+"""The volume of a MinIO that no longer runs, as the source of an import.
 
-Law: damage affects only the key or version that it is in, and is never reported as absence.
-Keys are listed in batches in a thread, with their inline data verified. The latest stay in memory, so that opening a
-small object reads no file again.
+Invariant: damage affects only the key or version that it is in, and is never reported as absence. Keys are listed in
+batches in a thread, with their inline data verified. The latest stay in memory, so that opening a small object reads no
+file again.
 """
 
 from collections import OrderedDict

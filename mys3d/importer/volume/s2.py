@@ -1,6 +1,6 @@
-"""Decompress S2, the extension of Snappy in which MinIO compresses objects.        Floor: importer. Called by: bodies.
+"""Decompress S2, the extension of Snappy in which MinIO compresses objects.
 
-Law: no chunk is decompressed to more than 4 MiB, and its CRC is verified.
+Invariant: no chunk is decompressed to more than 4 MiB, and its CRC is verified.
 Source: Snappy's format_description.txt and framing_format.txt; "Format Extensions" in the README of
 klauspost/compress/s2. Libraries for Snappy do not know S2's repeated offsets.
 """

@@ -1,6 +1,6 @@
-"""MinIO's format for one drive since 2022: a directory with an xl.meta for each key.        Floor: importer.
+"""MinIO's format for one drive since 2022: a directory with an xl.meta for each key.
 
-Called by: reader. Source: docs/formats/minio-volume.md.
+Source: docs/formats/minio-volume.md.
 """
 
 import re

@@ -1,6 +1,7 @@
-"""Parse xl.meta, in which MinIO keeps all versions of a key.        Floor: importer. Called by: xl.
+"""Parse xl.meta, in which MinIO keeps all versions of a key.
 
-Law: the checksum of the file is verified before its content is used, in the formats that have one (1.2 and later).
+Invariant: the checksum of the file is verified before its content is used, in the formats that have one (1.2 and
+later).
 Source: docs/formats/minio-volume.md.
 """
 

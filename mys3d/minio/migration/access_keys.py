@@ -1,7 +1,7 @@
-"""The access keys of a MinIO's users, and its service accounts.        Floor: minio. Called by: iam.
+"""The access keys of a MinIO's users, and its service accounts.
 
-Law: a key is written in one entry with its policy, its expiry and its status, and only for a user that came from the
-same source. One whose policy cannot be translated is disabled, and denies everything.
+Invariant: a key is written in one entry with its policy, its expiry and its status, and only for a user that came from
+the same source. One whose policy cannot be translated is disabled, and denies everything.
 """
 
 import hmac

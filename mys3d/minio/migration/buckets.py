@@ -1,8 +1,8 @@
-"""Makes one bucket match that of a source.        Floor: minio.
+"""Makes one bucket match that of a source.
 
-Law: before objects arrive, the bucket is at most as open as at the source; what opens it, limits it or deletes from it
-follows after them. A setting that someone made or changed here stays. Objects that were here before the import do not
-come under the source's policy, rules or retention.
+Invariant: before objects arrive, the bucket is at most as open as at the source; what opens it, limits it or deletes
+from it follows after them. A setting that someone made or changed here stays. Objects that were here before the import
+do not come under the source's policy, rules or retention.
 """
 
 import enum

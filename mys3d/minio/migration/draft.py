@@ -1,4 +1,4 @@
-"""The steps that would make this cluster match a source, tried out on a copy of the rows.        Floor: minio.
+"""The steps that would make this cluster match a source, tried out on a copy of the rows.
 
 Invariant: the plan, the writing and the comparison run the same function on a draft, and the draft runs the registry's
 own rules. So a plan promises only what would be applied, and a comparison names everything that another pass would

@@ -1,7 +1,7 @@
-"""Makes users, groups, policies and access keys match those of a MinIO.        Floor: minio.
+"""Makes users, groups, policies and access keys match those of a MinIO.
 
-Law: after every step, each key may do at most what it could before, or what it may do at the source. A user or group
-gets all of its policies and groups, or is disabled without any. A user who depends on several changes is disabled
+Invariant: after every step, each key may do at most what it could before, or what it may do at the source. A user or
+group gets all of its policies and groups, or is disabled without any. A user who depends on several changes is disabled
 until the last of them.
 """
 

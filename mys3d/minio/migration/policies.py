@@ -1,7 +1,7 @@
-"""The bucket policy of another store, as far as it keeps its meaning here.        Floor: minio (pure).
+"""The bucket policy of another store, as far as it keeps its meaning here.
 
-Law: a statement that names users of the other store is left out, because the same names mean other users here. If a
-Deny is left out, so is every Allow.
+Invariant: a statement that names users of the other store is left out, because the same names mean other users here. If
+a Deny is left out, so is every Allow.
 """
 
 import json

@@ -1,7 +1,7 @@
-"""The lifecycle and event rules of another store's bucket.        Floor: minio (pure).
+"""The lifecycle and event rules of another store's bucket.
 
-Law: a lifecycle rule is imported with all of its conditions or not at all, and only its actions are ever dropped. So it
-never deletes more, or earlier, than at the source. Each function returns sentences about what it left out.
+Invariant: a lifecycle rule is imported with all of its conditions or not at all, and only its actions are ever dropped.
+So it never deletes more, or earlier, than at the source. Each function returns sentences about what it left out.
 Source: MinIO's documentation of object lifecycle management; documents that a MinIO returns.
 """
 

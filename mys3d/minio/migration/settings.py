@@ -1,7 +1,7 @@
-"""The settings of another store's bucket, as values of ours.        Floor: minio (pure).
+"""The settings of another store's bucket, as values of ours.
 
-Law: each document passes the validation of the S3 operation that sets it. Every document of the source either becomes
-a value, says only what is the default here, or is named with a reason.
+Invariant: each document passes the validation of the S3 operation that sets it. Every document of the source either
+becomes a value, says only what is the default here, or is named with a reason.
 """
 
 from collections.abc import Callable, Mapping

@@ -1,8 +1,9 @@
-"""Typed calls between two processes of one machine.        Floor: composition root. Called by: pool, desk, process.
+"""Typed calls between two processes of one machine.
 
 Each side implements a Protocol of `calls`. The calls and answers of one round of the event loop share a frame: four
 bytes of length, then msgpack. Sockets and shared memory travel beside it as file descriptors (unix(7), SCM_RIGHTS).
-Law: messages arrive in order, and no task runs between two of one frame. A call goes on when its caller is cancelled.
+Invariant: messages arrive in order, and no task runs between two of one frame. A call goes on when its caller is
+cancelled.
 """
 
 import inspect

@@ -1,7 +1,7 @@
-"""The members and keys that this node knows, and keeps on its disk.        Floor: composition root. Called by: life.
+"""The members and keys that this node knows, and keeps on its disk.
 
-Law: the drivers are notified of a change as soon as it is applied. It is written to disk soon afterwards, so that a
-node that lost its registry still finds the others, and they accept it.
+Invariant: the drivers are notified of a change as soon as it is applied. It is written to disk soon afterwards, so that
+a node that lost its registry still finds the others, and they accept it.
 """
 
 import contextlib

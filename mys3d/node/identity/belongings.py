@@ -1,8 +1,8 @@
 """Everything that a node keeps on its disks, by name, so that it can be closed to other accounts.        Floor:
 composition root.
 
-Called by: founding, advice. Law: every file that mys3d writes is listed here; a directory with an unlisted name counts
-as shared, and keeps its mode.
+Invariant: every file that mys3d writes is listed here; a directory with an unlisted name counts as shared, and keeps
+its mode.
 """
 
 import os

@@ -1,6 +1,6 @@
-"""The identity of a data directory.        Floor: composition root. Called by: running, life, bootstrap, joining.
+"""The identity of a data directory.
 
-Law: a directory without an identity becomes a new cluster of one; a directory with one keeps it for ever.
+Invariant: a directory without an identity becomes a new cluster of one; a directory with one keeps it for ever.
 """
 
 import shutil

@@ -1,7 +1,7 @@
-"""Which directories of this machine hold nodes, and whether their disks are mounted.        Floor: composition root.
+"""Which directories of this machine hold nodes, and whether their disks are mounted.
 
-Called by: founding, cli. Law: a directory that held a node, or whose disk is not mounted, never becomes a new cluster
-by itself. The notes are kept outside the directories. They are optional: a node also runs where none can be written.
+Invariant: a directory that held a node, or whose disk is not mounted, never becomes a new cluster by itself. The notes
+are kept outside the directories. They are optional: a node also runs where none can be written.
 """
 
 from dataclasses import dataclass

@@ -1,11 +1,11 @@
-"""Replaces a journal or registry that a node cannot trust.        Floor: composition root.
+"""Replaces a journal or registry that a node cannot trust.
 
-Called by: running, refounding. `journal/incarnation` names the journal, `identity` the one that this node votes with.
-Law: they are equal, or the node does not vote: it puts its journal aside and begins another in a new incarnation, which
-the others have to promote. The new name is on disk before the old journal is moved, so no journal is ever used under
-two names. The only voter never begins another one, because no other node knows its votes. Damaged files are kept aside
-for a rescue by hand, only the newest ones. A registry that is damaged repeatedly means a failing disk, and stops the
-node.
+`journal/incarnation` names the journal, `identity` the one that this node votes with.
+Invariant: they are equal, or the node does not vote: it puts its journal aside and begins another in a new incarnation,
+which the others have to promote. The new name is on disk before the old journal is moved, so no journal is ever used
+under two names. The only voter never begins another one, because no other node knows its votes. Damaged files are kept
+aside for a rescue by hand, only the newest ones. A registry that is damaged repeatedly means a failing disk, and stops
+the node.
 """
 
 import os

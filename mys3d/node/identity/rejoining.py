@@ -1,9 +1,9 @@
-"""Turns the directory of a former member into that of a new one, with its blobs.        Floor: composition root.
+"""Turns the directory of a former member into that of a new one, with its blobs.
 
-Called by: joining, running, cli. Law: only blobs are carried over. They are named by their digests, so they mean the
-same in every history of a cluster. Journal and registry are put aside and never read again; keys and certificate are
-replaced. Nothing changes before the new identity is whole in DATA/rejoining, and from then on no node starts before the
-change is finished. Source: docs/decisions/0052-former-members-rejoin-with-their-blobs.md.
+Invariant: only blobs are carried over. They are named by their digests, so they mean the same in every history of a
+cluster. Journal and registry are put aside and never read again; keys and certificate are replaced. Nothing changes
+before the new identity is whole in DATA/rejoining, and from then on no node starts before the change is finished.
+Source: docs/decisions/0052-former-members-rejoin-with-their-blobs.md.
 """
 
 import shutil

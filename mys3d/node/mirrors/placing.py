@@ -1,8 +1,8 @@
-"""Decides which disks of a node have its mirrors, and fills and removes them.        Floor: composition root.
+"""Decides which disks of a node have its mirrors, and fills and removes them.
 
-Called by: life. The data directory has a mirror while its disk is in service. Further ones go to other disks, those
-without moving parts first, because each write waits for the slowest. Law: a new mirror is filled before an old one is
-given up, and no two lie on one disk. An empty mount point is filled only after an operator has replaced its disk.
+The data directory has a mirror while its disk is in service. Further ones go to other disks, those without moving parts
+first, because each write waits for the slowest. Invariant: a new mirror is filled before an old one is given up, and no
+two lie on one disk. An empty mount point is filled only after an operator has replaced its disk.
 """
 
 from collections.abc import Callable, Sequence

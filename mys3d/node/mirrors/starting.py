@@ -1,7 +1,7 @@
-"""Chooses the mirrors that a node starts from, or refuses.        Floor: composition root. Called by: running.
+"""Chooses the mirrors that a node starts from, or refuses.
 
-Law: a node starts only from mirrors that are proven to be current, or on the word of its operator. That word names
-the number of a list, so it counts once: an option that stays in a service's command line accepts no later loss.
+Invariant: a node starts only from mirrors that are proven to be current, or on the word of its operator. That word
+names the number of a list, so it counts once: an option that stays in a service's command line accepts no later loss.
 """
 
 from collections.abc import Sequence

@@ -1,8 +1,8 @@
-"""Reads the directories of stopped nodes together, as one cluster.        Floor: composition root. Called by: export.
+"""Reads the directories of stopped nodes together, as one cluster.
 
-Law: nothing in them is written, so they may be mounted read-only, and no node starts in them meanwhile. The metadata
-is that of the most up-to-date log among them, with the journal's entries applied in memory. It has every acknowledged
-write if the nodes that were read overlap with every majority; otherwise a doubt is reported.
+Invariant: nothing in them is written, so they may be mounted read-only, and no node starts in them meanwhile. The
+metadata is that of the most up-to-date log among them, with the journal's entries applied in memory. It has every
+acknowledged write if the nodes that were read overlap with every majority; otherwise a doubt is reported.
 Source: Ongaro & Ousterhout 2014, "In Search of an Understandable Consensus Algorithm", section 5.4.1.
 """
 

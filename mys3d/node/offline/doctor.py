@@ -1,9 +1,8 @@
-"""The checks of `mys3d doctor` for one node: its files while it is stopped, and this machine.        Floor: composition
-root.
+"""The checks of `mys3d doctor` for one node: its files while it is stopped, and this machine.
 
-Called by: cli, life. Law: nothing is changed, and nothing is trusted: checksums of rows are verified and rows compared
-with each other, the journal with the store, the index of the blobs with the volumes. A message says what is wrong and
-what will happen. Advice says what to do, and never damages a good node.
+Invariant: nothing is changed, and nothing is trusted: checksums of rows are verified and rows compared with each other,
+the journal with the store, the index of the blobs with the volumes. A message says what is wrong and what will happen.
+Advice says what to do, and never damages a good node.
 LIMIT: rocksdict writes its `rocksdict-config.json` again, with the same bytes, in each store that is opened.
 """
 

@@ -1,6 +1,6 @@
-"""What a recovered cluster needs from the members that it left behind.        Floor: composition root.
+"""What a recovered cluster needs from the members that it left behind.
 
-Called by: recovering, refounding. With erasure coding the survivor cannot read most objects alone, so the others stay
+With erasure coding the survivor cannot read most objects alone, so the others stay
 in its registry as members that are down, and the plan keeps their shards where they are. Their rows have certificates
 whose keys nobody has, so that they come back only by joining.
 Source: docs/decisions/0099-a-recovery-waits-for-the-shards-of-former-members.md.

@@ -1,7 +1,7 @@
-"""Joins an existing cluster.        Floor: composition root. Called by: cli.
+"""Joins an existing cluster.
 
-Law: after a join the directory is that of a member, or it is as it was before; running the node is another step. A
-machine that holds blobs joins only the cluster that they belong to.
+Invariant: after a join the directory is that of a member, or it is as it was before; running the node is another step.
+A machine that holds blobs joins only the cluster that they belong to.
 """
 
 from dataclasses import replace

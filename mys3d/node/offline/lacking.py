@@ -1,6 +1,6 @@
-"""The copies and shards that a stopped node should hold, and does not.        Floor: composition root.
+"""The copies and shards that a stopped node should hold, and does not.
 
-Called by: doctor. A coded blob needs no copy. Rows and directories are merged in the order of digests, so memory holds
+A coded blob needs no copy. Rows and directories are merged in the order of digests, so memory holds
 only what is lacking, up to a limit.
 """
 

@@ -1,8 +1,9 @@
-"""Makes a surviving node a cluster of one, when the majority is lost for good.    Floor: composition root. Called by:
+"""Makes a surviving node a cluster of one, when the majority is lost for good. Called by:
 cli.
 
-Law: everything that this node holds becomes valid, including entries of its log that it did not know to be committed:
-others may have acknowledged them. The other members are strangers to the new cluster, until they rejoin (`rejoining`).
+Invariant: everything that this node holds becomes valid, including entries of its log that it did not know to be
+committed: others may have acknowledged them. The other members are strangers to the new cluster, until they rejoin
+(`rejoining`).
 """
 
 from collections.abc import Iterator

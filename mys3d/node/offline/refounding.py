@@ -1,7 +1,7 @@
-"""Makes a cluster of one from the rows of another.        Floor: composition root. Called by: restore, recover.
+"""Makes a cluster of one from the rows of another.
 
-The new identity lies in DATA/refounding until everything else is on disk. Law: a directory is either what it was, or a
-whole cluster of one; in between no node starts in it, and a repetition finishes it. Objects, users and access keys
+The new identity lies in DATA/refounding until everything else is on disk. Invariant: a directory is either what it was,
+or a whole cluster of one; in between no node starts in it, and a repetition finishes it. Objects, users and access keys
 stay as they are. Nodes, layout, the cluster's own keys and join tokens are new: members of the other one are strangers.
 """
 

@@ -1,6 +1,6 @@
-"""The blobs and rows of a node that does not run.        Floor: composition root. Called by: backup, recovering, cli.
+"""The blobs and rows of a node that does not run.
 
-Law: as for a running node: when `keep` returns, the blobs are durable, and existing ones are not written again.
+Invariant: as for a running node: when `keep` returns, the blobs are durable, and existing ones are not written again.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
