@@ -26,7 +26,7 @@ run: setup ## Run a cluster of three nodes on this machine; ARGS go to `mys3d de
 WORKERS ?= auto
 in_workers = $(BIN)/python -m pytest -n $(WORKERS) --no-loadscope-reorder
 # These read the source and the manual. `make check` runs them, so `make test` does not.
-RULES := tests/test_house.py tests/test_docs.py tests/manual tests/messages/test_catalogue.py
+RULES := tests/test_house.py tests/test_docs.py tests/manual tests/messages/test_catalogue.py tests/messages/test_rules.py
 test: setup browser ## Run all tests but the slow ones and the campaigns; WORKERS=4 overrides one worker a core
 	@$(in_workers) $(RULES:%=--ignore=%) $(ARGS)
 

@@ -3,6 +3,7 @@
 import ast
 import re
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache
@@ -13,6 +14,7 @@ ROOT = Path(__file__).resolve().parent.parent
 PACKAGE = ROOT / "mys3d"
 LINES_MAX = 600
 FUNCTION_LINES_MAX = 60
+FOLDER_MODULES_MAX = 45
 STORING = ("PutObject", "PutPart", "CopyObject", "RenameObject", "CreateUpload", "CompleteUpload", "UndoObject")
 DELETING = ("DeleteObject", "DeleteObjects", "MarkReplica")
 ONE_FORM = re.compile(r"Form\.(?:COPIES|SHARDS)|(?<!class )\b(?:CodedBlob|ReplicatedBlob|ShardScheme|shard_scheme)\b")
@@ -95,6 +97,12 @@ def modules() -> list[Source]:
 
 def test_a_file_has_no_more_lines_than_the_limit() -> None:
     assert {str(source): source.lines for source in sources() if source.lines > LINES_MAX} == {}
+
+
+def test_a_folder_has_no_more_modules_than_the_limit() -> None:
+    """The registry stays flat, because it has one file for each noun."""
+    counts = Counter(module.path.parent for module in modules() if module.path.name != "__init__.py")
+    assert {folder for folder, count in counts.items() if count > FOLDER_MODULES_MAX} == {PACKAGE / "registry"}
 
 
 def test_a_function_fits_a_screen() -> None:
