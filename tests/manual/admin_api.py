@@ -37,6 +37,10 @@ In the [console](../operate/console.md), a user needs the permission that is lis
 one of four effects: it only reads, it changes the cluster, it can grant access, or it can disclose secrets.
 [Restricted credentials](../access/permissions.md#restricted-credentials) cannot make calls of the last two kinds.
 
+A field of the type `message` is an English sentence. If the request has the header `Mys3d-Messages: records`, it is an
+object with `id` and `text`, and with `values`, `field` and `remedies` where it has them. Refusals then have such an
+object as `message`. The `mys3d` command uses this form, whose ids may change between releases.
+
 An error response is `{{"error": "..."}}`, with one of these status codes:
 
 | status | meaning |
@@ -53,7 +57,10 @@ In the tables of responses, `[]` stands for each item of a list, and `*` for eac
 # By the module of mys3d/admin/calls.
 _SECTIONS: Final = {
     "cluster": "Cluster and nodes",
+    "members": "Draining and removing nodes",
     "disks": "Disks and redundancy",
+    "integrity": "Verifying data",
+    "status": "Status",
     "buckets": "Buckets",
     "lifecycle": "Lifecycle rules",
     "space": "Usage, quotas and trash",
