@@ -21,6 +21,7 @@ _DEPTH_MAX: Final = 4  # messages inside messages
 _DIGITS_MAX: Final = 19  # more do not fit into the 64 bits of msgpack
 _LETTERS_MIN: Final = 4  # a wording with fewer would match other sentences, unless it begins with a capitalised word
 _READINGS_MAX: Final = 3  # of one text
+_ITEMS_MAX: Final = 16  # in a list of messages; each is compared with the whole catalogue
 _CACHED_MAX: Final = 256
 _WHOLE_NUMBERS: Final = ("count", "d")
 # Without these, a short wording such as "node {id:hex}: {cause}" would match sentences that only begin like it.
@@ -37,8 +38,17 @@ REASONS_WITHOUT_SENTENCE: Final = frozenset(
         "gc-epoch-old", "expired", "transition-running", "no-transition", "keys-rotated", "members-changed",
     }
 )  # fmt: skip
-# Names of users, groups and policies may have blanks, so with these a detail that is not a known sentence is a name.
-_REASONS_WITH_NAMES: Final = ("no-such-group", "no-such-policy", "no-such-user", "user-exists", "user-owns-buckets")
+# With these reasons a detail is one of the listed sentences, or else a name, which may have blanks.
+_REASONS_WITH_NAMES: Final[dict[str, tuple[str, ...]]] = {
+    "no-such-bucket": (),
+    "no-such-group": ("users.not-in-group",),
+    "no-such-policy": ("users.not-attached",),
+    "no-such-schedule": (),
+    "no-such-snapshot": ("restores.snapshot-deleted", "snapshots.replaced"),
+    "no-such-user": ("users.root-has-no-password",),
+    "user-exists": ("handover.user-exists",),
+    "user-owns-buckets": (),
+}
 
 
 class _Pattern(NamedTuple):
@@ -62,12 +72,15 @@ def recognize(text: str, subjects: tuple[str, ...] = ()) -> Message:
 
 def recognize_refusal(reason: str, detail: str) -> Message:
     """The record of a refusal whose detail is a sentence, a name, or empty. A newer node may give an unknown reason."""
-    if " " in detail and reason not in REASONS_WITHOUT_SENTENCE:
-        message = recognize(detail)
-        if message.id.startswith("registry_faults."):
-            return Message("refusals.invalid-field", fault=message)
-        if reason not in _REASONS_WITH_NAMES or not message.is_a("general.verbatim"):
-            return message
+    if reason in _REASONS_WITH_NAMES:
+        for known in _REASONS_WITH_NAMES[reason]:
+            if has_wording(detail, known):
+                return recognize(detail, (known.partition(".")[0],))
+    elif " " in detail and reason not in REASONS_WITHOUT_SENTENCE:
+        # A PUT over its quota must not wait until the whole catalogue is parsed.
+        message = recognize(detail, ("registry",) if reason == "quota-exceeded" else ())
+        is_fault = message.id.startswith("registry_faults.")
+        return Message("refusals.invalid-field", fault=message) if is_fault else message
     message_id = f"reason.{reason}"
     if entry_of(message_id) is None:
         return Message("refusals.unknown-reason", reason=f"{reason.replace('-', ' ')} {detail}".strip())
@@ -192,7 +205,8 @@ def _value(piece: str, spec: str, depth: int, subjects: tuple[str, ...]) -> Valu
     if kind == "message":
         return _recognize(piece, depth, subjects)
     if kind == "messages":
-        return tuple(_recognize(each, depth, subjects) for each in piece.split(separator or ", "))
+        items = piece.split(separator or ", ", _ITEMS_MAX)
+        return tuple(_recognize(each, depth, subjects) for each in items) if len(items) <= _ITEMS_MAX else piece
     try:
         if kind in _WHOLE_NUMBERS and len(piece.replace(",", "")) <= _DIGITS_MAX:
             return int(piece.replace(",", ""))

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from mys3d.errors import Reason, Rejected, S3Error, is_standard, message_of
+from mys3d.messages.adapter import has_wording
 from mys3d.model.access import bare
 from mys3d.s3 import errors
 
@@ -56,14 +57,15 @@ def status_of(code: str) -> int:
 
 def of_rejected(error: Rejected) -> S3Error:
     """A refusal by the registry."""
-    message = message_of(error)
     if error.reason is Reason.STILL_NEEDED:
-        code = "XMinioAdminGroupNotEmpty" if message.is_a("registry.group-has-members") else "XMinioIAMPolicyInUse"
+        is_group = has_wording(error.detail, "registry.group-has-members")
+        code = "XMinioAdminGroupNotEmpty" if is_group else "XMinioIAMPolicyInUse"
         return S3Error(code, error.detail)
     found = _OF_REASONS.get(error.reason)
     if found is None:  # something else changed at the same time, or the cluster's own keys did
         return S3Error("ServiceUnavailable", f"Nothing was changed: {error}. Please try again.")
     code, sentence = found
+    message = message_of(error)
     name = bare(str(message.values.get("name", "")))
     return S3Error(code, sentence.format(name) if is_standard(message) else error.detail)
 

@@ -8,6 +8,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mys3d.messages import Message, verbatim
+from mys3d.messages.adapter import recognize
 from mys3d.messages.wire import with_sentence, without_sentence
 from mys3d.model.names import Instant
 
@@ -44,8 +45,11 @@ class Reasons(msgspec.Struct, frozen=True, omit_defaults=True):
     commands: tuple[Message, ...] = ()  # that make the change, as far as any can; each has its call as a remedy
 
     def records(self) -> tuple[object, ...]:
-        """What the audit log stores beside the sentences, from which no remedy could be recovered."""
-        reasons = (each.reason for each in (*self.sources, *self.statements, *self.own_statements))
+        """What the audit log stores beside the sentences, from which no remedy could be recovered.
+
+        Statements have no remedies, and may be many.
+        """
+        reasons = (each.reason for each in self.sources)
         return tuple(map(without_sentence, filter(None, (*reasons, self.change, *self.commands))))
 
     def with_records(self, records: Sequence[object]) -> "Reasons":
@@ -55,14 +59,14 @@ class Reasons(msgspec.Struct, frozen=True, omit_defaults=True):
         def restore(sentence: Message) -> Message:
             return with_sentence(next(remaining, None), str(sentence))
 
-        def restore_all(rulings: tuple[Ruling, ...]) -> tuple[Ruling, ...]:
-            return tuple(Ruling(each.decision, restore(each.reason)) for each in rulings)
+        def recognize_all(rulings: tuple[Ruling, ...]) -> tuple[Ruling, ...]:
+            return tuple(Ruling(each.decision, recognize(str(each.reason), ("reasons", "origin"))) for each in rulings)
 
         return replace(
             self,
-            sources=restore_all(self.sources),
-            statements=restore_all(self.statements),
-            own_statements=restore_all(self.own_statements),
+            sources=tuple(Ruling(each.decision, restore(each.reason)) for each in self.sources),
+            statements=recognize_all(self.statements),
+            own_statements=recognize_all(self.own_statements),
             change=None if self.change is None else restore(self.change),
             commands=tuple(map(restore, self.commands)),
         )

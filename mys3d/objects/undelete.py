@@ -23,7 +23,13 @@ async def undo_all(ports: Ports, commands: Sequence[UndoObject]) -> dict[Item, M
     """Returns why some were refused. Raises Unavailable, OutcomeUnknown."""
     outcomes = await propose_all(ports, commands, limits.undos_together_max)
     return {
-        command.item: message_of(outcome).received_as(outcome.detail or f"{command.item.key}: {outcome.reason}")
+        command.item: _refusal(command.item, outcome)
         for command, outcome in zip(commands, outcomes, strict=True)
         if isinstance(outcome, Rejected)
     }
+
+
+def _refusal(item: Item, error: Rejected) -> Message:
+    if error.detail:
+        return message_of(error).received_as(error.detail)
+    return Message("trash.not-undone", key=item.key, cause=message_of(error).received_as(str(error.reason)))

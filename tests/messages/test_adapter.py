@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from mys3d.messages import Message, verbatim
-from mys3d.messages.adapter import recognize
+from mys3d.messages.adapter import recognize, recognize_refusal
 from tests.messages.nonsense import nonsense
 
 
@@ -44,3 +44,14 @@ def test_a_quoted_value_is_never_evaluated(examples: None, quoted: str) -> None:
 
 def test_other_subjects_can_be_left_out(examples: None) -> None:
     assert recognize("3 boxes of 1 B lie in /a", ("start",)).is_a("general.verbatim")
+
+
+@pytest.mark.parametrize("name", ["legal hold", "a already has a snapshot named b"])
+@pytest.mark.parametrize("reason", ["no-such-bucket", "no-such-group"])
+def test_a_name_is_not_taken_for_a_sentence(reason: str, name: str) -> None:
+    assert recognize_refusal(reason, name) == Message(f"reason.{reason}", name=name)
+
+
+def test_a_long_list_stays_text(examples: None) -> None:
+    causes = "; ".join(map(str, range(1000)))
+    assert recognize(f"the ship Ada cannot sail, as {causes}").values["causes"] == causes

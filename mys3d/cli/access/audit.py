@@ -107,7 +107,7 @@ def _reasons(reasons: Reasons) -> Iterator[str]:
     change, commands = reasons.change, reasons.commands
     if change is not None:
         yield f"to allow it: {with_data(str(change)) if change.find('remedies.attach-level') else change}"
-    if any(each.is_a(*_FOR_AWS_CLI) for each in commands):
+    if any(each.is_a(VERBATIM, *_FOR_AWS_CLI) for each in commands):
         yield with_data('eval "$(mys3d env)"')
     if commands != (change,):
         yield from map(_for_this_node, commands)

@@ -110,6 +110,8 @@ def not_s3(visit: Visit) -> str:
 
 def _diagnosis(visit: Visit, trouble: Message) -> tuple[str, str]:
     """The field to correct, and a sentence."""
+    if trouble.is_a("replication.plaintext-stays"):  # that matters more than its cause
+        return "address", visit.say(trouble)
     trouble = trouble.find(*_OF_THE_BUCKET) or trouble
     if isinstance(status := trouble.values.get("status"), int):
         if trouble.is_a("connection.webhook-refused"):
