@@ -25,12 +25,11 @@ _ITEMS_MAX: Final = 16  # in a list of messages; each is compared with the whole
 _CACHED_MAX: Final = 256
 _WHOLE_NUMBERS: Final = ("count", "d")
 # Without these, a short wording such as "node {id:hex}: {cause}" would match sentences that only begin like it.
-_SHAPES: Final = {
-    "hex": re.compile(r"[0-9a-f]+"),
-    "field": re.compile(r"[a-z_]+"),
-    "word": re.compile(r"\S+"),
-    "repr": re.compile(r"""'[^'\\]*'|"[^"\\]*\""""),
-}
+_HEX: Final = re.compile(r"[0-9a-f]+")
+_FIELD: Final = re.compile(r"[a-z_]+")
+_WORD: Final = re.compile(r"\S+")
+_REPR: Final = re.compile(r"""'[^'\\]*'|"[^"\\]*\"""")
+_SHAPES: Final = {"hex": _HEX, "field": _FIELD, "word": _WORD, "repr": _REPR}
 # With these reasons a detail is never a sentence for people. It is an object key, or has epochs, ids and timestamps.
 REASONS_WITHOUT_SENTENCE: Final = frozenset(
     {

@@ -14,6 +14,8 @@ from mys3d.model.names import Instant
 
 REFUSED_KEY: Final = "AccessDenied"  # the code of a key that DeleteObjects may not remove
 
+_RECORDED_MAX: Final = 8  # rulings of one list whose records are stored; part of the format of a line
+
 
 class Decision(enum.StrEnum):
     """The values are stored in the audit log: never change one."""
@@ -45,11 +47,9 @@ class Reasons(msgspec.Struct, frozen=True, omit_defaults=True):
     commands: tuple[Message, ...] = ()  # that make the change, as far as any can; each has its call as a remedy
 
     def records(self) -> tuple[object, ...]:
-        """What the audit log stores beside the sentences, from which no remedy could be recovered.
-
-        Statements have no remedies, and may be many.
-        """
-        reasons = (each.reason for each in self.sources)
+        """What the audit log stores beside the sentences, from which no remedy could be recovered."""
+        lists = (self.sources, self.statements, self.own_statements)
+        reasons = (each.reason for rulings in lists for each in rulings[:_RECORDED_MAX])
         return tuple(map(without_sentence, filter(None, (*reasons, self.change, *self.commands))))
 
     def with_records(self, records: Sequence[object]) -> "Reasons":
@@ -59,14 +59,15 @@ class Reasons(msgspec.Struct, frozen=True, omit_defaults=True):
         def restore(sentence: Message) -> Message:
             return with_sentence(next(remaining, None), str(sentence))
 
-        def recognize_all(rulings: tuple[Ruling, ...]) -> tuple[Ruling, ...]:
-            return tuple(Ruling(each.decision, recognize(str(each.reason), ("reasons", "origin"))) for each in rulings)
+        def restore_all(rulings: tuple[Ruling, ...]) -> tuple[Ruling, ...]:
+            first = [Ruling(each.decision, restore(each.reason)) for each in rulings[:_RECORDED_MAX]]
+            return *first, *(Ruling(each.decision, recognize(str(each.reason))) for each in rulings[_RECORDED_MAX:])
 
         return replace(
             self,
-            sources=tuple(Ruling(each.decision, restore(each.reason)) for each in self.sources),
-            statements=recognize_all(self.statements),
-            own_statements=recognize_all(self.own_statements),
+            sources=restore_all(self.sources),
+            statements=restore_all(self.statements),
+            own_statements=restore_all(self.own_statements),
             change=None if self.change is None else restore(self.change),
             commands=tuple(map(restore, self.commands)),
         )

@@ -11,6 +11,7 @@ from msgspec.structs import replace as replace_struct
 from mys3d.admin import calls
 from mys3d.admin.monitoring import audit
 from mys3d.audit.log import AuditLog
+from mys3d.console.frame.drawing import say
 from mys3d.duties.service import Service
 from mys3d.errors import Rejected
 from mys3d.messages import verbatim
@@ -121,4 +122,4 @@ def test_the_text_of_a_client_does_not_pass_for_a_message_about_disks() -> None:
     text = "x cannot be used: expected an absolute path on the node's machine, found 'a'"
     line = Line(code="InvalidArgument", message=verbatim(text))
     audit._restore_records(line, has_reasons=False)
-    assert line.message == verbatim(text)
+    assert say("en", line.message) == text
