@@ -104,6 +104,10 @@ dist-images: setup ## Build and check only the two images
 released-data: setup ## Write the missing archives of tests/released by the software of their release
 	@$(BIN)/python -m tests.released $(RELEASES)
 
+.PHONY: released-records
+released-records: setup ## Record the responses, exit codes and rows of the last release, as root
+	@$(BIN)/python -m tests.released.recording $(RECORDS)
+
 # Pictures of the console for README and docs, from a fresh cluster with a minute of traffic.
 .PHONY: pictures
 pictures: setup browser ## Take the pictures of the console for README and docs

@@ -1,6 +1,7 @@
 """While a member runs an earlier release, today's rules write the same bytes as its rules."""
 
 import json
+import lzma
 import subprocess
 import sys
 
@@ -13,7 +14,11 @@ from mys3d.registry import commands, entries, keys, levels
 from mys3d.registry.outcomes import Outcome
 from tests.backup.registries import ANN
 from tests.registry import conftest as make
-from tests.released.software import SECOND, THIRD, Software
+from tests.released.data import shapes_file_of
+from tests.released.entries import replay
+from tests.released.recording import ENTRIES_FILE
+from tests.released.shapes import record_name
+from tests.released.software import RELEASES, SECOND, THIRD, Software
 
 REPLAY = """
 import json, sys
@@ -73,3 +78,15 @@ def test_buckets_and_counters_keep_the_bytes_of_the_release(release: Software) -
     grown = {keys.BUCKETS, keys.BUCKET_NAMES, keys.COUNTERS, keys.USER_COUNTERS, keys.DELETED_BUCKETS, keys.TRASH}
     assert grown <= {key[:1] for key in rows}
     assert rows == dict(machine.rows.rows())
+
+
+@pytest.mark.slow
+def test_every_command_of_the_last_release_writes_the_same_rows_also_when_it_is_refused() -> None:
+    accepted = set()
+    with lzma.open(ENTRIES_FILE, "rt") as file:
+        for entry in map(json.loads, file):
+            assert replay(entry) == entry["result"]
+            if not entry["result"]["refusal"]:
+                accepted.add(entry["result"]["command"])
+    _, *released = json.loads(shapes_file_of(RELEASES[-1]).read_text())["Proposal.command"]
+    assert accepted == set(map(record_name, released))
