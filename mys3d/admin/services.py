@@ -29,6 +29,7 @@ from mys3d.duties.monitoring.usage import Usage
 from mys3d.duties.repair.copies import MissingCopies
 from mys3d.duties.repair.scrub import Scrub
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import Authority
 from mys3d.model.authors import Author
 from mys3d.ports import Ports, WireListener
@@ -40,7 +41,7 @@ _Response = TypeVar("_Response")
 
 
 async def _keep_data_directory(_is_used: bool) -> None:
-    raise Unavailable("this node keeps no mirrors of its metadata")
+    raise Unavailable(Message("disks.no-mirrors"))
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,10 +26,6 @@ FORMAT_WITH_SHARDS: Final = 2  # releases that would compact shards away refuse 
 FILE: Final = "directory.json"
 STAMP_FILE: Final = "stamp.json"  # the node says here which of its runs has last used the directory
 _FORMAT_DIGIT: Final = re.compile(rb'"format"\s*:\s*([12])')
-_NO_LOCKS: Final = (
-    "its file system grants no locks, which keep two nodes from writing to one directory. "
-    "With NFS, mount version 4, or run the lock service (rpc.statd) on the client and the server"
-)
 
 
 class _Stored(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -114,11 +110,11 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
     except OSError as error:
         os.close(fd)
         if error.errno in (errno.ENOLCK, errno.ENOTSUP, errno.ENOSYS):
-            raise OSError(error.errno, _NO_LOCKS) from error
+            raise _without_locks(error.errno) from error
         raise
     except (msgspec.DecodeError, ValueError) as error:
         os.close(fd)
-        raise Unavailable(f"{path} is damaged: {error}") from error
+        raise Unavailable(Message("blobs.damaged-identity", path=folder, why=str(error))) from error
     if stored.format not in (FORMAT, FORMAT_WITH_SHARDS):
         identity.release()
         raise Unavailable(Message("blobs.newer-format", path=folder, format=stored.format, known=FORMAT_WITH_SHARDS))
@@ -137,6 +133,13 @@ def claim(folder: Path, cluster_id: bytes, expected: bytes | None = None) -> Ide
         identity.release()
         raise Unavailable(Message("blobs.wrong-disk", path=folder, found=stored.directory_id, expected=expected.hex()))
     return identity
+
+
+def _without_locks(code: int | None) -> OSError:
+    message = Message("blobs.no-locks")
+    error = OSError(code, str(message))
+    error.args = (message.received_as(str(error)),)  # where `record_of` looks
+    return error
 
 
 def allow_shards(folder: Path, identity: Identity) -> None:

@@ -64,7 +64,7 @@ def ask(
     try:
         return json.loads(answer)
     except ValueError as error:
-        raise Failure(f"{node.name} at {node.admin} did not answer with JSON") from error
+        raise Failure(Message("local_node.not-json", node=node.name, address=node.admin)) from error
 
 
 def ask_bytes(
@@ -86,7 +86,13 @@ def ask_bytes(
         places_of(node), node.certificate, method, target, headers, body, seconds, only_here=is_token
     )
     if status in (401, 403):
-        message = f"{node.name} at {node.admin} refused what {node.data / KEY_NAME} proves: {_error_in(answer).error}"
+        message = Message(
+            "local_node.key-refused",
+            node=node.name,
+            address=node.admin,
+            file=node.data / KEY_NAME,
+            why=_error_in(answer).error,
+        )
         raise Failure(message, "does another cluster's node listen on this port?", Exit.DENIED)
     if status != 200:
         raise _failure_of(node, status, _error_in(answer))
@@ -100,12 +106,15 @@ def _failure_of(node: RunningNode, status: int, response: _ErrorResponse) -> Fai
         return refusals.refused(reason, message)
     message = response.message or recognize(text)
     if status == 404 or (status == 400 and message.is_a("refusals.unknown-field")):
-        return NotKnown(f"{node.name} runs a release that cannot do this yet ({text})", "upgrade that node")
+        return NotKnown(Message("local_node.too-old", node=node.name, why=text), "upgrade that node")
     if status == 400:
         return Failure(message)
     if status == 503:
         return refusals.unavailable(node.name, message)
-    return Failure(f"{node.name} at {node.admin} failed: {text or 'it gave no reason'}", "look at the log of that node")
+    return Failure(
+        Message("local_node.failed", node=node.name, address=node.admin, cause=text or Message("local_node.no-reason")),
+        "look at the log of that node",
+    )
 
 
 def authorization(node: RunningNode, method: str, target: str, body: bytes = b"") -> str:
@@ -123,9 +132,11 @@ def cluster_key(data: Path) -> bytes:
     try:
         return (data / KEY_NAME).read_bytes()
     except FileNotFoundError as error:
-        raise Failure(f"{data / KEY_NAME} is missing", code=Exit.NOT_FOUND) from error
+        raise Failure(Message("backups.pack-missing", file=data / KEY_NAME), code=Exit.NOT_FOUND) from error
     except PermissionError as error:
-        raise Failure(f"{data / KEY_NAME} cannot be read", "use the node's user, or sudo", Exit.DENIED) from error
+        raise Failure(
+            Message("declared.secret-file", file=data / KEY_NAME), "use the node's user, or sudo", Exit.DENIED
+        ) from error
 
 
 def _error_in(body: bytes) -> _ErrorResponse:
@@ -178,9 +189,11 @@ def exchange(
         answer = connection.getresponse()
         return answer.status, answer.read()
     except TimeoutError as error:
-        raise Failure(f"{address} did not answer within {seconds:g} s", code=Exit.TIMEOUT) from error
+        raise Failure(Message("local_node.timeout", address=address, seconds=seconds), code=Exit.TIMEOUT) from error
     except (OSError, http.client.HTTPException) as error:
-        raise Failure(f"{address} does not answer: {_cause(error)}", code=Exit.UNREACHABLE) from error
+        raise Failure(
+            Message("local_node.no-answer", address=address, why=_cause(error)), code=Exit.UNREACHABLE
+        ) from error
     finally:
         connection.close()
 
@@ -198,16 +211,16 @@ def _first_open(
         except OSError as error:
             connection.close()
             code = Exit.TIMEOUT if isinstance(error, TimeoutError) else Exit.UNREACHABLE
-            failures.append(Failure(f"{place} does not answer: {_cause(error)}", code=code))
+            failures.append(Failure(Message("local_node.no-answer", address=place, why=_cause(error)), code=code))
             continue
         if only_here and not stays_here(connection.sock.getsockname()[0], connection.sock.getpeername()[0]):
             connection.close()
-            failures.append(Failure(f"{place} is not on this machine; nothing was sent", code=Exit.UNREACHABLE))
+            failures.append(Failure(Message("local_node.elsewhere", place=place), code=Exit.UNREACHABLE))
             continue
         if expected is None or _shown(connection) == expected:
             return connection
         connection.close()
-        message = f"{place} does not show the certificate in {certificate}; nothing was sent"
+        message = Message("local_node.other-certificate", place=place, file=str(certificate))
         raise Failure(message, "a renewed one is shown within ten seconds: try again", Exit.DENIED)
     raise failures[0]
 
@@ -240,5 +253,5 @@ def first_certificate(chain: Path) -> bytes:
     text = chain.read_text(encoding="latin-1")
     begin, end = text.find(_BEGIN), text.find(_END)
     if begin < 0 or end < begin:
-        raise Failure(f"{chain} holds no certificate", code=Exit.NOT_FOUND)
+        raise Failure(Message("local_node.no-certificate", file=chain), code=Exit.NOT_FOUND)
     return ssl.PEM_cert_to_DER_cert(text[begin : end + len(_END)])

@@ -9,6 +9,7 @@ from mys3d.admin.calls import Request, call_of, response_type
 from mys3d.cli import admin_client
 from mys3d.cli.failure import Failure
 from mys3d.cli.nodes import RunningNode
+from mys3d.messages import Message
 from mys3d.messages.wire import from_either
 
 _SECONDS: Final = 15.0
@@ -48,5 +49,5 @@ def decode_response(request: Request[_Response], response: object) -> _Response:
     try:
         return msgspec.convert(response, response_type(request), dec_hook=from_either, str_keys=True)
     except msgspec.ValidationError as error:
-        message = f"the node has completed {call_of(request).name}, but this release cannot read its response: {error}"
+        message = Message("local_node.unreadable-response", call=call_of(request).name, why=str(error))
         raise Failure(message, "use the mys3d command of that node's release") from error

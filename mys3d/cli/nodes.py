@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 
 from mys3d.cli.failure import Exit, Failure
 from mys3d.cli.suggestions import data_words
+from mys3d.messages import Message
 from mys3d.node.ownership.probing import probe
 from mys3d.node.ownership.survey import survey_of_disk
 
@@ -47,7 +48,7 @@ def read_node(data: Path) -> RunningNode | None:
     except (FileNotFoundError, NotADirectoryError):
         return None
     except (ValueError, KeyError, TypeError) as error:
-        message = f"{data / NODE_FILE} is not what a node writes: {error}"
+        message = Message("local_node.bad-node-file", file=data / NODE_FILE, why=str(error))
         raise Failure(message, "remove that file: a running node writes it at its next start") from error
     return node if is_alive(node.pid) and not _is_copy(data) else None
 
@@ -100,12 +101,16 @@ def _runs_mys3d(pid: int) -> bool:
 def running_nodes(data: Path) -> list[RunningNode]:
     """The running nodes of a node's directory, or of a `mys3d dev` directory. Ends the command when there is none."""
     if not data.exists():
-        raise Failure(f"there is no directory {data}", "name the node's directory: --data DIR", Exit.NOT_FOUND)
+        raise Failure(
+            Message("local_node.no-directory", data=data), "name the node's directory: --data DIR", Exit.NOT_FOUND
+        )
     places = sorted(data.glob("n*"), key=lambda path: (len(path.name), path.name)) if is_dev_directory(data) else [data]
     nodes = [node for place in places if (node := read_node(place)) is not None]
     if not nodes:
         start = "mys3d dev" if is_dev_directory(data) else "mys3d start"
-        raise Failure(f"no node runs in {data}", f"start it: {start} {data_words(data)}", Exit.UNREACHABLE)
+        raise Failure(
+            Message("local_node.not-running", data=data), f"start it: {start} {data_words(data)}", Exit.UNREACHABLE
+        )
     return nodes
 
 

@@ -29,7 +29,8 @@ _HEX: Final = re.compile(r"[0-9a-f]+")
 _FIELD: Final = re.compile(r"[a-z_]+")
 _WORD: Final = re.compile(r"\S+")
 _REPR: Final = re.compile(r"""'[^'\\]*'|"[^"\\]*\"""")
-_SHAPES: Final = {"hex": _HEX, "field": _FIELD, "word": _WORD, "repr": _REPR}
+_ELEMENT: Final = re.compile(r"(?:Statement|Condition|(?:Not)?(?:Action|Resource|Principal))\S*")  # of a policy
+_SHAPES: Final = {"element": _ELEMENT, "hex": _HEX, "field": _FIELD, "word": _WORD, "repr": _REPR}
 # With these reasons a detail is never a sentence for people. It is an object key, or has epochs, ids and timestamps.
 REASONS_WITHOUT_SENTENCE: Final = frozenset(
     {
@@ -164,7 +165,9 @@ def _patterns(subjects: tuple[str, ...]) -> list[_Pattern]:
         for message_id, entry in entries.items()
         for wording in (*entry.legacy, entry.line)
         for pattern in _patterns_of(message_id, wording)
-        if sum(map(str.isalpha, "".join(pattern.literals))) >= _LETTERS_MIN or pattern.literals[0].istitle()
+        if sum(map(str.isalpha, "".join(pattern.literals))) >= _LETTERS_MIN
+        or pattern.literals[0].istitle()
+        or any(spec == "element" for _, spec in pattern.slots)
     ]
     return sorted(patterns, key=lambda pattern: -sum(map(len, pattern.literals)))
 

@@ -14,8 +14,8 @@ A placeholder may name a format:
 | `{causes:messages:; }`      | a tuple of messages  | their sentences, joined by the separator |
 | `{names}`, `{names:list:/}` | a tuple              | its items, joined by commas or otherwise |
 
-`{n:d}`, `{id:hex}`, `{name:field}` and `{name:word}` change nothing, and tell the adapter what can stand there.
-Any other format is one of `str.format`. Values are never read as templates.
+`{n:d}`, `{id:hex}`, `{name:field}`, `{name:word}` and `{place:element}` (a path in a policy) change nothing, and tell
+the adapter what can stand there. Any other format is one of `str.format`. Values are never read as templates.
 """
 
 import os

@@ -80,6 +80,7 @@ from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.filesystem import devices
 from mys3d.iam.front import serve
 from mys3d.importer.duty import Importing
+from mys3d.messages import Message
 from mys3d.minio.bearer import scraper
 from mys3d.minio.front import serve as serve_minio
 from mys3d.minio.metrics import PAGES
@@ -347,7 +348,7 @@ class Node:
             drivers.cancel_scope.cancel()
         if self.acquaintances.is_removed:
             await trio.to_thread.run_sync(rejoining.note_removal, self.metadata.config.data)
-            raise Rejected(Reason.NO_SUCH_MEMBER, f"{self.config.data} belongs to a node that was removed")
+            raise Rejected(Reason.NO_SUCH_MEMBER, Message("start.removed", data=self.config.data))
         if self.is_restarting:
             raise Restarting
 

@@ -15,6 +15,7 @@ from mys3d import limits
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.copy import Known, store_range
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import PartsBody
 from mys3d.model.names import BucketId, ObjectKey, VersionId
 from mys3d.model.objects import Checksum, Version
@@ -77,7 +78,7 @@ async def copy_object(
         await ports.registry.barrier()
         found = _source(ports.registry.view(), source, version)
         if found is None or found.is_marker:
-            raise Rejected(Reason.SOURCE_CHANGED, "there is no source")
+            raise Rejected(Reason.SOURCE_CHANGED, Message("s3.no-source"))
         copy = await describe(found)
         new = copy.target
         if needs_new_body(found, copy.source_key, new.codec):
@@ -161,7 +162,7 @@ async def rename_object(
         found = queries.live(view, source.bucket, source.key)
         replaced = queries.live(view, target.bucket, target.key)
         if found is None:
-            raise Rejected(Reason.SOURCE_CHANGED, "there is no source")
+            raise Rejected(Reason.SOURCE_CHANGED, Message("s3.no-source"))
         await accept(found, replaced)
         command = RenameObject(
             target.bucket, target.key, source.key, found.id, None if replaced is None else replaced.id

@@ -161,7 +161,9 @@ def _verify_pin(tls: Channel, shown_pem: bytes, token: Token) -> None:
             pki.check_vouched(shown_pem, certificate)
             return
     except ValueError as error:
-        raise Rejected(Reason.TOKEN_INVALID, f"{token.address} could not prove its cluster: {error}") from error
+        raise Rejected(
+            Reason.TOKEN_INVALID, Message("start.cluster-unproven", address=token.address, why=str(error))
+        ) from error
     raise Rejected(Reason.TOKEN_INVALID, Message("start.other-cluster", address=token.address))
 
 
@@ -229,8 +231,8 @@ def _compare_clocks(theirs: int, ours: int) -> None:
     """Raises Rejected with both times, before the token is used up."""
     if theirs and abs(theirs - ours) > limits.join_skew_ms:
         other, own = (datetime.fromtimestamp(time / 1000, UTC).strftime("%Y-%m-%d %H:%M:%S") for time in (theirs, ours))
-        apart = f"{abs(theirs - ours) / 60_000:.0f} minutes apart"
-        raise Rejected(Reason.CLOCK_WRONG, f"the clocks are {apart}: {other} UTC here, {own} UTC on the member")
+        minutes = abs(theirs - ours) / 60_000
+        raise Rejected(Reason.CLOCK_WRONG, Message("start.clocks-apart", minutes=minutes, other=other, own=own))
 
 
 async def _grant(join: Join, me: Identity, trust: Trust, service: PeerService, clock: Clock) -> Grant:

@@ -176,7 +176,7 @@ def backup_cases() -> Iterator[Case]:
             command=f"backup schedule run --wait{flag}",
             start=(calls.ScheduleChanged(idle(requested=(task,))),),
             poll="backup-schedule-list",
-            running=[idle(running=calls.ActiveRun(task, "n2", 0, ""))],
+            running=[idle(running=calls.ActiveRun(task, "n2", 0, verbatim("")))],
             blocked=[idle(requested=(task,))],
             done=[idle(**{result: ended})],
             blocked_code=Exit.TIMEOUT,

@@ -10,6 +10,7 @@ import pytest
 
 import mys3d
 from mys3d.cli.root import COMMANDS
+from mys3d.messages.catalogue import all_entries
 
 PACKAGE = Path(mys3d.__file__).parent
 FRONT_ENDS = ("cli/", "console/", "web/", "bench/", "testing")
@@ -41,6 +42,20 @@ FOREIGN_TEXT = {
     "peers/join.py _refusal": "msgspec's, on a node of 0.1 or 0.2",
     "filesystem/rocksdb_errors.py cause_of": "RocksDB's",
     "console/transfer/connections.py _diagnosis": "only keeps the case of a host name",
+}
+# Subjects and ids that the console never shows, with where they appear instead.
+WITHOUT_FRENCH = {
+    "bench": "the output of `mys3d bench`",
+    "config": "the log or the terminal of a node that starts",
+    "export": "the output of `mys3d export`",
+    "greeting": "the terminal of a node that starts",
+    "minio": "responses to `mc`: the console makes no call of MinIO's admin API",
+    "ownership": "the refusal of a node to run, and commands on a stopped node",
+    "start": "the log or the terminal of a node that starts or joins",
+    "blobs.remove-mistyped": "the log",
+    "blobs.remove-unlisted": "the log",
+    "migration.target-option": "a hint, which the console replaces",
+    "s3.replication-calls": "a response of the S3 router",
 }
 
 _ERRORS = re.compile(r"error|refusal|failure|message|note|problem|trouble|obstacle|fault|warning")
@@ -126,3 +141,57 @@ def names_a_command(tree: ast.Module) -> bool:
 def test_layers_below_the_front_ends_name_no_command_or_flag() -> None:
     naming = {path for path, tree in trees().items() if not path.startswith(FRONT_ENDS) and names_a_command(tree)}
     assert naming == NOT_ADVICE.keys(), "put the sentence into mys3d/messages/texts"
+
+
+def is_literal_sentence(node: ast.AST, names: set[str]) -> bool:
+    """`names`: the variables that hold one."""
+    match node:
+        case ast.Constant(value=str(text)):
+            return " " in text and any(map(str.isalpha, text))
+        case ast.Name(id=name):
+            return name in names
+        case ast.JoinedStr() | ast.BinOp() | ast.BoolOp() | ast.IfExp() | ast.keyword():
+            return any(is_literal_sentence(each, names) for each in ast.iter_child_nodes(node))
+        case (
+            ast.Call(func=ast.Name(id="verbatim"), args=[inner])
+            | ast.Call(func=ast.Attribute(value=inner, attr="format"))
+        ):
+            return is_literal_sentence(inner, names)
+    return False
+
+
+def lines_with_literal_errors(tree: ast.Module, kinds: set[str]) -> Iterator[int]:
+    names, calls = set[str](), []
+    for node in ast.walk(tree):
+        match node:
+            case ast.Call(func=ast.Name(id=kind) | ast.Attribute(attr=kind)) if kind in kinds:
+                calls.append(node)
+            case ast.Assign(targets=[ast.Name(id=name)]) | ast.AnnAssign(target=ast.Name(id=name)):
+                if node.value is not None and is_literal_sentence(node.value, names):
+                    names.add(name)
+    for call in calls:
+        if any(is_literal_sentence(each, names) for each in (*call.args, *call.keywords)):
+            yield call.lineno
+
+
+def test_refusals_are_records() -> None:
+    literal = []
+    for path, tree in trees().items():
+        kinds = {"Rejected", "Unavailable"} if path.startswith(("admin/", "health/")) else {"Rejected"}
+        if not path.startswith("registry/"):  # its rules store their text in rows
+            literal += [f"{path}:{line}" for line in lines_with_literal_errors(tree, kinds)]
+    assert literal == [], "pass a Message, and put the sentence into mys3d/messages/texts"
+
+
+@pytest.mark.parametrize(
+    "line",
+    ['Rejected(why, "it is gone")', 'Rejected(why, detail=f"{x} is gone")', 'text = x + " left"; Rejected(why, text)'],
+)
+def test_a_literal_refusal_is_noticed(line: str) -> None:
+    assert list(lines_with_literal_errors(ast.parse(line), {"Rejected"})) == [1]
+
+
+def test_whatever_can_reach_the_console_has_french() -> None:
+    subjects = {name: name.partition(".")[0] for name, entry in all_entries().items() if not entry.fr}
+    lacking = {subject if subject in WITHOUT_FRENCH else name for name, subject in subjects.items()}
+    assert lacking == WITHOUT_FRENCH.keys(), "add `fr` to the entry"

@@ -40,7 +40,7 @@ class ImportState(msgspec.Struct, frozen=True):
     phase: ImportPhase
     address: str
     node: str  # the name of the node that reads the volume; empty: the source is a running store
-    source: str
+    source: Message
     buckets: tuple[str, ...]
     includes_users: bool
     keeps_deleted: bool

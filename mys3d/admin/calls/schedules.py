@@ -37,7 +37,7 @@ class ActiveRun(msgspec.Struct, frozen=True):
     task: RunTask
     node: str
     started_at: int
-    progress: str
+    progress: Message
 
 
 class BackupState(msgspec.Struct, frozen=True):

@@ -124,7 +124,7 @@ def state_of(reader: Reader, schedule: Schedule, now: int) -> BackupState:
         bucket_url=schedule.bucket_url,
         next_at=None if schedule.is_paused else next_backup_at(schedule, runs, now),
         failures_count=runs.failures_count,
-        running=None if run is None else ActiveRun(run.task, run.node_name, run.started_at, run.progress),
+        running=None if run is None else ActiveRun(run.task, run.node_name, run.started_at, recognize(run.progress)),
         requested=runs.requested,
         verify_every_seconds=schedule.verify_every_seconds,
         verification=_ended(runs.verification),

@@ -145,7 +145,7 @@ def state_of(reader: Reader, job: Import, reports: Reports | None) -> ImportStat
         phase=job.phase,
         address=options.address,
         node=options.node if node is None else node.name,
-        source=job.source,
+        source=recognize(job.source),
         buckets=options.buckets,
         includes_users=options.includes_users,
         keeps_deleted=options.keeps_deleted,

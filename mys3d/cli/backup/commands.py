@@ -38,6 +38,7 @@ from mys3d.cli.output import ShowProgress, echo, progress_display
 from mys3d.cli.subcommands import WithSubcommands, subcommand_names
 from mys3d.cli.suggestions import with_data
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.messages.units import counted, size
 from mys3d.model.body import BlobRef
 from mys3d.node.offline import stopped
@@ -96,7 +97,9 @@ def backup(
             with progress_display(limits.progress_shown_seconds) as show:
                 work.reread(None if read_data else reread_days, partial(_rereading, show))
         plan = work.plan()
-        say_plan(plan.objects_count, plan.blobs_bytes, plan.new_bytes, f"to copy to {target}")
+        say_plan(
+            plan.objects_count, plan.blobs_bytes, plan.new_bytes, Message("backup_progress.copy-to", target=target)
+        )
         if dry_run:
             removal = retention.foresee(place, rows, keep, has_blobs=not metadata) if keep else None
             gone = {} if removal is None else said_removal(removal, "to remove", place)
@@ -106,7 +109,8 @@ def backup(
         secrets = sealing.seal(openers, root.access_key, root.secret_key)
         with progress_display(limits.progress_shown_seconds) as show:
             made = work.write(plan, secrets, Telling(show, plan.new_bytes))
-    echo(f"backup {made.name} is {'written, but incomplete' if made.lost else 'complete'}", err=as_json)
+    outcome = Message("backup_progress.incomplete" if made.lost else "backup_progress.complete", name=made.name)
+    echo(str(outcome), err=as_json)
     with failing_plainly():
         facts, is_whole = _tidy_up(place, made, work.repair, keep)
     record_manual(directory, target, made, plan.new_bytes, began, is_complete=is_whole)
@@ -125,7 +129,7 @@ backup.add_command(schedule)
 
 def _rereading(show: ShowProgress, total: int) -> Telling:
     if total:
-        echo(f"checking {size(total)} that earlier backups wrote", err=True)
+        echo(str(Message("backup_progress.rereading", total=total)), err=True)
     return Telling(show, total)
 
 

@@ -18,7 +18,7 @@ from mys3d.cli.failure import Exit, Failure, as_failures
 from mys3d.cli.output import ShowProgress, echo
 from mys3d.cli.times import parse_instant
 from mys3d.errors import Unavailable
-from mys3d.messages.units import counted, size, span
+from mys3d.messages import Message
 from mys3d.remote.address import Credentials
 from mys3d.remote.environment import Location, NoCredentials, resolve
 from mys3d.remote.errors import Refused
@@ -86,9 +86,13 @@ def backup_names(place: Place, source: str, name: str | None) -> list[str]:
     names = manifests_in(place)
     if not names:
         hint = "if files were deleted there, --at TIME reads an earlier state" if place.keeps_versions() else ""
-        raise Failure(f"there is no complete backup in {source}", hint, Exit.NOT_FOUND)
+        raise Failure(Message("backups.none-complete", source=source), hint, Exit.NOT_FOUND)
     if name is not None and name not in names:
-        raise Failure(f"there is no backup {name}", f"the newest: {', '.join(names[-_NAMES_SHOWN:])}", Exit.NOT_FOUND)
+        raise Failure(
+            Message("backups.no-such-backup", name=name),
+            f"the newest: {', '.join(names[-_NAMES_SHOWN:])}",
+            Exit.NOT_FOUND,
+        )
     return names
 
 
@@ -107,14 +111,15 @@ def failing_plainly() -> Iterator[None]:
             raise
 
 
-def say_plan(objects: int, total: int, moved: int, where: str) -> None:
-    about = span(moved / _BYTES_PER_SECOND)
-    echo(f"{counted(objects, 'object')}, {size(total)}; {size(moved)} {where}, about {about}", err=True)
+def say_plan(objects: int, total: int, moved: int, action: str | Message) -> None:
+    """`action` follows the word "to", as in "copy to /backups"."""
+    seconds = moved / _BYTES_PER_SECOND
+    plan = Message("backup_progress.plan", count=objects, total=total, moved=moved, action=action, seconds=seconds)
+    echo(str(plan), err=True)
 
 
 def say_waiting(other: str) -> None:
-    most = span(limits.backup_lock_seconds)
-    echo(f"{other} removes old backups there: waiting for it, {most} at most if it has died", err=True)
+    echo(str(Message("backup_progress.waiting", other=other, most=limits.backup_lock_seconds)), err=True)
 
 
 class Telling:
@@ -130,4 +135,7 @@ class Telling:
         if not done:
             return
         share, left = done / self._total, (self._total - done) * (time.monotonic() - self._began) / done
-        self._show(f"{100 * share:.0f} %, {count:,} {self._noun}, {size(done)}; {span(left)} left", share)
+        line = Message(
+            "backup_progress.done", percent=round(100 * share), count=count, noun=self._noun, done=done, left=left
+        )
+        self._show(str(line), share)

@@ -247,7 +247,7 @@ def _show_plan(plan: Plan, root: Path, free_bytes: int, options: _Options) -> No
         totals.objects_count,
         totals.objects_bytes,
         totals.pending_bytes,
-        f"to write to {root} ({size(free_bytes)} free)",
+        f"write to {root} ({size(free_bytes)} free)",
     )
     if totals.earlier_count:
         echo(f"{totals.earlier_count:,} of them were exported earlier", err=True)

@@ -32,7 +32,7 @@ def detail_lines(backup: BackupState, now: float) -> Iterator[str]:
     yield summary_line(backup, now)
     if backup.every_seconds:
         yield f"  settings: {', '.join(_settings(backup))}"
-    if backup.running is not None and backup.running.progress:
+    if backup.running is not None and not backup.running.progress.is_empty:
         yield f"  progress: {backup.running.progress}"
     if (success := backup.last_success) is not None:
         seconds = (success.ended_at - success.started_at) / 1000

@@ -129,7 +129,7 @@ def _plan(contents: Contents, catalog: Catalog, data: Path, *, accepts_loss: boo
         raise Failure(f"backup {manifest.name} is damaged: {contents.shortfall(0)}", _ACCEPT_LOSS)
     missing_count = contents.find_missing(catalog)
     echo(f"backup {manifest.name}, {span(time.time() - manifest.taken_at / 1000)} old", err=True)
-    say_plan(manifest.objects_count, blobs.bytes, blobs.bytes, f"to write to {data}")
+    say_plan(manifest.objects_count, blobs.bytes, blobs.bytes, f"write to {data}")
     if missing_count:
         echo(f"it lacks {counted(missing_count, 'blob')}, so not all objects can be read", err=True)
     facts = {"name": manifest.name, "taken_at": manifest.taken_at, "objects_count": manifest.objects_count}

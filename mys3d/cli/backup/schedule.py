@@ -167,7 +167,7 @@ def _follow(directory: Path, requested: BackupState, task: Task) -> tuple[Backup
             return None
         earlier = _last_run(backup, task)  # another run may have ended meanwhile
         if backup.running is not None:
-            return Running(backup.running.progress)
+            return Running(str(backup.running.progress))
         # A node makes one run at a time, so that of another schedule is a good reason to wait.
         return Running("waiting for the run to begin", is_blocked=all(each.running is None for each in backups))
 

@@ -23,6 +23,7 @@ from mys3d.cli.backup.destinations import Telling, at_option, backup_names, fail
 from mys3d.cli.backup.losses import Losses, list_file, list_option, losses_of
 from mys3d.cli.failure import Exit
 from mys3d.cli.output import ShowProgress, echo, progress_display
+from mys3d.messages import Message
 from mys3d.messages.units import counted, size
 
 
@@ -55,7 +56,7 @@ def verify(
         def describe(contents: Contents) -> None:
             losses[contents.manifest.name] = losses_of(contents, file)
 
-        echo(f"checking the metadata in {source}", err=True)
+        echo(str(Message("backup_progress.checking-metadata", source=source)), err=True)
         check = Verification(place, backups_in(place, renew), which, renew)
         check.check_metadata()
         with progress_display(limits.progress_shown_seconds) as show:
@@ -73,7 +74,7 @@ def verify(
 
 def _reading(show: ShowProgress, total: int) -> Telling:
     if total:
-        echo(f"reading {size(total)} of packs", err=True)
+        echo(str(Message("backup_progress.reading", total=total)), err=True)
     return Telling(show, total)
 
 

@@ -121,7 +121,7 @@ def next_steps(job: ImportState | None, paused_count: int) -> Iterator[str]:
 
 def source_words(job: ImportState) -> str:
     place = f"{job.address} on {job.node}" if job.node else job.address
-    return f"{place} ({job.source})" if job.source else place
+    return place if job.source.is_empty else f"{place} ({job.source})"
 
 
 def _sections(findings: Iterable[ImportFinding], is_complete: bool) -> Iterator[str]:

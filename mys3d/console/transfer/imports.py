@@ -58,7 +58,7 @@ async def begin(visit: Visit) -> Response:
     with visit.field(place):
         job = (await visit.visitor.ask(request)).job
     with trio.move_on_after(limits.console_import_wait_seconds):
-        while job is not None and job.phase.is_running and not job.source:
+        while job is not None and job.phase.is_running and job.source.is_empty:
             await trio.sleep(limits.console_import_poll_seconds)
             job = (await visit.visitor.ask(calls.ShowImport())).job
     if job is not None and job.phase is Phase.FAILED:

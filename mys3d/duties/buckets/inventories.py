@@ -26,6 +26,7 @@ from mys3d.duties.duty import Duty
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.hashing import MD5
 from mys3d.errors import Rejected, S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
 from mys3d.model.names import BucketId, Instant, UserId, VersionId
@@ -244,7 +245,7 @@ class _List:
         rows_count = 0
         while rows_count < limits.inventory_rows_max or self._is_last:
             if not self._ports.registry.status().is_leader:
-                raise Unavailable("another node leads, and makes the inventory")
+                raise Unavailable(Message("buckets.inventory-elsewhere"))
             began = trio.current_time()
             packed, rows = await self._ports.registry.scan(self._page)
             await authors.check(self._ports, self._due.configuration.author, self._needs(rows))

@@ -12,7 +12,8 @@ from mys3d.auth.vault import Vault
 from mys3d.engine.budget import BufferBudget
 from mys3d.engine.hashing import MD5
 from mys3d.engine.put import StoredBody
-from mys3d.errors import Reason, Rejected
+from mys3d.errors import Reason, Rejected, message_of
+from mys3d.messages import Message
 from mys3d.model.acl import Acl, Grants, Ownership, private_to
 from mys3d.model.authors import Author
 from mys3d.model.buckets import Bucket
@@ -45,7 +46,7 @@ def target_now(ports: ObjectPorts, service: Service, origin: Origin, name: Bucke
     if found is None:
         raise Rejected(Reason.NO_SUCH_BUCKET, name)
     if not may_deliver(service, origin, found, policy_of(view, found), key):
-        raise Rejected(Reason.LOCKED, f"{name} does not let {service.value} write {key}")
+        raise Rejected(Reason.LOCKED, Message("buckets.report-refused", bucket=name, service=service.value, key=key))
     return found
 
 
@@ -86,7 +87,7 @@ async def deliver(
     try:
         codec = PLAIN if wanted is None else Encrypted(*await new_key(ports, vault, wanted))
     except KeyRefused as error:
-        raise Rejected(Reason.LOCKED, str(error)) from error
+        raise Rejected(Reason.LOCKED, message_of(error).received_as(str(error))) from error
     new = NewObject(target, ObjectKey(key), Content(content_type), codec, acl)
     outer = CAUSE.set(THE_STORE)
     try:

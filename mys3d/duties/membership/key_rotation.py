@@ -21,6 +21,7 @@ from mys3d.auth.keychain import AUTHORITY, FORMER, Keychain
 from mys3d.auth.vault import NONCE_BYTES, Vault
 from mys3d.duties.duty import Duty
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import Authority, Credential, Envelope, Keyring
 from mys3d.model.members import Member, MemberState
 from mys3d.model.names import AccessKey
@@ -119,7 +120,7 @@ async def reseal(ports: Ports, vault: Vault) -> None:
     while (keyring := queries.keyring(ports.registry.view())) is not None and keyring.former:
         found = await ports.registry.scan(partial(queries.credentials, after=after, limit=limits.secrets_replaced_max))
         if not keyring.generation == generation == vault.generation:
-            raise Rejected(Reason.KEYS_ROTATED, f"this node was sealing secrets under cluster key {generation}")
+            raise Rejected(Reason.KEYS_ROTATED, Message("members.was-sealing", generation=generation))
         is_last = len(found) < limits.secrets_replaced_max
         replacements = tuple(again for each in found if (again := _replacement(ports, vault, each)) is not None)
         if replacements or is_last:
@@ -136,7 +137,7 @@ async def _reseal_ring(ports: Ports, vault: Vault) -> None:
         query = partial(queries.encryption_keys, after=after, limit=limits.secrets_replaced_max)
         found = await ports.registry.scan(query)
         if not keyring.generation == generation == vault.generation:
-            raise Rejected(Reason.KEYS_ROTATED, f"this node was sealing secrets under cluster key {generation}")
+            raise Rejected(Reason.KEYS_ROTATED, Message("members.was-sealing", generation=generation))
         resealed: list[ResealedKey] = []
         for each in found:
             name = sealed_as(each.name, each.number)

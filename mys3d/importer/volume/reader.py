@@ -56,7 +56,7 @@ class Volume:
 
     @property
     def description(self) -> str:
-        return "MinIO volume"
+        return str(Message("imports.minio-volume"))
 
     async def notes(self) -> list[str]:
         try:

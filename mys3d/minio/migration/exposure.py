@@ -54,10 +54,13 @@ def _holders(draft: Draft, *, are_imported: bool) -> Iterator[tuple[str, list[Po
         is_imported = draft.origin(item) in (Origin.IMPORTED, Origin.CHANGED)
         if is_imported == are_imported and is_enabled(held) and not is_scoped(item.name):
             policies = [named_policy(draft.rows, name) for name in held.policies]
-            name = (
-                str(Message("migration.accounts-of-root")) if item == Item(USER, ROOTS) else f"{item.kind} {item.name}"
-            )
-            yield name, policies + [stored(text) for _, text in held.inline]
+            name = Message("migration.accounts-of-root") if item == Item(USER, ROOTS) else _named(item)
+            yield str(name), policies + [stored(text) for _, text in held.inline]
+
+
+def _named(item: Item) -> Message:
+    ids = {USER: "migration.named-user", GROUP: "migration.named-group", "role": "migration.named-role"}
+    return Message(ids[item.kind], name=item.name)
 
 
 def _item_of(draft: Draft, holder: str, held: Rights) -> Item:

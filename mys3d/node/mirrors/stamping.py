@@ -21,6 +21,7 @@ from mys3d.blobs.identity import STAMP_FILE
 from mys3d.blobs.roster import Roster
 from mys3d.filesystem import devices
 from mys3d.filesystem.durable import write_aside
+from mys3d.messages import Message
 from mys3d.model.lineage import Mark
 from mys3d.model.names import NodeId
 from mys3d.node.identity import founding
@@ -117,11 +118,11 @@ class Stamper:
         """Why this node must not write to a blob directory. Empty: it may. Raises OSError."""
         directory = probe(folder)
         if directory is not None and str(folder) in self.history.distrusted:
-            return f"{folder} may belong to another copy of this node, and is used only if the start command names it"
+            return str(Message("blobs.distrusted", path=folder))
         if directory is None or self._is_of_stranger(directory.stamp):
             return ""
         if objections.conflicts_with(self.history, [directory]):
-            return f"{folder} belongs to another copy of this node, and may hold writes that this one lacks"
+            return str(Message("blobs.of-other-copy", path=folder))
         return ""
 
     def take(self, folder: Path) -> None:

@@ -21,7 +21,9 @@ def test_a_failure_is_shown_beside_the_age_of_the_last_complete_backup() -> None
 
 
 def test_a_first_run_and_a_backup_by_hand() -> None:
-    first = BackupState("a", "s3://b", "running", None, None, None, 60, running=ActiveRun(Task.BACKUP, "n3", 0, ""))
+    first = BackupState(
+        "a", "s3://b", "running", None, None, None, 60, running=ActiveRun(Task.BACKUP, "n3", 0, verbatim(""))
+    )
     assert summary_line(first, 30) == "backup a to s3://b: running; no complete backup yet; running on n3 for 30 s"
     manual = BackupState("(manual)", "/mnt", "ok", GOOD, GOOD, 3 * 86_400)
     assert summary_line(manual, 0) == "backup by hand to /mnt: the last complete one is 3 d old"

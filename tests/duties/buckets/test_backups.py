@@ -51,7 +51,7 @@ async def test_a_long_run_keeps_its_lease_and_shows_its_progress(world: Scheduli
     await world.set(replace(BUCKET, every_seconds=60))
     await trio.sleep(world.seconds - 5)
     running = world.state(1).running
-    assert running is not None and (running.progress, len(world.started), world.warnings()) == ("50 %", 1, [])
+    assert running is not None and (str(running.progress), len(world.started), world.warnings()) == ("50 %", 1, [])
 
 
 async def test_a_node_that_is_cut_off_ends_its_run_before_another_begins_one(
