@@ -34,9 +34,9 @@ def call_with_fields(data: Path, request: Request[_Response], fields: dict[str, 
     return decode_response(request, admin_client.ask_any(data, method, path, fields, _SECONDS, True))
 
 
-def call_for_json(data: Path, request: Request[object]) -> object:
+def call_for_json(data: Path, request: Request[object], *, wants_records: bool = False) -> object:
     """For a command that prints a response as it came, also with fields that this release does not know."""
-    return admin_client.ask_any(data, *wire_of(request))
+    return admin_client.ask_any(data, *wire_of(request), _SECONDS, wants_records)
 
 
 def wire_of(request: Request[object]) -> tuple[str, str, object]:

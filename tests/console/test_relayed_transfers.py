@@ -5,8 +5,6 @@ from typing import Any
 from mys3d.console.frame.replies import Given, reply_of
 from mys3d.s3.message import Response
 from mys3d.web.relay import HOST, address_of, relay
-
-SIGNED = "/pictures/a?X-Amz-Date=1&X-Amz-Signature=" + "0" * 64
 from tests.web.test_relay import request_for
 
 

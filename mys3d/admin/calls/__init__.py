@@ -5,7 +5,7 @@ table. It imports no engine, so that the command line prints the help of a call 
 registers itself with `handlers.handles`.
 
     @call("scrub", Right.CHANGE, reads=lambda request: request.action is ScrubAction.STATUS)
-    class Scrub(Request[ScrubStatus], frozen=True):
+    class Scrub(Request[list[ScrubAnswer]], frozen=True):
         \"""Verify all stored data, and repair bit rot.\"""
 
         node: Annotated[str | None, Meta(description="Its name or id. Default: every node.")] = None

@@ -57,7 +57,7 @@ def _of_blobs(ports: Ports, *, are_separate: bool) -> tuple[Message, ...]:
         )
     member = queries.member(view, ports.node)
     is_new = member is not None and member.is_staying() and ports.node not in nodes_of(layout.base)
-    return *lines_of_a_member(usage), *(map(str, joining_notes(view, ports.node)) if is_new else ())
+    return *lines_of_a_member(usage), *(joining_notes(view, ports.node) if is_new else ())
 
 
 def _shape(member: Member | None, usage: DiskUsage, survive: int) -> Shape | None:
