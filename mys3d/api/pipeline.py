@@ -101,7 +101,7 @@ async def serve(exchange: Exchange[Answer]) -> Answer:
     except Exception as error:  # noqa: BLE001 (one of the four places: a request never takes the node down)
         answer = exchange.refuse(error)
     except BaseException:  # the client left, or the node stops
-        event.message = "it was cancelled, and may have taken effect before"
+        event.message = str(Message("s3.cancelled"))
         raise
     finally:
         UNCONFIRMED.reset(outer_secret)

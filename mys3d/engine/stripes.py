@@ -134,9 +134,7 @@ class StripedFetch:
 
     async def _verified(self, pieces: list[Bytes]) -> list[Bytes]:
         blob = self._remote.blob
-        if len(pieces) == 1 or await matches_digest(
-            blob.digest, pieces
-        ):  # a single stripe was verified when it arrived
+        if len(pieces) == 1 or await matches_digest(blob.digest, pieces):  # one stripe was verified on arrival
             return pieces
         try:
             return [await self._remote.read_after_mismatch()]

@@ -409,9 +409,7 @@ async def _check_in_snapshot(call: Call, bucket: Bucket, version: Version) -> No
             await call.check(place)
     except S3Error:
         if len(places) > 1:
-            call.event.message = (
-                "the object's grants and tags have to allow it both in the snapshot and as they are now"
-            )
+            call.event.message = str(Message("s3.denied-in-snapshot"))
         raise
 
 
@@ -428,7 +426,7 @@ async def unseen(call: Call, bucket: Bucket, error: S3Error) -> S3Error:
     if verdict.is_allowed:
         return error
     call.event.refusal = verdict
-    call.event.message = f"it would have been {error.code} for a caller who may list the bucket"
+    call.event.message = str(Message("s3.hidden-error", code=error.code))
     return S3Error("AccessDenied")
 
 

@@ -283,7 +283,7 @@ async def _answer(visit: Visit, found: Page) -> Response:
     if _is_change():
         token = request.headers.get(TOKEN) or visit.given.get(TOKEN, "")
         if not hmac.compare_digest(token.encode(), visit.form_token.encode()):
-            note_refusal(visit, "a form without the token of the session")
+            note_refusal(visit, Message("pages.form-without-token"))
             raise S3Error("AccessDenied", visit.t("This form is from another session: load the page again."))
     return await found.run(visit)
 
@@ -343,7 +343,7 @@ def _check_origin(visit: Visit) -> None:
     has_own_header = "console-form" in request.headers or TOKEN in request.headers
     if (origin and origin in own) or site == "same-origin" or (site is None and has_own_header):
         return
-    note_refusal(visit, f"a form from {origin or 'nowhere'}"[: limits.audit_text_chars_max])
+    note_refusal(visit, Message("pages.foreign-form" if origin else "pages.form-without-origin", origin=origin or ""))
     raise S3Error(
         "AccessDenied",
         visit.t(
@@ -354,9 +354,10 @@ def _check_origin(visit: Visit) -> None:
     )
 
 
-def note_refusal(visit: Visit, why: str) -> None:
+def note_refusal(visit: Visit, why: Message | str) -> None:
     """Tell the audit log of a request that another page may have sent in the name of the visitor."""
-    event = Event(os.urandom(8).hex().upper(), request.method, visit.remote, visit.page[:80], status=403, message=why)
+    text = str(why)[: limits.audit_text_chars_max]
+    event = Event(os.urandom(8).hex().upper(), request.method, visit.remote, visit.page[:80], status=403, message=text)
     if visit.who is not None:
         event.caller = visit.who.principal
     visit.parts.services.ports.audit.note(event)

@@ -242,7 +242,7 @@ async def come_back(visit: Visit) -> Response:
         )
     except (S3Error, Unavailable) as error:
         why = message_of(error)
-        note_refusal(visit, str(why)[: limits.audit_text_chars_max])
+        note_refusal(visit, str(why))
         return _refused(visit, provider, why)
     response = visit.show("welcome.html", to=to)
     response.delete_cookie(_COOKIE)
