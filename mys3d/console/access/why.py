@@ -124,7 +124,7 @@ def _details(visit: Visit, line: Line) -> str:
         return visit.say(line.message)
     if line.code == "AccessDenied":
         return visit.t("Access Denied")
-    return CATALOGUE[line.code].message if line.code in CATALOGUE else ""
+    return visit.explain(S3Error(line.code))[1] if line.code in CATALOGUE else ""
 
 
 def _changes_of(commands: Sequence[Message]) -> dict[str, Change]:

@@ -4,7 +4,6 @@ Nothing begins before its plan was shown and confirmed. The plan is made a part 
 the cluster, so its page can be closed.
 """
 
-from functools import partial
 from typing import Final
 from urllib.parse import quote, unquote
 
@@ -16,7 +15,6 @@ from mys3d.admin.calls.restores import RestoreStatus
 from mys3d.console.frame.forms import FieldError
 from mys3d.console.frame.visit import Visit, page
 from mys3d.errors import Reason, Rejected, S3Error
-from mys3d.messages import Message
 from mys3d.model.restores import State
 
 _OPTIONS: Final = ("name", "snapshot", "prefix", "key", "delete_new", "acls", "skip_blocked")
@@ -49,7 +47,7 @@ async def plan(visit: Visit) -> Response:
         )
         raise FieldError("key" if request.is_key else "prefix", unknown)
     values = {"plan": planned, "options": _options(visit), "compared_count": compared_count}
-    return visit.show("restore_plan.html", 200, **values, sentence=partial(_sentence, visit))
+    return visit.show("restore_plan.html", 200, **values)
 
 
 @page("/begin-restore", "POST")
@@ -152,12 +150,6 @@ def _request(visit: Visit) -> calls.RestoreSnapshot:
         acls=bool(options["acls"]),
         skip_blocked=bool(options["skip_blocked"]),
     )
-
-
-def _sentence(visit: Visit, message: Message) -> str:
-    """Notes end with their cause, which may or may not have a full stop of its own."""
-    text = visit.say(message)
-    return f"{text[:1].upper()}{text[1:].rstrip('.')}."
 
 
 def _done_count(status: RestoreStatus) -> int:
