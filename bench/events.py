@@ -6,10 +6,10 @@ python -m bench.events
 import timeit
 from collections.abc import Callable, Mapping
 
-from mys3d.runtime.meters import Counter, Gauge, Histogram
 from mys3d.model.buckets import Bucket, BucketConfiguration
 from mys3d.model.names import AccessKey, BucketId, BucketName, Instant, UserId
 from mys3d.policy.decide import Context, Principal, Resource, decide
+from mys3d.runtime.meters import Counter, Gauge, Histogram
 
 COUNTED = Counter("bench_events_total", "Events of this script.", "operation", "status")
 HEIGHT = Gauge("bench_height", "A value of this script.")
