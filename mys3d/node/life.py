@@ -153,7 +153,7 @@ class Node:
     """Everything of one node, wired up. `stop` begins its shutdown."""
 
     pool: Pool | None = None  # None: there are no gateways
-    is_announced = False  # the commands of this machine find the node
+    has_cleaned_up = False  # after the backups of its last run
 
     def __init__(self, metadata: Metadata, identity: Identity, blobs: BlobStore, stop: trio.Event, life: Life) -> None:
         config, store = metadata.config, metadata.mirrors.store
@@ -161,7 +161,8 @@ class Node:
         clock, entropy = MachineClock(), MachineEntropy()
         identity = identity.at(founding.addresses_of(config).peers)
         self.config, self.identity, self.stop, self.store = config, identity, stop, store
-        self.begun, self.run_name, self.is_restarting = trio.Event(), entropy.token(RUN_BYTES).hex(), False
+        self.begun, self.announced = trio.Event(), trio.Event()
+        self.run_name, self.is_restarting = entropy.token(RUN_BYTES).hex(), False
 
         # Parts
         inbound, self.buffers, self.blobs = Inbound(), Buffers(), blobs
@@ -253,7 +254,8 @@ class Node:
 
     def _may_back_up(self) -> bool:
         """A copy pauses the schedules of its original first."""
-        return self.is_announced and not self.stop.is_set() and not self.metadata.stamper.history.lineage.is_new_fork
+        is_copy = self.metadata.stamper.history.lineage.is_new_fork
+        return self.has_cleaned_up and not self.stop.is_set() and not is_copy
 
     def _served(self) -> list[Served]:
         return [each.served(port) for port, each in self.certificates.items() if each is not None]
@@ -335,9 +337,10 @@ class Node:
                 await self._until_begun()
                 bound = await front.start(self._front)
                 async with announced(self.config, self.files, founding.addresses_of(self.config), self.run_name):
+                    self.announced.set()
                     await opened.send(bound)  # commands find the node as soon as it says that it serves
                     await self.backups.clean_up()
-                    self.is_announced = True
+                    self.has_cleaned_up = True
                     await self.stop.wait()
                 self.listeners.close()
             await self._write_logs()
@@ -398,7 +401,7 @@ class Node:
     async def _front(self, *, task_status: trio.TaskStatus[Bound]) -> None:
         """The S3 port and the admin port."""
         config, services = self.config, self._services()
-        health = Verdicts(self.ports, self.missing, self.scrub, self.begun, self.stop).health()
+        health = Verdicts(self.ports, self.missing, self.scrub, self.begun, self.announced, self.stop).health()
         signpost = Signpost(founding.console_of(config), config.admin_endpoint)
         status = partial(own_status, self.ports, self.missing, self.scrub)
         guard = Guard(lambda: self.acquaintances.identity.cluster_key, self.run_name, self.ports.clock.now)

@@ -36,13 +36,14 @@ class _Shared:
 
 @dataclass(frozen=True, slots=True)
 class Verdicts:
-    """The checks of one node. `begun` is set once it has caught up and added what is declared, `stopping` when its
-    shutdown begins."""
+    """The checks of one node. `begun` is set once it has caught up and added what is declared, `announced` once the
+    commands of its machine can find it, and `stopping` when its shutdown begins."""
 
     ports: Ports
     missing: MissingCopies
     scrub: Scrub
     begun: trio.Event
+    announced: trio.Event
     stopping: trio.Event
     _shared: _Shared = field(default_factory=_Shared, init=False)
 
@@ -60,9 +61,10 @@ class Verdicts:
             return Verdict(False, (Trouble.STARTING,))
         try:
             with trio.fail_after(limits.ready_deadline_seconds):
+                await self.announced.wait()  # the ports open a moment earlier
                 await self.ports.registry.barrier()
         except (Unavailable, trio.TooSlowError):
-            return Verdict(False, (Trouble.NO_MAJORITY,))
+            return Verdict(False, (Trouble.NO_MAJORITY if self.announced.is_set() else Trouble.STARTING,))
         return Verdict(True)
 
     async def cluster(self) -> Verdict:

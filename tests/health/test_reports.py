@@ -140,7 +140,7 @@ async def test_health_checks_that_arrive_together_share_their_questions(grid, mo
         return answer
 
     monkeypatch.setattr(grid[0].ports.peers, "status", slowly)
-    checks, verdicts = Verdicts(*parts(grid[0]), trio.Event(), trio.Event()), []
+    checks, verdicts = Verdicts(*parts(grid[0]), trio.Event(), trio.Event(), trio.Event()), []
 
     async def note(check):
         verdicts.append(((await check()).is_well, check.__name__))

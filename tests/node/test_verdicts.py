@@ -45,7 +45,7 @@ async def verdicts() -> Verdicts:
     ports = Ports(NODE, registry, MemoryBlobs(), unused, FakeClock(), unused)
     begun = trio.Event()
     begun.set()
-    return Verdicts(ports, MissingCopies(ports), Scrub(ports, paper, paper), begun, trio.Event())
+    return Verdicts(ports, MissingCopies(ports), Scrub(ports, paper, paper), begun, begun, trio.Event())
 
 
 async def test_a_node_that_turns_is_live_also_without_a_majority(verdicts: Verdicts) -> None:
@@ -82,3 +82,7 @@ def test_the_page_about_status_lists_every_reason() -> None:
     """Health checks answer strangers, so a reason is always one of a few fixed sentences."""
     page = (Path(__file__).resolve().parents[2] / "docs" / "operate" / "status.md").read_text()
     assert [trouble for trouble in ALL_TROUBLES if f"| `{trouble}` |" not in page] == []
+
+
+async def test_a_node_is_not_ready_before_commands_can_find_it(verdicts: Verdicts, autojump_clock) -> None:
+    assert (await replace(verdicts, announced=trio.Event()).ready()).reasons == (Trouble.STARTING,)

@@ -24,7 +24,7 @@ from string import Template
 from typing import Any, Final, NamedTuple
 
 from mys3d.cli.admin_client import authorization, exchange, places_of
-from mys3d.cli.nodes import running_nodes
+from mys3d.cli.nodes import read_node, running_nodes
 from tests.free_ports import free_port_run
 from tests.released.setups import KEY_SETTINGS, ROOT_KEY
 from tests.released.software import READY_SECONDS, STOP_SECONDS, Node, Software, eventually
@@ -213,6 +213,8 @@ class Player:
         node = self._nodes[name]
         node.start(self._software, *options, token=token, **KEY_SETTINGS)
         node.wait_until_ready()
+        if self._software.release is not None:  # up to 0.12, a node is ready a moment before commands find it
+            eventually(lambda: read_node(node.data) is not None, READY_SECONDS, f"{name} is found", _POLL_SECONDS)
         self._variables[name] = node.s3
 
     def step_dev(self, name: str) -> None:

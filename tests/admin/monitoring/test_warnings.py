@@ -32,7 +32,7 @@ async def test_every_node_shows_all_warnings_and_stays_healthy(make_grid: Any) -
         await Watchlist(node.ports).look()
         status = await cluster_status(node.ports, node.missing, node.scrub)
         assert sorted(each.kind for each in status.problems) == ["access-key-expires", "key-server-fails"]
-        checks = Verdicts(node.ports, node.missing, node.scrub, begun, trio.Event())
+        checks = Verdicts(node.ports, node.missing, node.scrub, begun, begun, trio.Event())
         for check in (checks.live, checks.ready, checks.cluster, checks.stop, checks.writes):
             assert (await check()).is_well
     shown = await type_in("mys3d status", ports=node.ports, missing=node.missing, scrub=node.scrub)
