@@ -47,7 +47,7 @@ check: setup ## Lint, check types, layers and house rules
 
 ##@ More tests
 
-test-slow: setup browser ## Run the slow tests, which `make test` leaves out, in two workers a core
+test-slow: setup browser ## Run the slow tests, which `make test` leaves out
 	@$(in_workers) -m "slow and not campaign" $(ARGS)
 
 # The ends of the ranges in pyproject.toml, each in an environment of its own. ARGS go to pytest.

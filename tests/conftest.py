@@ -3,6 +3,7 @@
 There is a worker for each core, and each takes file after file, so fixtures of a file are made once. With two workers,
 one takes all tests that start clusters of processes: two clusters at once on two cores would get into each other's way.
 The slow tests are mostly such clusters, which also wait much. They get two workers for each core, and all share them.
+One more worker makes up for the recorded scenarios, which mostly wait: they come first, and keep two workers.
 """
 
 import gc
@@ -44,6 +45,7 @@ PROCESSES = (
     "tests/testing/",
 )  # whose tests start clusters, some of them shared
 BROWSER = "tests/browser/"  # whose tests share one browser
+SCENARIOS = "tests/released/test_scenarios.py"
 LONG = ("tests/simulation/", "tests/manual/", "tests/test_patterns.py")  # at the end, they would leave workers idle
 SLOW = "slow and not campaign"  # what `make test-slow` selects
 WORKERS_MIN = 2  # also on one core: clusters wait much
@@ -106,7 +108,8 @@ def pytest_make_collect_report(collector: pytest.Collector):
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """One order for all workers. Clusters first: they take longest."""
     if "PYTEST_XDIST_WORKER" in os.environ:
-        items.sort(key=lambda item: ([not item.nodeid.startswith(each) for each in (PROCESSES, LONG)], item.path.parts))
+        first = (SCENARIOS, PROCESSES, LONG)
+        items.sort(key=lambda item: ([not item.nodeid.startswith(each) for each in first], item.path.parts))
 
 
 def pytest_collection_finish() -> None:
@@ -175,9 +178,9 @@ def no_descriptors() -> Callable[[], AbstractContextManager[None]]:
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
-    """One for each core that this process may use, or two for the slow tests."""
+    """One for each core that this process may use, and more for the slow tests."""
     cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    wanted = 2 * cores if config.option.markexpr == SLOW else cores
+    wanted = 2 * cores + 1 if config.option.markexpr == SLOW else cores
     return max(WORKERS_MIN, min(wanted, WORKERS_MAX))
 
 
@@ -189,6 +192,8 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: "Producer") -> "Load
         def _split_scope(self, nodeid: str) -> str:
             if self.numnodes <= WORKERS_MIN and nodeid.startswith(PROCESSES):
                 return "clusters"
+            if nodeid.startswith(SCENARIOS) and "_old_" in nodeid:
+                return "scenarios with the last release"
             return BROWSER if nodeid.startswith(BROWSER) else nodeid.partition("::")[0]
 
     return ByFile(config, log)
