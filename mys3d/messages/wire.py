@@ -10,7 +10,7 @@ import msgspec
 
 from mys3d.messages.adapter import recognize
 from mys3d.messages.catalogue import entry_of
-from mys3d.messages.records import Message, Remedy, Value, placeholders
+from mys3d.messages.records import Message, Remedy, Value, placeholders, verbatim
 
 RECORDS_HEADER: Final = "Mys3d-Messages"
 RECORDS: Final = "records"
@@ -55,13 +55,18 @@ def without_sentence(message: Message) -> object:
     return msgspec.to_builtins(message, enc_hook=encode)
 
 
-def with_sentence(stored: object, sentence: str) -> Message:
+def as_verbatim(kind: type, value: object) -> object:
+    """A `dec_hook` that keeps each sentence as text."""
+    return verbatim(value) if kind is Message and isinstance(value, str) else value
+
+
+def with_sentence(stored: object, sentence: str, subjects: tuple[str, ...]) -> Message:
     """A record that is missing, damaged or from software with another catalogue gives way to its sentence."""
     try:
         message = from_either(Message, stored)
     except msgspec.ValidationError:
-        return recognize(sentence)
-    return message.received_as(sentence) if _fits_catalogue(message) else recognize(sentence)
+        return recognize(sentence, subjects)
+    return message.received_as(sentence) if _fits_catalogue(message) else recognize(sentence, subjects)
 
 
 def _fits_catalogue(value: Value) -> bool:

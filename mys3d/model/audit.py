@@ -7,13 +7,14 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from mys3d.messages import Message, verbatim
+from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
-from mys3d.messages.wire import with_sentence, without_sentence
+from mys3d.messages.wire import as_verbatim, with_sentence, without_sentence
 from mys3d.model.names import Instant
 
 REFUSED_KEY: Final = "AccessDenied"  # the code of a key that DeleteObjects may not remove
 
+_SUBJECTS: Final = ("origin", "reasons", "remedies")  # a Sid must not pass for a message about something else
 _RECORDED_MAX: Final = 8  # rulings of one list whose records are stored; part of the format of a line
 
 
@@ -57,16 +58,20 @@ class Reasons(msgspec.Struct, frozen=True, omit_defaults=True):
         remaining = iter(records)
 
         def restore(sentence: Message) -> Message:
-            return with_sentence(next(remaining, None), str(sentence))
+            return with_sentence(next(remaining, None), str(sentence), _SUBJECTS)
 
         def restore_all(rulings: tuple[Ruling, ...]) -> tuple[Ruling, ...]:
             first = [Ruling(each.decision, restore(each.reason)) for each in rulings[:_RECORDED_MAX]]
-            return *first, *(Ruling(each.decision, recognize(str(each.reason))) for each in rulings[_RECORDED_MAX:])
+            rest = [Ruling(each.decision, recognize(str(each.reason), _SUBJECTS)) for each in rulings[_RECORDED_MAX:]]
+            return *first, *rest
 
         return replace(
             self,
             sources=restore_all(self.sources),
-            statements=restore_all(self.statements),
+            statements=tuple(
+                restored if stored.decision is Decision.DOES_NOT_APPLY else stored  # that is only its Sid
+                for stored, restored in zip(self.statements, restore_all(self.statements), strict=True)
+            ),
             own_statements=restore_all(self.own_statements),
             change=None if self.change is None else restore(self.change),
             commands=tuple(map(restore, self.commands)),
@@ -114,11 +119,7 @@ class FoundLine(Line):
     node: str = ""
 
 
-def _as_stored(kind: type, value: object) -> object:
-    return verbatim(value) if kind is Message and isinstance(value, str) else value
-
-
-decode_line: Final = msgspec.json.Decoder(FoundLine, dec_hook=_as_stored).decode
+decode_line: Final = msgspec.json.Decoder(FoundLine, dec_hook=as_verbatim).decode
 """Read a stored line. Its sentences stay `verbatim`, which costs little."""
 
 

@@ -3,8 +3,9 @@
 import pytest
 
 from mys3d.audit.lines import lines_of
+from mys3d.messages import Message, verbatim
 from mys3d.messages.wire import to_plain
-from mys3d.model.audit import decode_line
+from mys3d.model.audit import Decision, Reasons, Ruling, decode_line
 from mys3d.model.names import Instant
 from mys3d.policy.reasons import explain
 from tests.audit.test_lines import refusal
@@ -23,3 +24,10 @@ def test_a_sentence_without_a_usable_record_stays_and_has_no_remedy(record: obje
     read = line.why.with_records([record] * 20)
     assert to_plain(read) == to_plain(line.why)
     assert [each.remedies for each in read.commands] == [(), ()]
+
+
+def test_a_sid_does_not_pass_for_a_message() -> None:
+    sid = verbatim(str(Message("reasons.no-bucket-policy", bucket="photos")))
+    of_bucket, own = Ruling(Decision.DENIES, sid), Ruling(Decision.DENIES, verbatim("x cannot be used: y"))
+    stored = Reasons(False, "s3:GetObject", "*", (), (of_bucket,) * 10, own_statements=(own,) * 10)
+    assert stored.with_records(()) == stored

@@ -6,6 +6,7 @@ Reasons are for operators; the client whose request was refused never sees them.
 
 import re
 from collections.abc import Mapping
+from http import HTTPStatus
 from typing import Final
 
 import trio
@@ -20,7 +21,7 @@ from mys3d.auth.identities import acting_as, principal_of
 from mys3d.auth.needs import Need
 from mys3d.errors import Reason, Rejected
 from mys3d.messages import Message
-from mys3d.messages.adapter import recognize
+from mys3d.messages.adapter import has_wording, recognize
 from mys3d.model.access import account_number, scoped
 from mys3d.model.audit import Answer, Line, Question, Reasons, decode_line
 from mys3d.model.members import Member
@@ -46,6 +47,7 @@ _S3_SUBJECTS: Final = (
     "authors",
     "keys",
     "kms",
+    "minio",
     "openid",
     "policy",
     "restrictions",
@@ -97,10 +99,21 @@ async def _search(ports: Ports, question: Question) -> calls.AuditLines:
 def _restore_records(line: Line, *, has_reasons: bool) -> None:
     """`has_reasons`: False for a list, which does not show them and may have thousands."""
     if line.message is not None:
-        line.message = recognize(str(line.message), _S3_SUBJECTS if line.code else ())
+        line.message = recognize(str(line.message), _subjects_of(line))
     if line.why is not None and has_reasons:
         line.why = line.why.with_records(line.records)
     line.records = ()
+
+
+def _subjects_of(line: Line) -> tuple[str, ...]:
+    """The files of the catalogue that the message of a line can be from. Empty: all."""
+    if line.code:
+        return () if line.operation in calls.CALLS else _S3_SUBJECTS
+    if line.status != HTTPStatus.FORBIDDEN:
+        return ()
+    return (
+        ("pages",) if has_wording(str(line.message), "pages.foreign-form") else ("pages", "connection", *_S3_SUBJECTS)
+    )
 
 
 @handles(calls.VerifyAudit)

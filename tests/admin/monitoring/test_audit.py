@@ -14,7 +14,7 @@ from mys3d.audit.log import AuditLog
 from mys3d.console.frame.drawing import say
 from mys3d.duties.service import Service
 from mys3d.errors import Rejected
-from mys3d.messages import verbatim
+from mys3d.messages import Message, verbatim
 from mys3d.model.access import account_number, scoped
 from mys3d.model.audit import Line
 from mys3d.model.names import AccessKey, UserId
@@ -123,3 +123,17 @@ def test_the_text_of_a_client_does_not_pass_for_a_message_about_disks() -> None:
     line = Line(code="InvalidArgument", message=verbatim(text))
     audit._restore_records(line, has_reasons=False)
     assert say("en", line.message) == text
+
+
+@pytest.mark.parametrize(
+    ("code", "message"),
+    [
+        ("", Message("pages.foreign-form", origin="x cannot be used: expected an absolute path")),
+        ("", Message("pages.form-without-token")),
+        ("AccessDenied", Message("targets.skip-needs-root")),
+    ],
+)
+def test_refusals_of_the_console_and_of_admin_calls_are_read_as_their_records(code: str, message: Message) -> None:
+    line = Line(operation="target-skip", status=403, code=code, message=verbatim(str(message)))
+    audit._restore_records(line, has_reasons=False)
+    assert line.message == message
