@@ -10,7 +10,7 @@ from mys3d.cli import admin_client
 from mys3d.cli.failure import Failure
 from mys3d.cli.nodes import RunningNode
 from mys3d.messages import Message
-from mys3d.messages.wire import from_either
+from mys3d.messages.wire import as_verbatim, from_either
 
 _SECONDS: Final = 15.0
 _Response = TypeVar("_Response")
@@ -34,9 +34,9 @@ def call_with_fields(data: Path, request: Request[_Response], fields: dict[str, 
     return decode_response(request, admin_client.ask_any(data, method, path, fields, _SECONDS, True))
 
 
-def call_for_json(data: Path, request: Request[object], *, wants_records: bool = False) -> object:
+def call_for_json(data: Path, request: Request[object]) -> object:
     """For a command that prints a response as it came, also with fields that this release does not know."""
-    return admin_client.ask_any(data, *wire_of(request), _SECONDS, wants_records)
+    return admin_client.ask_any(data, *wire_of(request))
 
 
 def wire_of(request: Request[object]) -> tuple[str, str, object]:
@@ -45,9 +45,11 @@ def wire_of(request: Request[object]) -> tuple[str, str, object]:
     return declared.method, f"/{declared.name}", None if declared.method == "GET" else msgspec.to_builtins(request)
 
 
-def decode_response(request: Request[_Response], response: object) -> _Response:
+def decode_response(request: Request[_Response], response: object, *, keeps_text: bool = False) -> _Response:
+    """`keeps_text`: sentences are not turned into records, which would read the whole catalogue."""
+    hook = as_verbatim if keeps_text else from_either
     try:
-        return msgspec.convert(response, response_type(request), dec_hook=from_either, str_keys=True)
+        return msgspec.convert(response, response_type(request), dec_hook=hook, str_keys=True)
     except msgspec.ValidationError as error:
         message = Message("local_node.unreadable-response", call=call_of(request).name, why=str(error))
         raise Failure(message, "use the mys3d command of that node's release") from error

@@ -44,11 +44,12 @@ def token(data: str | None, as_json: bool, replace: str) -> None:
 @click.pass_context
 def status(context: click.Context, data: str | None, as_json: bool, verbose: bool) -> None:
     """Show health, space, problems and what may fail. Exit code 8: not healthy."""
-    reported = call_for_json(data_directory(data), calls.Status(), wants_records=True)
-    answer = decode_response(calls.Status(), reported)
-    if as_json:  # the defaults of fields that an older node lacks would read as "no problems"
-        echo(json_of(answer if answer.is_assessed else reported))
+    if as_json:  # as it came: the defaults of fields that an older node lacks would read as "no problems"
+        reported = call_for_json(data_directory(data), calls.Status())
+        answer = decode_response(calls.Status(), reported, keeps_text=True)
+        echo(json_of(reported))
     else:
+        answer = call(data_directory(data), calls.Status())
         _print_status(answer, verbose)
     context.exit(Exit.OK if answer.health == "healthy" else Exit.DEGRADED)
 
