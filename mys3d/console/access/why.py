@@ -31,6 +31,18 @@ from mys3d.s3.table import TABLE
 
 _REFUSALS_SHOWN: Final = 8
 _STEPS_MAX: Final = 20  # that one button takes
+_STANDARD: Final = {
+    "AccessDenied": "s3_standard.access-denied",
+    "AccessForbidden": "s3_standard.access-forbidden",
+    "ExpiredToken": "s3_standard.expired-token",
+    "InvalidAccessKeyId": "s3_standard.invalid-access-key-id",
+    "InvalidChunkSizeError": "s3_standard.invalid-chunk-size-error",
+    "InvalidObjectState": "s3_standard.invalid-object-state",
+    "InvalidToken": "s3_standard.invalid-token",
+    "QuotaExceeded": "s3_standard.quota-exceeded",
+    "RequestTimeTooSkewed": "s3_standard.request-time-too-skewed",
+    "SignatureDoesNotMatch": "s3_standard.signature-does-not-match",
+}
 
 
 @page("/why")
@@ -122,9 +134,9 @@ def _details(visit: Visit, line: Line) -> str:
     """The message of the response."""
     if line.message is not None:
         return visit.say(line.message)
-    if line.code == "AccessDenied":
-        return visit.t("Access Denied")
-    return visit.explain(S3Error(line.code))[1] if line.code in CATALOGUE else ""
+    if line.code not in CATALOGUE:
+        return ""
+    return visit.say(Message(_STANDARD.get(line.code, "s3_standard.other"), text=CATALOGUE[line.code].message))
 
 
 def _changes_of(commands: Sequence[Message]) -> dict[str, Change]:

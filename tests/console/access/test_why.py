@@ -2,13 +2,19 @@
 
 import json
 import re
+from functools import partial
 from html import unescape
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from mys3d.admin.calls import ChangeRights, CreateKey, ListUsers
+from mys3d.console.access import why
+from mys3d.console.frame.drawing import say
 from mys3d.console.frame.replies import Given, Refusal
+from mys3d.model.audit import Line
+from mys3d.s3.errors import CATALOGUE
 from mys3d.s3.message import Request
 from tests.messages.nonsense import nonsense
 
@@ -152,3 +158,10 @@ async def test_the_french_page_and_its_button_do_not_depend_on_english(root: Any
         assert (again.text, remedies_in(again.html)) == (page.text, remedies_in(page.html))
         assert "dans la politique closed de l’utilisateur refuse s3:" in page.text
         assert len(remedies_in(page.html)) == 2
+
+
+def test_a_line_without_a_message_shows_what_the_client_was_sent() -> None:
+    english, french = (SimpleNamespace(say=partial(say, language)) for language in ("en", "fr"))
+    for code, kind in CATALOGUE.items():
+        assert why._details(english, Line(code=code)) == kind.message
+        assert kind.status != 403 or kind.message not in why._details(french, Line(code=code))
