@@ -6,7 +6,6 @@ keeps its value. No other module of the command line writes to standard output o
 Source: Unicode Standard Annex 9, "Directional Formatting Characters"; RFC 8259, 7.
 """
 
-import json
 import re
 import shlex
 import sys
@@ -51,6 +50,8 @@ def echo_result(result: object, as_json: bool, *lines: str) -> None:
 
 def json_of(result: object, indent: int | None = None) -> str:
     """The JSON of responses, or of lists and dictionaries that contain them. Messages become their sentences."""
+    import json  # --version and --help do without it
+
     from mys3d.messages.wire import to_plain
 
     return json.dumps(result, indent=indent, default=to_plain)
@@ -154,6 +155,8 @@ def _progress_bar(console: "Console") -> Iterator[ShowProgress]:
 
 
 def _sequence(found: re.Match[str]) -> str:
+    import json
+
     return json.dumps(found[0])[1:-1]
 
 

@@ -1,6 +1,5 @@
 """Groups of commands that Click does not have."""
 
-import difflib
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
@@ -13,6 +12,8 @@ COMPLETION_VARIABLE: Final = "_MYS3D_COMPLETE"  # set by a shell that asks for c
 
 def did_you_mean(word: str, names: Iterable[str]) -> str:
     """A hint with the most similar name. Empty: none is similar."""
+    import difflib
+
     similar = difflib.get_close_matches(word, list(names), n=1)
     return f"did you mean {similar[0]}?" if similar else ""
 
