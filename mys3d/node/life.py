@@ -153,6 +153,7 @@ class Node:
     """Everything of one node, wired up. `stop` begins its shutdown."""
 
     pool: Pool | None = None  # None: there are no gateways
+    is_restarting = False
     has_cleaned_up = False  # after the backups of its last run
 
     def __init__(self, metadata: Metadata, identity: Identity, blobs: BlobStore, stop: trio.Event, life: Life) -> None:
@@ -161,8 +162,7 @@ class Node:
         clock, entropy = MachineClock(), MachineEntropy()
         identity = identity.at(founding.addresses_of(config).peers)
         self.config, self.identity, self.stop, self.store = config, identity, stop, store
-        self.begun, self.announced = trio.Event(), trio.Event()
-        self.run_name, self.is_restarting = entropy.token(RUN_BYTES).hex(), False
+        self.begun, self.announced, self.run_name = trio.Event(), trio.Event(), entropy.token(RUN_BYTES).hex()
 
         # Parts
         inbound, self.buffers, self.blobs = Inbound(), Buffers(), blobs
