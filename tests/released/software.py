@@ -65,6 +65,9 @@ class Software:
         """Nothing configures a node from outside, and neither the working directory nor a package comes first."""
         prefixes = ("AWS_", "MYS3D_", "S3_", "DB_BOLT", "PYTHON")
         kept = {name: value for name, value in os.environ.items() if not name.startswith(prefixes)}
+        # A note in the machine's own state directory would refuse a node of a later run that gets the same path.
+        if "MYS3D_STATE" in os.environ and self.release != FIRST:  # 0.1 keeps no notes
+            kept["MYS3D_STATE"] = os.environ["MYS3D_STATE"]
         if "MYS3D_GATEWAYS" in os.environ and (self.root / "mys3d/node/gateways").exists():
             kept["MYS3D_GATEWAYS"] = os.environ["MYS3D_GATEWAYS"]  # any campaign can be run through gateways
         return kept | {"PYTHONPATH": str(self.root), "PYTHONSAFEPATH": "1", "PYTHONUNBUFFERED": "1"} | settings
