@@ -226,14 +226,16 @@ def test_the_image_and_setup_prefer_the_newest_supported_python() -> None:
     assert f"PYTHONS := python{newest} " in (ROOT / "Makefile").read_text()
 
 
-@pytest.mark.parametrize("script", ["docker/setup.sh", "docker/entrypoint.sh", "docker/minio", "docker/mc", ".ci/run"])
+@pytest.mark.parametrize(
+    "script", ["docker/setup.sh", "docker/entrypoint.sh", "docker/minio", "docker/mc", ".ci/run", ".ci/install"]
+)
 def test_scripts_are_sound_shell(script: str) -> None:
-    shell = "bash" if script == ".ci/run" else "sh"
+    shell = "bash" if script.startswith(".ci/") else "sh"
     assert subprocess.run([shell, "-n", str(ROOT / script)], check=False).returncode == 0
 
 
-def test_ci_runs_the_checks_and_the_test_command_of_the_readme() -> None:
-    assert (ROOT / ".ci/run").read_text().splitlines()[-2:] == ["make check", "make test"]
+def test_ci_runs_the_checks_and_both_tiers_of_tests() -> None:
+    assert (ROOT / ".ci/run").read_text().splitlines()[-3:] == ["make check", "make test", "make test-slow"]
 
 
 def test_make_help_has_a_line_for_every_target() -> None:

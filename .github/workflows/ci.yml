@@ -21,4 +21,7 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.14"
-      - run: .ci/run
+      - name: Run the checks and all tests, as root
+        run: |
+          sudo git config --system --add safe.directory "$PWD"
+          sudo env CI=true PATH="$PATH:$CONDA/condabin" PYTHON=python3.14 .ci/run

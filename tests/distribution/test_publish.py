@@ -71,7 +71,7 @@ def test_the_workflows_may_only_read_the_repository() -> None:
 def test_actionlint_and_shellcheck_have_no_complaint() -> None:
     programs = conda("actionlint=1.7.12", "shellcheck=0.11.0")
     subprocess.run([programs / "actionlint", "-shellcheck", programs / "shellcheck", *WORKFLOWS.iterdir()], check=True)
-    subprocess.run([programs / "shellcheck", ROOT / ".ci" / "publish", ROOT / ".ci" / "run"], check=True)
+    subprocess.run([programs / "shellcheck", *(ROOT / ".ci").iterdir()], check=True)
 
 
 @pytest.mark.campaign
