@@ -157,7 +157,7 @@ class Damaged(Exception):
     """Bytes do not match their name on `node` (hex id, empty for this node). They are never served."""
 
     def __init__(self, digest: bytes, node: str = "", found: str = "") -> None:
-        super().__init__(f"blob {digest.hex()} on node {node or 'local'} is damaged: {found}")
+        super().__init__(Message("engine.damaged", digest=digest.hex(), node=node or "local", found=found))
         self.digest = digest
         self.node = node
         self.found = found
@@ -181,6 +181,16 @@ def message_of(error: BaseException) -> Message:
     if isinstance(error, S3Error):
         return verbatim(error.message)
     return recognize(str(error)) if isinstance(error, Unavailable) else verbatim(str(error))
+
+
+def failure_at(node: str, error: Unavailable | Damaged) -> Message:
+    """One node's part in a request that may still succeed, so the text of an older node is not looked up."""
+    return Message("status.on-node", node=node, cause=record_of(error) or verbatim(str(error)))
+
+
+def refusal_as_cause(refusal: Rejected) -> Message:
+    """The record of a refusal inside another message, where its English begins with the reason."""
+    return message_of(refusal).received_as(str(refusal))
 
 
 def is_standard(message: Message) -> bool:

@@ -18,6 +18,7 @@ from mys3d import limits
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.record import Key
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.runtime.threads import avoid_preempting
 
 
@@ -111,9 +112,9 @@ class Committer:
 
     def _enqueue(self, blob: NewBlob) -> _Write:
         if len(self._waiting) >= limits.blob_puts_waiting_max:
-            raise Unavailable(f"{limits.blob_puts_waiting_max} blobs already wait for the disk")
+            raise Unavailable(Message("blobs.queue-full", count=limits.blob_puts_waiting_max))
         if self._unattended_bytes >= limits.unattended_bytes_max:
-            raise Unavailable(f"the disk does not keep up: {self._unattended_bytes} bytes of cancelled writes wait")
+            raise Unavailable(Message("blobs.too-slow", bytes=self._unattended_bytes))
         made = self._waiting[blob.key] = _Write(blob, [])
         self._unattended_bytes += blob.length
         self._queue.put(made)
@@ -166,7 +167,7 @@ class Committer:
                     raise error  # no caller is left to raise it, and a bug must stop the node
             for ticket in write.tickets:
                 if error is not None and ticket.error is None:  # an exception has one traceback
-                    ticket.error = Unavailable(str(error)) if isinstance(error, Unavailable) else error
+                    ticket.error = Unavailable(*error.args) if isinstance(error, Unavailable) else error
                 ticket.left_count -= 1
                 if not ticket.left_count:
                     ticket.on_end(ticket.error)

@@ -254,7 +254,7 @@ class Depot:
     def begin(self, blobs: Sequence[NewBlob], on_end: Callable[[BaseException | None], None]) -> Callable[[], None]:
         """As `write`, with a callback for its end. Returns a function that stops the waiting. Raises Unavailable."""
         if self._is_closed:
-            raise Unavailable(f"{self.directory.folder} is closed")
+            raise Unavailable(Message("blobs.closed", path=self.directory.folder))
         return partial(self._committer.leave, self._committer.begin(blobs, on_end))
 
     def _note_batch(self, keys: Sequence[Key], is_durable: bool) -> None:
@@ -305,7 +305,7 @@ class Depot:
         with self._in_use():
             self.quarantine(Bad(key, found[0], Damaged(record.digest_in(key), found="a shard of other bytes")))
             if self.directory.index.find(key) is not None:
-                raise Unavailable(self.offline or f"a shard in {self.directory.folder} could not be quarantined")
+                raise Unavailable(self.offline or Message("blobs.not-quarantined", path=self.directory.folder))
         async with self._freeing:
             await self._in_thread(self.directory.keep_quarantined, found[0], seconds=seconds)
 
@@ -429,7 +429,7 @@ class Depot:
         self._lose(bad or await self._in_thread(compaction.left_behind, directory, self._reader, number))
         use = directory.index.use_of(number)
         if use.held_bytes and not use.quarantined_count:  # it would be chosen again and again
-            raise Unavailable(directory.offline or f"volume {number} in {directory.folder} could not be emptied")
+            raise Unavailable(directory.offline or Message("blobs.not-emptied", number=number, path=directory.folder))
 
     def _lose(self, bad: Sequence[Bad]) -> None:
         """Quarantine damaged records and report the loss, so that repair starts: no read found them."""
@@ -462,7 +462,7 @@ class Depot:
     def _in_use(self) -> Iterator[None]:
         """Keep the directory open during the block. Raises Unavailable if it is already closed."""
         if self._is_closed:
-            raise Unavailable(f"{self.directory.folder} is closed")
+            raise Unavailable(Message("blobs.closed", path=self.directory.folder))
         self._users_count += 1
         try:
             yield

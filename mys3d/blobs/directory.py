@@ -140,7 +140,9 @@ class Directory:
         except OSError as error:
             if error.errno not in volume.SCARCE:
                 self.take_offline(f"opening volume {number}: {error}")
-            raise Unavailable(f"volume {number} in {self.folder} cannot be opened: {error}") from error
+            raise Unavailable(
+                Message("blobs.volume-unopened", number=number, path=self.folder, error=str(error))
+            ) from error
 
     def sealed_numbers(self) -> list[int]:
         """The full volumes: they take no more writes, and a restart does not scan them."""
@@ -359,7 +361,7 @@ class Directory:
                 self._dead.popleft()
         except OSError as error:
             if error.errno in volume.FULL:  # a hole splits an extent, which may need a block
-                raise Unavailable(f"{self.folder} is too full to punch a hole: {error}") from error
+                raise Unavailable(Message("blobs.too-full-to-free", path=self.folder, error=str(error))) from error
             self.take_offline(f"punching a hole: {error}")
         return count
 
@@ -519,8 +521,8 @@ class Directory:
         if error.errno not in (*volume.FULL, *volume.SCARCE):
             self.is_index_lost = self.is_index_stuck = False  # now the disk is at fault, and reopening does not help
             self.take_offline(str(error))
-        what = "finds too many files open" if error.errno in volume.SCARCE else "is full"
-        return Unavailable(self.offline or f"{self.folder} {what}: {error}")
+        what = "blobs.too-many-files" if error.errno in volume.SCARCE else "blobs.no-space"
+        return Unavailable(self.offline or Message(what, path=self.folder, error=str(error)))
 
     def _close_files(self) -> None:
         self._volumes.close()

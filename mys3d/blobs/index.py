@@ -20,6 +20,7 @@ from mys3d import limits
 from mys3d.blobs.record import Key, is_shard, record_bytes, shard_key
 from mys3d.errors import Unavailable
 from mys3d.filesystem.rocksdb_errors import Cause, cause_of
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
 from mys3d.model.names import Partition
@@ -393,7 +394,7 @@ def _open(path: Path) -> Rdict:
     table.set_bloom_filter(10, False)
     options.set_block_based_table_factory(table)
     if _marker(path).exists():
-        raise IndexLost(f"{path} was found unreadable before")
+        raise IndexLost(Message("blobs.index-marked", path=path))
     with translated(path):
         return Rdict(str(path), options, {"default": options})  # or it is reopened without our cache and filters
 
@@ -419,13 +420,13 @@ def _fault(path: Path, error: Exception, *, is_noted: bool = True) -> Unavailabl
     """Return the error for a failed call of RocksDB, and mark a broken index, so that the next open rebuilds it."""
     cause = cause_of(error)
     if cause in (Cause.DISK_FULL, Cause.QUOTA_EXCEEDED):
-        return NoRoom(f"{path} has no space left: {error}")
+        return NoRoom(Message("blobs.index-full", path=path, error=str(error)))
     if cause is Cause.TOO_MANY_FILES:
-        return IndexStuck(f"{path} has to be reopened: {error}")
+        return IndexStuck(Message("blobs.index-stuck", path=path, error=str(error)))
     with contextlib.suppress(OSError):  # without the mark the next open finds the same fault
         if is_noted and path.exists():  # otherwise its disk may be unmounted, and a missing index is rebuilt anyway
             _marker(path).touch()
-    return IndexLost(f"{path} is unreadable and has to be rebuilt: {error}")
+    return IndexLost(Message("blobs.index-unreadable", path=path, error=str(error)))
 
 
 def _marker(path: Path) -> Path:

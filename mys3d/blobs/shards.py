@@ -24,6 +24,7 @@ from mys3d.blobs.record import Key, shard_key
 from mys3d.blobs.writer import Job, Writes
 from mys3d.errors import Damaged, Unavailable
 from mys3d.messages import Message
+from mys3d.messages.adapter import recognize_all
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest, digest_of
 from mys3d.model.names import GcEpoch, Partition
@@ -60,10 +61,11 @@ class StoreShards:
                 if (depot, key) not in held:
                     shares.setdefault(depot, []).append(Job(self._new(depot, key, shard, touch), [], running=[depot]))
             refusals += await _write(shares)
-        refusals += [f"a shard in {d.directory.folder} was lost meanwhile" for d, key in held if d.find(key) is None]
+        lost = [depot.directory.folder for depot, key in held if depot.find(key) is None]
+        refusals += [str(Message("blobs.shard-lost", path=folder)) for folder in lost]
         refusals += [depot.offline for depot in shares if depot.offline is not None]
         if refusals:
-            raise Unavailable("; ".join(dict.fromkeys(refusals)))
+            raise Unavailable(recognize_all(refusals, ("blobs",)))
 
     def _new(self, depot: Depot, key: Key, shard: Shard, touch: GcEpoch) -> NewBlob:
         """Its row keeps the touch of one that it replaces."""

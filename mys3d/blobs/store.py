@@ -206,7 +206,7 @@ class BlobStore:
                     return False
                 blob = await writer.read(digest, done)
                 if blob is None:
-                    raise Unavailable("no copy can be read")
+                    raise Unavailable(Message("blobs.no-readable-copy"))
                 await self._write(
                     [Job(NewBlob(digest, blob.data, blob.length, max(touch, blob.touch)), done, disks_min)]
                 )

@@ -21,6 +21,8 @@ from mys3d.blobs.index import Place
 from mys3d.blobs.record import record_bytes
 from mys3d.blobs.rendezvous import choose, disks_count
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize_all
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch
 
@@ -180,7 +182,7 @@ class Writer:
         for job in jobs if disks_count(roomy) < count else ():
             found = disks_count([*job.done, *roomy])
             if found < self.wanted(job.disks_min):  # asking for its space may have taken a directory offline
-                raise Unavailable(f"{count} copies are wanted on different disks, and free space is left for {found}")
+                raise Unavailable(Message("blobs.too-few-disks", count=count, found=found))
 
     async def write(self, jobs: Sequence[Job]) -> None:
         """Make the lacking copies. Raises Unavailable: some may have been made."""
@@ -211,7 +213,7 @@ class Writer:
                     if self._depots.lineup() is not lineup:  # a disk that was counted on has just failed in its thread
                         continue
                     whys = [*map(str, writes.errors), *filter(None, (depot.offline for depot in self._depots.each))]
-                    raise Unavailable("; ".join(dict.fromkeys(whys)) or "this node has no data directory in service")
+                    raise Unavailable(recognize_all(whys, ("blobs",)) if whys else Message("blobs.none-in-service"))
                 with trio.move_on_after(limits.disk_stalled_look_seconds):
                     await writes.ended.park()
                 writes.is_eager = True

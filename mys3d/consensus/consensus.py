@@ -215,7 +215,7 @@ class Consensus:
 
     def _report_corruption(self, damage: RowDamaged, rows: Reader | None) -> Unavailable:
         if self._store.distrust(str(damage), rows):
-            return Unavailable(f"a row was damaged, and the registry is read from another disk now: {damage}")
+            return Unavailable(Message("metadata_disks.row-damaged", error=str(damage)))
         self._stand_down(StoreDamaged(str(damage)))
         return StoreDamaged(str(damage))
 
@@ -267,7 +267,7 @@ class Consensus:
         the incarnation that has caught up.
         """
         if not self.raft.is_leader():
-            raise Unavailable(f"node {self.node} is not the leader")
+            raise Unavailable(Message("consensus.not-leader", node=self.node))
         with trio.move_on_after(voter_deadline_seconds):
             while not self._is_settled(node, votes):
                 if node == self.node and not votes and self.raft.is_leader():
@@ -278,7 +278,7 @@ class Consensus:
                 self.ticker.wake()
                 await trio.sleep(retry_seconds)
             return
-        raise Unavailable(f"node {node} was not seen to become {'a voter' if votes else 'a learner'} in time")
+        raise Unavailable(Message("consensus.not-promoted" if votes else "consensus.not-demoted", node=node))
 
     def renounce(self) -> None:
         """In a pair, only a voter that lost its journal may lose its vote (identity.py). Raises VoteRenounced, once."""

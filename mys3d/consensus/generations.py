@@ -21,8 +21,9 @@ from mys3d.consensus.snapshot import SnapshotUnusable
 from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.consensus.store_readers import LiveReader, SnapshotReader
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
 from mys3d.filesystem.durable import require_mounted, sync_file, sync_folder
+from mys3d.messages import Message
 from mys3d.ports import SnapshotFile
 from mys3d.registry.transaction import Reader
 
@@ -143,8 +144,9 @@ class GenerationStore:
             wanted = min(sum(self._store.live_files().values()), limits.purge_room_bytes_max)
             free = self._free_bytes(self._files.path)
             if free < wanted:
-                advice = f"{wanted} bytes must be free to rewrite the registry"
-                raise Unavailable(f"the disk of {self._files.path} has {free} bytes left, {advice}")
+                raise Unavailable(
+                    Message("metadata_disks.no-room-to-rewrite", path=self._files.path, free=free, wanted=wanted)
+                )
             self._store.purge()
             self._unpurged = self._other_files()
 
@@ -177,15 +179,16 @@ class GenerationStore:
         try:
             require_mounted(self._files.path, FILE_NAME)
         except OSError as error:
-            raise Unavailable(f"the registry cannot be used: {error}") from error
+            raise Unavailable(Message("metadata_disks.unmounted", cause=message_of(error))) from error
 
     def receive(self, files: tuple[SnapshotFile, ...]) -> "Incoming":
         """Begin to receive a snapshot of these files. For a thread. Raises Unavailable: there is no space for it."""
         wanted = sum(file.length for file in files) + limits.snapshot_reserve_bytes
         free = self._free_bytes(self._files.path)
         if free < wanted:
-            advice = f"{wanted} bytes must be free: it is fetched as soon as they are"
-            raise Unavailable(f"the disk of {self._files.path} has {free} bytes left for a snapshot, {advice}")
+            raise Unavailable(
+                Message("metadata_disks.no-room-to-fetch", path=self._files.path, free=free, wanted=wanted)
+            )
         self._require_mounted()
         self._incoming_count += 1
         path = self._files.path / f"{INCOMING_PREFIX}{self._incoming_count}"

@@ -18,6 +18,7 @@ from mys3d.consensus.raft import Raft
 from mys3d.consensus.snapshot import Snapshots, SnapshotStore
 from mys3d.consensus.ticker import Sync, result_of
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 
 
 @dataclass(slots=True)
@@ -31,7 +32,7 @@ class Purge:
     sync: Sync
     wake: Callable[[], None]
     _lock: trio.Lock = field(default_factory=trio.Lock)
-    _awaited: str = ""
+    _awaited: Message = field(default_factory=lambda: Message("consensus.another-attempt"))
 
     async def run(self) -> None:
         """Raises Unavailable."""
@@ -39,23 +40,23 @@ class Purge:
         with trio.move_on_after(limits.purge_seconds):
             async with self._lock:
                 while not await self._attempt(index):
-                    await self._pause("another attempt")
+                    await self._pause(Message("consensus.another-attempt"))
                 return
-        raise Unavailable(f"node {self.raft.node_id} has not purged its registry: it waited for {self._awaited}")
+        raise Unavailable(Message("consensus.not-purged", node=self.raft.node_id, awaited=self._awaited))
 
     async def _attempt(self, index: int) -> bool:
         """False: it has to be repeated. A snapshot brings the files of another node, with all that is in them."""
-        await self._until(lambda: not self.installer.is_busy, "a snapshot of another node")
+        await self._until(lambda: not self.installer.is_busy, Message("consensus.other-snapshot"))
         installs_count = self.installer.installs_count
         if self.raft.log.disk_first_index < index:
             await self._cut_log()
         if self.raft.log.disk_first_index < index:
             return False  # a new leader has replaced entries of the sealed segment
-        self._awaited = "its files to be rewritten"
+        self._awaited = Message("consensus.files-rewritten")
         await self.sync(self.store.purge)
         await self.snapshots.discard()
         while names := await result_of(self.sync, self.store.unpurged):
-            await self._pause(f"the readers of {names[0]}")
+            await self._pause(Message("consensus.readers-of", name=names[0]))
         return not self.installer.is_busy and self.installer.installs_count == installs_count
 
     async def _cut_log(self) -> None:
@@ -64,9 +65,11 @@ class Purge:
         log.seal()
         await self._dropped()
         stop = log.last_index
-        await self._until(lambda: raft.last_applied >= min(stop, log.last_index), "entries to be committed")
+        await self._until(
+            lambda: raft.last_applied >= min(stop, log.last_index), Message("consensus.entries-committed")
+        )
         with trio.move_on_after(limits.purge_followers_seconds):
-            await self._until(lambda: self._is_replicated(stop), "other members")
+            await self._until(lambda: self._is_replicated(stop), Message("consensus.other-members"))
         if raft.is_stale or raft.is_installing:
             return
         floor = min(stop, raft.last_applied)
@@ -84,13 +87,13 @@ class Purge:
 
     async def _dropped(self) -> None:
         self.wake()
-        await self._until(lambda: not self.raft.log.is_dropping, "the disk of its journal")
+        await self._until(lambda: not self.raft.log.is_dropping, Message("consensus.journal-disk"))
 
-    async def _until(self, condition: Callable[[], bool], awaited: str) -> None:
+    async def _until(self, condition: Callable[[], bool], awaited: Message) -> None:
         while not condition():
             await self._pause(awaited)
 
-    async def _pause(self, awaited: str) -> None:
+    async def _pause(self, awaited: Message) -> None:
         """A purge is rare, so it polls: signals for all that it waits for would cost time in every cycle."""
         self._awaited = awaited
         await trio.sleep(limits.purge_look_seconds)

@@ -36,6 +36,7 @@ from mys3d import limits
 from mys3d.consensus.store_faults import Faults, StoreDamaged, fault_of
 from mys3d.consensus.store_readers import LiveReader, SnapshotReader
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import LogIndex, Term
 from mys3d.registry import keys
 from mys3d.registry.queries import applied
@@ -177,7 +178,7 @@ class RocksStore:
         except Exception as error:
             raise self._faults.explain(error, is_write=True) from error
         if has_failed:
-            raise Unavailable(f"the files of the registry in {self.path} were not rewritten: is their disk full?")
+            raise Unavailable(Message("metadata_disks.not-rewritten", path=self.path))
 
     def live_files(self) -> dict[Path, int]:
         """The files with rows that the store consists of now, and their sizes. Raises Unavailable."""

@@ -13,15 +13,16 @@ from rocksdict import DbClosedError
 
 from mys3d.errors import Unavailable
 from mys3d.filesystem.rocksdb_errors import Cause, cause_of
+from mys3d.messages import Message
 
 _REFUSALS: Final = {  # what the machine refuses, and what an operator can do about it
-    Cause.ALREADY_OPEN: "this process has it open already",
-    Cause.LOCKED: "another process runs on it: stop that one first",
-    Cause.PERMISSION_DENIED: "give this user the right to read and write it",
-    Cause.QUOTA_EXCEEDED: "raise the disk quota or free some space, and restart the node",
-    Cause.READ_ONLY: "mount its file system for writing",
-    Cause.TOO_MANY_FILES: "raise the limit of open files (ulimit -n) of this process",
-    Cause.CLOSED: "this node is stopping",
+    Cause.ALREADY_OPEN: "metadata_disks.already-open",
+    Cause.LOCKED: "metadata_disks.locked",
+    Cause.PERMISSION_DENIED: "metadata_disks.permission-denied",
+    Cause.QUOTA_EXCEEDED: "metadata_disks.quota-exceeded",
+    Cause.READ_ONLY: "metadata_disks.read-only",
+    Cause.TOO_MANY_FILES: "metadata_disks.too-many-files",
+    Cause.CLOSED: "troubles.stopping",
 }
 
 
@@ -54,16 +55,15 @@ def fault_of(error: Exception, path: Path, *, is_write: bool = False) -> Unavail
     """Translate what RocksDB raised for the store at `path`."""
     text, cause = str(error).strip(), cause_of(error)
     if is_write and cause is Cause.TOO_MANY_FILES:
-        return StoreOutOfFiles(f"the registry in {path} has to be opened again: {text}")
+        return StoreOutOfFiles(Message("metadata_disks.out-of-files", path=path, error=text))
     if cause is Cause.STALLED:
-        return StoreStalled(f"writes to the registry in {path} are stalled: {text}")
+        return StoreStalled(Message("metadata_disks.stalled", path=path, error=text))
     if cause is Cause.DISK_FULL:
-        advice = "free some space: this node continues by itself"
-        return Unavailable(f"the disk of the registry in {path} is full: {advice}")
+        return Unavailable(Message("metadata_disks.full", path=path))
     if cause in _REFUSALS:
         kind = StoreBusy if cause in (Cause.LOCKED, Cause.TOO_MANY_FILES) else Unavailable
-        return kind(f"the registry in {path} is not usable: {_REFUSALS[cause]} ({text})")
-    return StoreDamaged(f"the registry in {path} is damaged: {text or type(error).__name__}")
+        return kind(Message("metadata_disks.unusable", path=path, advice=Message(_REFUSALS[cause]), error=text))
+    return StoreDamaged(Message("metadata_disks.damaged", path=path, error=text or type(error).__name__))
 
 
 class Faults:
@@ -92,4 +92,4 @@ class Faults:
 
 def again(damage: StoreDamaged) -> StoreDamaged:
     """The same in another exception: a traceback would keep iterators, and so the store, open."""
-    return type(damage)(str(damage))
+    return type(damage)(*damage.args)

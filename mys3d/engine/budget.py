@@ -13,6 +13,7 @@ import trio
 from mys3d import limits
 from mys3d.engine.outflow import Outflow
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.runtime.buffers import Buffers
 
 
@@ -64,7 +65,7 @@ class BufferBudget:
                 is_patient = self.outflow.is_moving(began) and len(self._waiting) <= limits.buffer_waiting_max
                 if not place[1].is_set() and not is_patient:
                     seconds = trio.current_time() - began
-                    raise Unavailable(f"body buffers: {size} bytes were not free in {seconds:.0f} s, {self._free} are")
+                    raise Unavailable(Message("engine.buffers-busy", size=size, seconds=seconds, free=self._free))
         except BaseException:
             self._leave(place)
             raise

@@ -17,6 +17,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages.adapter import recognize
 from mys3d.model.digest import Digest
 from mys3d.model.names import GcEpoch, NodeId
 from mys3d.placement.chains import Chain, Throughput, plan_chains
@@ -132,7 +133,7 @@ class Transfer:
                 await self._wait_until_overdue(chain, node)
                 await self._send(chain, node)
         if node in self._refusals:
-            raise Unavailable(self._refusals[node])
+            raise Unavailable(recognize(self._refusals[node], ("blobs", "engine", "peers")))
         self._note_delivery(self._zone(node))
 
     async def _send(self, chain: _Progress, node: NodeId) -> None:

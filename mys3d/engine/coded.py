@@ -21,6 +21,7 @@ from mys3d.engine.coding import decode
 from mys3d.engine.shard_sources import ShardSources, Source, read_local_shard
 from mys3d.engine.speeds import Capacity, slow_bytes_per_second
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.ports import Bytes, GatewayPorts, ObjectPorts
 from mys3d.ports.suspects import Suspect
@@ -239,7 +240,7 @@ class CodedBlob:
                     return data
         self._suspect(sorted(shards)).is_undecodable = True
         log.error("shards.undecodable", blob=self.blob.digest.hex(), numbers=sorted(shards))
-        raise Unavailable(f"blob {self.blob.digest.hex()}: no eight of the shards {sorted(shards)} match its digest")
+        raise Unavailable(Message("engine.undecodable", digest=self.blob.digest.hex(), numbers=str(sorted(shards))))
 
     def _suspect(self, numbers: Collection[int]) -> Suspect:
         """One of these shards is wrong. The node finds out which, while the read goes on (duties/repair)."""

@@ -27,6 +27,7 @@ from mys3d.engine.sources import BlobReader, BlobSource, read_here, source_of
 from mys3d.engine.stripes import StripedFetch
 from mys3d.engine.survey import verdict
 from mys3d.errors import Damaged, NoGoodCopy, Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef, Body, InlineBlobs, PartsBody
 from mys3d.model.names import GcEpoch
 from mys3d.model.uploads import Part, PartTable
@@ -147,7 +148,7 @@ def _row(
     except RowDamaged as error:  # the head was sent long ago: this can no longer become an error response
         raise ports.registry.report_corruption(error) from error
     if row is None:
-        raise Unavailable(f"body {args[0]} is gone, it was removed and reaped")
+        raise Unavailable(Message("engine.body-removed", body=str(args[0])))
     return row
 
 
@@ -173,7 +174,7 @@ class _Check:
         self._hash.update(piece)
         if not self._left_bytes and self._hash.digest() != self._expected:
             self._reader.report_mismatch()
-            raise Unavailable(f"blob {self._reader.blob.digest.hex()} does not match its digest: a shard is wrong")
+            raise Unavailable(Message("engine.wrong-shard", digest=self._reader.blob.digest.hex()))
 
 
 @dataclass(slots=True)

@@ -17,6 +17,7 @@ from mys3d.engine.shard_holders import holder_of
 from mys3d.engine.shard_sources import find_shards, may_hold_shards
 from mys3d.engine.sources import may_be_coded
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch, NodeId
@@ -37,7 +38,7 @@ async def held_at(ports: ObjectPorts, node: NodeId, blobs: Sequence[BlobRef], to
         answers.append(await ports.blobs.have(blob.digest, touch))
         if not answers[-1]:
             if ports.blobs.holds(blob.digest):
-                raise Unavailable(f"blob {blob.digest.hex()} cannot be read here at present")
+                raise Unavailable(Message("engine.unreadable-here", digest=blob.digest.hex()))
             want_copy(ports, blob)
     return tuple(answers)
 

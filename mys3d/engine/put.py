@@ -19,7 +19,8 @@ from mys3d.engine.hashing import BodyHashes
 from mys3d.engine.intake import Blob, DurableBlobs, Intake, Source
 from mys3d.engine.replicate import refuse_without_quorum
 from mys3d.engine.staging import Staging, abandon, name_blobs
-from mys3d.errors import Damaged, Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Damaged, Reason, Rejected, S3Error, Unavailable, refusal_as_cause
+from mys3d.messages import Message
 from mys3d.model.body import InlineBlobs, SimpleBody
 from mys3d.model.names import Epoch, GcEpoch
 from mys3d.model.shards import InShards
@@ -99,7 +100,7 @@ async def commit_body(
     except (S3Error, Rejected, Unavailable) as error:
         await abandon(ports, stored.body)
         if isinstance(error, Rejected) and error.reason is Reason.NO_SUCH_BODY:
-            raise Unavailable(f"the staged body was given up before its commit: {error}") from error
+            raise Unavailable(Message("engine.body-abandoned", cause=refusal_as_cause(error))) from error
         raise
 
 

@@ -14,6 +14,7 @@ import trio
 from mys3d import limits
 from mys3d.engine.stripes import InFlight, StripedFetch
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.ports.downloads import Downloads
 from mys3d.runtime.meters import Counter
 
@@ -99,7 +100,7 @@ class ReadAhead:
         """Cancel all fetches, and drop their bytes."""
         for fetch in list(self._fetches):
             DISCARDED.add(1)
-            fetch.fail(Unavailable("the download no longer fetches ahead"))
+            fetch.fail(Unavailable(Message("engine.read-ahead-ended")))
             self.release(fetch)
 
     async def _run(self) -> None:

@@ -21,7 +21,7 @@ from mys3d.engine.chain import Transfer
 from mys3d.engine.get import read_blob
 from mys3d.engine.holdings import homes_holding, keep_touched
 from mys3d.engine.scheme import others, present_copy_scheme, present_layout
-from mys3d.errors import Damaged, Unavailable, WritesPaused
+from mys3d.errors import Damaged, Unavailable, WritesPaused, failure_at, message_of
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize
 from mys3d.model.body import BlobRef
@@ -56,7 +56,7 @@ def refuse_without_quorum(ports: ObjectPorts) -> None:
     if len(up) == 1 and len(homes) == 2 and any(member.is_witness for member in members):
         why = single_machine.obstacle(members, homes, queries.settings(ports.registry.view()))
         raise WritesPaused(Message("s3.no-writes-alone", cause=recognize(why)))
-    raise Unavailable(f"{len(up)} of the {needed} nodes that a write needs are within reach of this one")
+    raise Unavailable(Message("engine.too-few-nodes", count=len(up), needed=needed))
 
 
 def remaining_machine(ports: ObjectPorts, homes: Sequence[NodeId]) -> NodeId | None:
@@ -139,7 +139,7 @@ async def _await_single_writer(ports: Ports, homes: tuple[NodeId, ...]) -> NodeI
             if writer is not None or remaining_machine(ports, homes) is None:
                 return writer
             await trio.sleep(limits.single_writer_poll_seconds)
-    raise Unavailable("one of the two machines is out of reach of this node, and the other one does not write alone")
+    raise Unavailable(Message("engine.no-single-writer"))
 
 
 async def put_on(ports: Ports, node: NodeId, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
@@ -150,7 +150,7 @@ async def put_on(ports: Ports, node: NodeId, digest: Digest, data: Sequence[Buff
     try:
         await ports.peers.push(node, digest, data, touch)
     except Damaged as error:
-        raise Unavailable(f"blob {digest.hex()}: {error}") from error
+        raise Unavailable(Message("engine.of-blob", digest=digest.hex(), cause=message_of(error))) from error
 
 
 async def _copy_to_quorum(
@@ -160,8 +160,13 @@ async def _copy_to_quorum(
     await pushes.run(begun)
     if len(pushes.durable) < pushes.quorum:
         raise Unavailable(
-            f"blob {digest.hex()}: {len(pushes.durable)} of {pushes.quorum} durable copies, "
-            f"missing {'; '.join(pushes.failures) or 'a straggler'}"
+            Message(
+                "engine.too-few-copies",
+                digest=digest.hex(),
+                count=len(pushes.durable),
+                needed=pushes.quorum,
+                causes=tuple(pushes.failures) or (Message("engine.straggler"),),
+            )
         )
     return tuple(pushes.durable)
 
@@ -170,7 +175,7 @@ async def _put_here(ports: Ports, digest: Digest, data: Sequence[Buffer], touch:
     with trio.move_on_after(limits.push_deadline_seconds):
         await ports.blobs.put(digest, data, touch, disks_min(ports))
         return
-    raise Unavailable(f"blob {digest.hex()}: this node's disk took longer than {limits.push_deadline_seconds} s")
+    raise Unavailable(Message("engine.disk-timeout", digest=digest.hex(), seconds=limits.push_deadline_seconds))
 
 
 class _Pushes:
@@ -180,7 +185,7 @@ class _Pushes:
         self, ports: Ports, homes: tuple[NodeId, ...], digest: Digest, data: Sequence[Buffer], touch: GcEpoch
     ) -> None:
         self.durable: list[NodeId] = []
-        self.failures: list[str] = []
+        self.failures: list[Message] = []
         settings = queries.settings(ports.registry.view())
         self.quorum: Final = write_quorum(len(homes), settings.write_quorum)
         self._longest: Final = settings.straggler_ms / 1000
@@ -242,10 +247,10 @@ class _Pushes:
             elif self._ports.peers.reachable(node):
                 await self._ports.peers.push(node, *self._blob)
             else:
-                self.failures.append(f"{node} is not reachable")
+                self.failures.append(Message("engine.unreachable", node=node))
                 return False
         except (Unavailable, Damaged) as error:
-            self.failures.append(f"{node}: {error}")
+            self.failures.append(failure_at(node, error))
             self._ports.pace.refused(node)
             if node == self._ports.node:  # an older copy may have been found damaged meanwhile
                 self._ports.repairs.want(BlobRef(self._blob[0], self._length))
@@ -294,7 +299,7 @@ class _Pushes:
         try:
             members = queries.members(self._ports.registry.view())
         except Unavailable as error:
-            self.failures.append(f"no substitute: {error}")
+            self.failures.append(Message("engine.no-substitute", cause=message_of(error)))
             return ()
         return others(members, self._homes, partition_of(self._blob[0]))
 

@@ -14,7 +14,8 @@ from mys3d import limits
 from mys3d.engine.hashing import matches_digest
 from mys3d.engine.scheme import others, present_layout, want_copy
 from mys3d.engine.speeds import Capacity, capacity_of, slow_bytes_per_second, watched_fetch
-from mys3d.errors import Damaged, NoGoodCopy, Unavailable
+from mys3d.errors import Damaged, NoGoodCopy, Unavailable, failure_at
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import NodeId, Partition
@@ -97,7 +98,7 @@ class ReplicatedBlob:
         self._ports: Final = ports
         self._is_background: Final = is_background
         self._candidates: Final = Candidates(ports, partition_of(blob.digest))
-        self._failures: Final[dict[NodeId, str]] = {}
+        self._failures: Final[dict[NodeId, Message]] = {}
         self._have_all_answered = True
 
     def capacity(self) -> Capacity:
@@ -151,18 +152,20 @@ class ReplicatedBlob:
                 data = await self._fetch(node, start, stop, patience)
                 if data is not None and await self._is_sound(data, start, stop):
                     return data
-                self._failures[node] = f"{node} does not hold it" if data is None else f"{node} sent other bytes"
+                self._failures[node] = (
+                    Message("engine.not-held", node=node) if data is None else Message("engine.other-bytes", node=node)
+                )
             except trio.TooSlowError:
                 stalled.add(node)
                 continue
             except (Unavailable, Damaged) as error:
-                self._failures[node] = f"{node}: {error}"
+                self._failures[node] = failure_at(node, error)
                 self._have_all_answered &= isinstance(error, Damaged) or is_given_up(self._ports, node)
             if node in left:
                 left.remove(node)
         kind = NoGoodCopy if self._have_all_answered else Unavailable
-        failures = "; ".join(self._failures.values()) or "no holder left"
-        raise kind(f"blob {self.blob.digest.hex()}: no holder answered with it: {failures}")
+        failures = tuple(self._failures.values()) or (Message("engine.no-holder-left"),)
+        raise kind(Message("engine.no-holder", digest=self.blob.digest.hex(), causes=failures))
 
     def _expected_seconds(self, size: int) -> float:
         """The time until the quickest holder would have sent `size` more bytes."""

@@ -11,6 +11,7 @@ from typing import Final, NamedTuple, Protocol
 from mys3d import limits
 from mys3d.config.cluster_settings import WriteQuorum
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.members import Layout, Member
@@ -172,7 +173,7 @@ def present_layout(ports: ObjectPorts) -> Layout:
     """The layout as applied here. Raises Unavailable before the cluster has one."""
     layout = queries.layout(ports.registry.view())
     if layout is None:
-        raise Unavailable("this node knows no layout yet: the cluster is not initialised here")
+        raise Unavailable(Message("engine.not-initialised"))
     return layout
 
 

@@ -10,7 +10,8 @@ from itertools import compress
 import trio
 
 from mys3d import limits
-from mys3d.errors import Damaged, Unavailable
+from mys3d.errors import Damaged, Unavailable, failure_at, message_of
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of, piece_digests
 from mys3d.model.names import GcEpoch, NodeId
@@ -30,19 +31,19 @@ async def put_shards(ports: Ports, shards: Iterable[tuple[Slot, Shard]], touch: 
     for slot, shard in shards:
         assert slot.number == shard.number, f"shard {shard.number} for the slot of shard {slot.number}"
         shares.setdefault(slot.place.node, []).append((slot.place.directory, shard))
-    failures: list[str] = []
+    failures: list[Message] = []
 
     async def put(node: NodeId) -> None:
         try:
             await holder_of(ports, node).put(shares[node], touch)
         except (Unavailable, Damaged) as error:
-            failures.append(str(error) if node == ports.node else f"{node}: {error}")
+            failures.append(message_of(error) if node == ports.node else failure_at(node, error))
 
     async with trio.open_nursery() as nursery:
         for node in shares:
             nursery.start_soon(put, node)
     if failures:
-        raise Unavailable("; ".join(sorted(failures)))
+        raise Unavailable(Message("status.clauses", clauses=tuple(sorted(failures, key=str))))
 
 
 async def confirmed(ports: Ports, wanted: Iterable[tuple[Digest, Slot]], touch: GcEpoch) -> set[ShardAt]:

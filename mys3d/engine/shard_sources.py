@@ -14,7 +14,8 @@ import trio
 from mys3d import limits
 from mys3d.engine.shard_holders import holder_of
 from mys3d.engine.speeds import Capacity, capacity_of, slow_bytes_per_second, watched_fetch
-from mys3d.errors import Damaged, NoGoodCopy, Unavailable
+from mys3d.errors import Damaged, NoGoodCopy, Unavailable, failure_at
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, partition_of
@@ -85,9 +86,9 @@ class ShardSources:
         self._ports: Final = ports
         self._blob: Final = blob
         self._is_background: Final = is_background
-        self._failures: Final[dict[tuple[int, NodeId], str]] = {}
+        self._failures: Final[dict[tuple[int, NodeId], Message | None]] = {}
         self._stalled: Final[set[str]] = set()  # lanes
-        self._searched: Final[dict[NodeId, str]] = {}  # the members that were asked, and why one gave no answer
+        self._searched: Final[dict[NodeId, Message | None]] = {}  # the members that were asked, and why one failed
         self._have_all_answered = True
         plan = queries.coding_plan(ports.registry.view())
         for slot in () if plan is None else plan.wanted(partition_of(blob.digest)):
@@ -171,10 +172,10 @@ class ShardSources:
             raise
         except (Unavailable, Damaged) as error:
             self._have_all_answered &= isinstance(error, Damaged) or is_given_up(self._ports, source.node)
-            self._drop(source, f"{source.node}: {error}")
+            self._drop(source, failure_at(source.node, error))
             return None
         if data is None or len(data) != size:
-            self._drop(source, "" if data is None else f"{source.node} sent other bytes")
+            self._drop(source, None if data is None else Message("engine.other-bytes", node=source.node))
             return None
         if self.is_local(source):
             ports.downloads.note_disk_read(trio.current_time() - began)
@@ -205,18 +206,20 @@ class ShardSources:
 
     def shortage(self, found_count: int) -> Unavailable:
         """The error when only so many shards could be read."""
-        whys = "; ".join(dict.fromkeys(filter(None, (*self._failures.values(), *self._searched.values()))))
-        text = f"blob {self._blob.digest.hex()}: expected {limits.data_shards_count} shards, found {found_count}"
-        return (NoGoodCopy if self._have_all_answered else Unavailable)(f"{text}: {whys}" if whys else text)
+        whys = tuple(dict.fromkeys(filter(None, (*self._failures.values(), *self._searched.values()))))
+        digest, needed = self._blob.digest.hex(), limits.data_shards_count
+        shortage = Message("engine.too-few-shards", digest=digest, needed=needed, count=found_count)
+        why = Message("engine.with-causes", what=shortage, causes=whys) if whys else shortage
+        return (NoGoodCopy if self._have_all_answered else Unavailable)(why)
 
     async def _search_at(self, node: NodeId) -> None:
         try:
             found = await find_shards(self._ports, node, [self._blob.digest])
         except Unavailable as error:
-            self._searched[node] = f"{node}: {error}"
+            self._searched[node] = failure_at(node, error)
             self._have_all_answered &= is_given_up(self._ports, node)
             return
-        self._searched[node] = ""
+        self._searched[node] = None
         for each in found:
             if each.state is not CopyState.DAMAGED:
                 self._add(each.at.number, node, each.at.directory)
@@ -227,7 +230,7 @@ class ShardSources:
             if not sources or all(each.node != node for each in sources):
                 sources.append(Source(number, node, directory if node == self._ports.node else node))
 
-    def _drop(self, source: Source, why: str) -> None:
+    def _drop(self, source: Source, why: Message | None) -> None:
         self._failures[source.number, source.node] = why
         if source in self.left.get(source.number, ()):
             self.left[source.number].remove(source)

@@ -15,7 +15,8 @@ from mys3d.engine.coded import CodedBlob
 from mys3d.engine.hashing import matches_digest
 from mys3d.engine.replicated import ReplicatedBlob
 from mys3d.engine.speeds import Capacity
-from mys3d.errors import Damaged, NoGoodCopy, Unavailable
+from mys3d.errors import Damaged, NoGoodCopy, Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.shards import Form
@@ -114,7 +115,7 @@ class BlobSource:
         self.blob: Final = blob
         self._ports: Final = ports
         self._is_background: Final = is_background
-        self._errors: Final[list[tuple[bool, str]]] = []  # of the attempts: whether all members answered, and why
+        self._errors: Final[list[tuple[bool, Message]]] = []  # of each attempt: whether all answered, and why
         self._is_exhausted = False
         self._form = form
         self.reader = self._open()
@@ -133,7 +134,7 @@ class BlobSource:
                 if reader is self.reader and not self._is_exhausted:
                     self._switch_form(error)
         kind = NoGoodCopy if all(have_all_answered for have_all_answered, _ in self._errors) else Unavailable
-        raise kind("; ".join(dict.fromkeys(why for _, why in self._errors)))
+        raise kind(Message("status.clauses", clauses=tuple(dict.fromkeys(why for _, why in self._errors))))
 
     async def read_after_mismatch(self) -> Bytes:
         """Return the verified blob, after its ranges did not add up to its digest. Raises Unavailable.
@@ -152,7 +153,7 @@ class BlobSource:
 
     def _switch_form(self, error: Unavailable) -> None:
         """A form that was missing everywhere is tried again at the end: the blob may have been converted to it."""
-        self._errors.append((isinstance(error, NoGoodCopy), str(error)))
+        self._errors.append((isinstance(error, NoGoodCopy), message_of(error)))
         if self.blob.length < limits.coded_bytes_min:
             attempts_max = 1
         else:

@@ -12,7 +12,8 @@ import trio
 
 from mys3d import limits
 from mys3d.engine.intake import DurableBlobs, renewed
-from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable
+from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, message_of, refusal_as_cause
+from mys3d.messages import Message
 from mys3d.model.body import SimpleBody, StagedBody
 from mys3d.model.names import BodyId, Instant
 from mys3d.ports import ObjectPorts
@@ -36,9 +37,9 @@ class Staging:
         try:
             staged = (await name_blobs(self._ports, named, self._extent)).detail
         except Rejected as refusal:
-            raise Unavailable(f"the body could not be staged: {refusal}") from refusal
+            raise Unavailable(Message("engine.not-staged", cause=refusal_as_cause(refusal))) from refusal
         except OutcomeUnknown as doubt:  # nothing becomes visible by an extent: the whole PUT may be sent again
-            raise Unavailable(f"an extent of the body: {doubt}") from doubt
+            raise Unavailable(Message("engine.extent-in-doubt", cause=message_of(doubt))) from doubt
         assert isinstance(staged, BodyStaged), f"an extent answers its body, found {staged}"
         self._body = staged.body
         self._sequence += 1
@@ -67,7 +68,7 @@ async def name_blobs(ports: ObjectPorts, named: DurableBlobs, command: Callable[
                 raise
         named = await renewed(ports, named)
     count = limits.commit_retries_max + 1
-    raise Unavailable(f"the layout or the garbage epoch changed {count} times during one commit")
+    raise Unavailable(Message("engine.epochs-changed", count=count))
 
 
 async def abandon(ports: ObjectPorts, body: SimpleBody | None) -> None:

@@ -13,7 +13,8 @@ from typing import Final
 from mys3d import limits
 from mys3d.engine.holdings import held_at
 from mys3d.engine.shard_sources import find_shards, may_hold_shards
-from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.errors import Reason, Rejected, Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef, Unfound
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest
@@ -30,7 +31,7 @@ async def verdict(ports: ObjectPorts, blob: BlobRef, why: Unavailable) -> Reject
     if away is None:
         return why
     if away:
-        return Unavailable(f"{why}; {', '.join(away)} may still hold it")
+        return Unavailable(Message("engine.holders-away", cause=message_of(why), nodes=tuple(away)))
     return Rejected(Reason.BYTES_LOST, str(why))
 
 

@@ -17,6 +17,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import NodeId
 from mys3d.peers import frames, messages
 from mys3d.peers.connection import Connection
@@ -75,7 +76,7 @@ class Calls:
         if is_push and (self._small or self._large or not self._has_room(size, self._pushed_bytes)):
             (self._small if size <= limits.peer_batch_bytes else self._large)[request] = outgoing, size
         elif not self._send(call, outgoing, size if is_push else 0):
-            raise Unavailable(f"node {self._node} does not keep up: too much waits to be sent")
+            raise Unavailable(Message("peers.send-queue-full", node=self._node))
         self._pending[request] = call
 
         def abort(_: object) -> trio.lowlevel.Abort:
@@ -130,15 +131,16 @@ class Calls:
             # Answers arrive in the order in which they were made: this one was not made in time.
             is_overtaken = self._newest_answered > call.delivered_at + call.seconds
             if is_overtaken or call.deadline <= now:
-                why = "does not keep up: it takes no data" if call.end == math.inf else "did not answer in time"
-                self._fail(request, f"node {self._node} {why}")
+                why = "peers.takes-no-data" if call.end == math.inf else "peers.timeout"
+                self._fail(request, Message(why, node=self._node))
         self._swept_at = now
         self._release()
 
     def fail(self, why: str) -> None:
         """Fail all calls, because the connection is gone."""
+        failure = Message("refusals.at-node", node=self._node, cause=why)
         for request in list(self._pending):
-            self._fail(request, f"node {self._node}: {why}")
+            self._fail(request, Message("peers.disconnected", node=self._node, failure=failure))
 
     def _has_room(self, size: int, unanswered_bytes: int) -> bool:
         """True when the queue is no longer than what the link took in the last second. The frame of a cancelled push
@@ -174,7 +176,7 @@ class Calls:
                 del (self._small if request in self._small else self._large)[request]
         return call
 
-    def _fail(self, request: int, why: str) -> None:
+    def _fail(self, request: int, why: Message) -> None:
         call = self._remove(request)
         assert call is not None, "only a call that waits is failed"
         call.error = Unavailable(why)
@@ -185,4 +187,4 @@ class Calls:
         try:
             return parse(frame.payload)
         except ValueError as error:
-            raise Unavailable(f"node {self._node} sent an answer that this node cannot read: {error}") from error
+            raise Unavailable(Message("peers.unreadable-response", node=self._node, error=str(error))) from error

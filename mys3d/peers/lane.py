@@ -15,6 +15,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import NodeId
 from mys3d.peers import frames, messages
 from mys3d.peers.calls import Calls
@@ -138,7 +139,7 @@ class Lane:
 
     def _calls(self) -> Calls:
         if self._session is None:
-            raise Unavailable(f"node {self._node} is not reachable")
+            raise Unavailable(Message("peers.unreachable", node=self._node))
         return self._session.calls
 
     async def _connect(self) -> Connection | None:

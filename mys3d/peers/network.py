@@ -16,6 +16,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Reason, Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import Authority
 from mys3d.model.audit import Answer, Question
 from mys3d.model.body import BlobRef
@@ -262,7 +263,7 @@ class PeerNetwork:
     def _link(self, node: NodeId) -> PeerLink:
         link = self._links.get(node)
         if link is None:
-            raise Unavailable(f"node {node} is not a member that this node knows")
+            raise Unavailable(Message("peers.unknown-member", node=node))
         return link
 
     def _refusal(self, node: NodeId) -> Refused | None:

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.access import Authority
 from mys3d.model.lineage import Lineage
 from mys3d.model.names import Instant, NodeId
@@ -51,7 +52,7 @@ class Trust:
     def signing_authority(self) -> Authority:
         """The authority that signs for new members. Raises Unavailable if this node does not have its key."""
         if not self.authority.key:
-            raise Unavailable("this node does not have the cluster's keys yet: try again in a moment")
+            raise Unavailable(Message("peers.no-cluster-keys"))
         return self.authority
 
     def proof(self, now: Instant) -> bytes:

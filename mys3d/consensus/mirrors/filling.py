@@ -29,6 +29,7 @@ from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.errors import Unavailable
 from mys3d.filesystem.devices import file_system_number, missing_mount, mount_of, nearest_existing
 from mys3d.filesystem.durable import sync_file, sync_folder, write_aside
+from mys3d.messages import Message
 from mys3d.model.digest import digest_of
 
 T = TypeVar("T")
@@ -148,7 +149,7 @@ class Filling:
         ):
             wanted, free = own + other * is_together + limits.snapshot_reserve_bytes, generations.free_bytes(folder)
             if free < wanted:
-                raise Unavailable(f"the disk of {folder} has {free} bytes left, {wanted} bytes must be free")
+                raise Unavailable(Message("metadata_disks.no-room-for-mirror", path=folder, free=free, wanted=wanted))
 
     def _open(self) -> None:
         sync_folder(self._incoming)
@@ -160,7 +161,7 @@ class Filling:
 
     def _refuse_without_journal(self) -> None:
         if self._source.loss or not self._journal.is_loaded or self._journal.has_failed:
-            raise Unavailable(f"the journal in {self._source.place.journal} is not in use")
+            raise Unavailable(Message("metadata_disks.journal-unused", path=self._source.place.journal))
 
     def _finish_journal(self) -> None:
         source, folder = self._source.disk, self._mirror.place.journal
@@ -210,7 +211,7 @@ def _refuse_empty_mount_point(registry: Path) -> None:
     """A registry on a disk of its own has no list beside it that would show whether the disk is there."""
     around = nearest_existing(Path(os.path.realpath(registry)))
     if missing_mount(around) is not None or (mount_of(around) != around and not os.listdir(around)):
-        raise Unavailable(f"nothing is mounted at {around}: mount the disk for the registry {registry}")
+        raise Unavailable(Message("metadata_disks.mount-registry", point=around, path=registry))
 
 
 def _make_folder(folder: Path, *, parents: bool) -> None:

@@ -25,6 +25,7 @@ from mys3d.consensus.mirrors.threads import Results, Worker, in_background
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store_faults import StoreBusy, StoreOutOfFiles
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.registry.codec import RowDamaged
 
 T = TypeVar("T")
@@ -164,7 +165,7 @@ class MirrorList:
         """Raises Unavailable."""
         with self._lock:
             if self.is_installing:
-                raise Unavailable("a snapshot of another node is being installed")
+                raise Unavailable(Message("metadata_disks.installing"))
             self.joining = mirror
 
     def follow(self, mirror: Mirror) -> None:

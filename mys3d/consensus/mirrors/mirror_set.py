@@ -26,7 +26,9 @@ from mys3d.consensus.mirrors.threads import Results, in_background
 from mys3d.consensus.segments import JournalDamaged
 from mys3d.consensus.store import spare_threads
 from mys3d.consensus.ticker import in_thread
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 
 __all__ = ["MirrorDamaged", "MirrorSet", "Place", "Record", "empty_place"]
 
@@ -80,16 +82,22 @@ class MirrorSet:
             if place in self.places:
                 return
             if not self._journal.is_loaded:
-                raise Unavailable("the journal of this node is not in use")
+                raise Unavailable(Message("metadata_disks.no-journal"))
             if not await self._is_released(place):
-                raise Unavailable(f"the files of the lost mirror in {place.registry} are still open: its disk hangs")
+                raise Unavailable(Message("metadata_disks.still-open", path=place.registry))
             mirror = Mirror(place, is_level=False)
             self._mirrors.begin_joining(mirror)
             self._changed.set()
             try:
                 await self._fill(mirror)
             except (OSError, Unavailable, JournalDamaged) as error:
-                raise Unavailable(f"no mirror was made in {place.registry}: {mirror.loss or error}") from error
+                raise Unavailable(
+                    Message(
+                        "metadata_disks.not-made",
+                        path=place.registry,
+                        cause=recognize(mirror.loss) if mirror.loss else message_of(error),
+                    )
+                ) from error
             finally:
                 await self._end_filling(mirror)
         log.debug("a mirror is filled", journal=str(place.journal))
@@ -103,7 +111,7 @@ class MirrorSet:
             if mirror.place == place:
                 has_other = any(each.is_level and each is not mirror for each in self._mirrors.current)
                 if not has_other or not self._mirrors.lose(mirror, why):
-                    raise Unavailable(f"the mirror in {place.registry} is the only one that is up to date")
+                    raise Unavailable(Message("metadata_disks.only-current", path=place.registry))
         await in_thread(self._record_losses)
         await self._is_released(place)
 
@@ -139,7 +147,7 @@ class MirrorSet:
         for mirror in self._mirrors.current:
             if mirror.place == place:
                 return mirror
-        raise Unavailable(f"there is no mirror in {place.registry}")
+        raise Unavailable(Message("metadata_disks.no-mirror", path=place.registry))
 
     def _record_losses(self) -> None:
         with self._mirrors.journal_lock:

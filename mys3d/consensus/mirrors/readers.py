@@ -11,7 +11,9 @@ from typing import Final
 
 from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, is_fault_of_disk
 from mys3d.consensus.store_readers import SnapshotReader
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 
 Row = tuple[bytes, bytes]
 
@@ -66,7 +68,7 @@ class FailoverReader:
             if not _is_lost(self._mirrors, mirror, error):
                 raise
             if writes_count != self.writes_count:
-                raise Unavailable(f"a scan lost its mirror, and the rows have changed since: {error}") from error
+                raise Unavailable(Message("metadata_disks.scan-lost", cause=message_of(error))) from error
         else:
             return
         yield from self.scan(*_rest(start, stop, row, reverse), reverse=reverse)
@@ -130,7 +132,7 @@ class FailoverSnapshot:
             if not mirror.loss:
                 self.mirror = mirror
                 return mirror, reader
-        raise Unavailable(f"the mirrors that had these rows are lost: {self.mirror.loss}")
+        raise Unavailable(Message("metadata_disks.rows-lost", cause=recognize(self.mirror.loss)))
 
 
 def _is_lost(mirrors: MirrorList, mirror: Mirror, error: Unavailable) -> bool:

@@ -13,7 +13,8 @@ from typing import Final, TypeVar
 from mys3d.consensus.generations import Checkpoint, Incoming, Received
 from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, is_fault_of_disk
 from mys3d.consensus.store_faults import StoreDamaged
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
 from mys3d.ports import SnapshotFile
 from mys3d.registry.transaction import Reader
 
@@ -110,7 +111,7 @@ def incoming_of(mirrors: MirrorList, files: tuple[SnapshotFile, ...], flush: Flu
 def _on_first(mirrors: MirrorList, job: Callable[[Mirror], T]) -> tuple[Mirror, T]:
     usable = [mirror for mirror in mirrors.current if not mirror.ahead_index]
     if not usable:
-        raise Unavailable("the registry of this node has to be opened again")
+        raise Unavailable(Message("metadata_disks.must-reopen"))
     *others, last = usable
     for mirror in others:
         with suppress(Unavailable):  # the next one is tried; a disk that failed is reported as lost
@@ -123,5 +124,7 @@ def _on(mirrors: MirrorList, mirror: Mirror, job: Callable[[], T]) -> T:
         return mirrors.on(mirror, job)
     except (OSError, StoreDamaged) as error:
         if is_fault_of_disk(error) and mirrors.lose(mirror, str(error)):
-            raise Unavailable(f"the mirror in {mirror.place.registry} is lost: {error}") from error
+            raise Unavailable(
+                Message("metadata_disks.mirror-lost", path=mirror.place.registry, cause=message_of(error))
+            ) from error
         raise

@@ -24,7 +24,9 @@ from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, is_fault_of_
 from mys3d.consensus.mirrors.readers import FailoverReader, FailoverSnapshot
 from mys3d.consensus.mirrors.snapshots import MirrorExport, MirrorIncoming, export_of, incoming_of
 from mys3d.consensus.store_faults import StoreDamaged, StoreStalled, StoreStuck
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
+from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.ports import SnapshotFile
 from mys3d.registry.memory import MemoryRows
 from mys3d.registry.queries import applied
@@ -251,7 +253,7 @@ class MirroredStore:
                 self._try_backlog(mirror, limits.mirror_batches_at_once)
             if mirror.backlog_bytes > limits.mirror_backlog_bytes_max and not mirror.loss:
                 if mirror in self._mirrors.current:
-                    raise Unavailable(f"writes to the registry in {mirror.place.registry} are stalled")
+                    raise Unavailable(Message("metadata_disks.mirror-stalled", path=mirror.place.registry))
                 self._mirrors.lose(mirror, "its disk does not keep up with the writes")
         self.chosen()
 
@@ -270,7 +272,7 @@ class MirroredStore:
                 {mirror: error for mirror, error in errors.items() if not isinstance(error, StoreStalled)}
             )
         if not takers:
-            raise Unavailable(str(next(iter(errors.values()), "the mirror that was read is lost")))
+            raise Unavailable(next(map(message_of, errors.values()), Message("metadata_disks.read-mirror-lost")))
         return takers
 
     def _defer(self, mirror: Mirror, writes: Writes) -> None:
@@ -314,7 +316,7 @@ class MirroredStore:
             self._try_backlog(mirror, len(mirror.backlog))
             if mirror.is_level:
                 return mirror
-        why = f"the registry has to be opened again on another disk: {self._live.mirror.loss}"
+        why = Message("metadata_disks.reopen-elsewhere", cause=recognize(self._live.mirror.loss))
         self._stuck, self.has_given_up_rows = StoreStuck(why), True
         raise StoreStuck(why)
 

@@ -106,7 +106,7 @@ class Reclaimer:
             try:
                 _, asked = msgspec.json.decode(question, type=tuple[str, Question])
             except msgspec.DecodeError as error:
-                raise Unavailable(f"this node does not know what it is asked: {error}") from error
+                raise Unavailable(Message("activity.unknown-question", error=str(error))) from error
             return msgspec.json.encode(self._answer(asked), enc_hook=as_sentence)
 
         return tell

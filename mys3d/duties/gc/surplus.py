@@ -15,6 +15,7 @@ from mys3d.engine.holdings import homes_holding
 from mys3d.engine.scheme import CopyScheme, copy_scheme
 from mys3d.engine.shard_holders import confirmed, holder_of
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest
@@ -73,7 +74,7 @@ def wants_of(view: Reader, node: NodeId) -> Wants:
     """Raises Unavailable before the cluster has a layout."""
     scheme = copy_scheme(view)
     if scheme is None:
-        raise Unavailable("this node knows no layout yet")
+        raise Unavailable(Message("engine.no-layout"))
     return Wants(node, queries.member(view, node), scheme, queries.coding_plan(view))
 
 
