@@ -139,7 +139,7 @@ async def verify_caller(
         await registry.barrier()  # the key may have been created, rotated or enabled through another node
         current = queries.credential(registry.view(), name)
         if current is None and queries.cluster(registry.view()) is None:  # clients that came too early try again
-            raise Unavailable("this cluster has no keys yet: its first node is starting") from None
+            raise Unavailable(Message("requests.no-keys-yet")) from None
         if current == credential:
             raise
     return _verify_key(services, name, current, verify)
@@ -185,7 +185,7 @@ def confirm_at_commit(services: Services, caller: Principal) -> bool:
     def verify_again() -> None:
         key = queries.credential(services.ports.registry.view(), name)
         if key is None or secret not in vault.accepted(name, key.sealed_secret, caller.verified_at):
-            raise Unavailable(f"the secret of access key {name} was replaced meanwhile")
+            raise Unavailable(Message("requests.secret-replaced", access_key=name))
 
     UNCONFIRMED.set(UnconfirmedSecret(SecretFence.of(name, caller.sealed), verify_again))
     return True

@@ -22,6 +22,7 @@ from mys3d.audit.search import search, verify
 from mys3d.audit.series import Bounds, Series
 from mys3d.config.cluster_settings import AuditReads
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.audit import REFUSED_KEY, Answer, Question
 from mys3d.model.names import Instant, UserId
 from mys3d.model.shares import shed
@@ -206,7 +207,7 @@ class AuditLog(_Choice):
                 await trio.lowlevel.checkpoint()
                 return await self._on_disk(look, lambda: folder)
         except OSError as error:
-            raise Unavailable(f"the audit log cannot be read: {error}") from error
+            raise Unavailable(Message("requests.audit-log-unreadable", error=str(error))) from error
 
     async def _write(self) -> None:
         async with self._writing:

@@ -320,13 +320,13 @@ class BucketAt(Bucket):
         return super().get_range(name, start, stop) if name in self._versions else None
 
     def put(self, name: str, data: bytes) -> None:
-        raise Unavailable(f"could not write {name}: an earlier state of a bucket is read-only")
+        raise Unavailable(Message("backups.write-failed", url=name, cause=Message("backups.earlier-state")))
 
     def files(self, prefix: str) -> dict[str, FileInfo]:
         return {name: info for name, (info, _) in sorted(self._versions.items()) if name.startswith(prefix)}
 
     def remove(self, name: str) -> None:
-        raise Unavailable(f"could not delete {name}: an earlier state of a bucket is read-only")
+        raise Unavailable(Message("backups.delete-failed", url=name, cause=Message("backups.earlier-state")))
 
     def _query(self, key: str) -> dict[str, str]:
         version = self._versions.get(key.removeprefix(self._prefix))

@@ -22,6 +22,7 @@ from mys3d.engine.holdings import held_at
 from mys3d.engine.replicate import disks_min
 from mys3d.engine.sources import read_here
 from mys3d.errors import Damaged, Unavailable
+from mys3d.messages import Message
 from mys3d.model.audit import Answer, Question
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import Copy, CopyState
@@ -38,7 +39,7 @@ Tell = Callable[[bytes], Awaitable[bytes]]
 
 
 async def _nothing(_question: bytes) -> bytes:
-    raise Unavailable("this node tells nothing of itself")
+    raise Unavailable(Message("peers.no-reports"))
 
 
 class Service:
@@ -55,7 +56,7 @@ class Service:
     async def on_push(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch) -> None:
         """Keep a blob durably. Raises Damaged when the bytes do not match the digest, Unavailable."""
         if is_witness(self._ports):
-            raise Unavailable("a witness stores no objects")
+            raise Unavailable(Message("peers.witness"))
         length = sum(map(len, data))
         if not 0 < length <= limits.blob_bytes_max or not await matches_digest(digest, data):
             raise Damaged(digest, self._ports.node, f"{length} bytes with another digest arrived")

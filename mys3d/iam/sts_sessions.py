@@ -17,6 +17,7 @@ from mys3d.auth.vault import NONCE_BYTES
 from mys3d.errors import S3Error, Unavailable
 from mys3d.iam.attached import checked, stored_policy
 from mys3d.iam.wire import Parameters
+from mys3d.messages import Message
 from mys3d.model.access import Credential
 from mys3d.model.names import AccessKey, Instant
 from mys3d.model.sessions import Session
@@ -64,7 +65,7 @@ def _credential(call: Call) -> Credential:
     if found is None:  # since its signature was verified
         raise S3Error("InvalidClientTokenId", "The access key was deleted.")
     if found.sealed_secret != call.caller.sealed:  # a secret that counts no longer must not begin a session
-        raise Unavailable(f"the secret of access key {found.access_key} was replaced or sealed again meanwhile")
+        raise Unavailable(Message("keys.secret-replaced", access_key=found.access_key))
     return found
 
 

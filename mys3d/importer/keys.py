@@ -13,7 +13,7 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable, message_of, refusal_as_cause
 from mys3d.importer.matching import PLACEHOLDER, Matching, is_same, unequal_details
 from mys3d.importer.retries import with_retries
 from mys3d.importer.source import NULL, Changed, Details, History, Source, SourceVersion, Unreadable
@@ -117,7 +117,7 @@ class Keys:
                 raise _Stale from refusal
             if refusal.reason in (Reason.NO_SUCH_IMPORT, Reason.NO_SUCH_BUCKET):
                 raise
-            raise Unavailable(str(refusal)) from refusal  # such as a bucket that has just begun to encrypt
+            raise Unavailable(refusal_as_cause(refusal)) from refusal  # such as a bucket that has just begun to encrypt
         result = steps.result
         if self.job.phase is Phase.COMPARING and not is_fresh and (result.todo or result.obstacle):
             raise _Stale

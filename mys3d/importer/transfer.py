@@ -243,7 +243,7 @@ class _Copy:
                     raise Unreadable(Message("imports.wrong-length", count=count, expected=stop - start))
             except (Unreadable, Changed) as failure:
                 failures.append(failure)
-                raise Unavailable(str(failure)) from failure
+                raise Unavailable(*failure.args) from failure
 
         try:
             with self.counting(), self._transfers.watching():

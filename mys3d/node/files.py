@@ -16,6 +16,7 @@ import trio
 from mys3d.config import NodeConfig
 from mys3d.errors import Unavailable
 from mys3d.filesystem.durable import Files
+from mys3d.messages import Message
 from mys3d.model.members import Addresses
 
 NODE_FILE: Final = "node.json"
@@ -83,4 +84,4 @@ class NoteFile:
         try:
             self._files.write(self._name, text)
         except OSError as error:
-            raise Unavailable(f"{self._name} cannot be written: {error}") from error
+            raise Unavailable(Message("metadata_disks.file-unwritable", name=self._name, error=str(error))) from error

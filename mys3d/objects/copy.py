@@ -106,7 +106,7 @@ async def copy_object(
         except Rejected as refusal:
             if refusal.reason is not Reason.SOURCE_CHANGED:
                 raise
-    raise Unavailable(f"the source of a copy changed {limits.commit_retries_max + 1} times")
+    raise Unavailable(Message("requests.source-changing", count=limits.commit_retries_max + 1))
 
 
 async def _rewrite(
@@ -172,7 +172,7 @@ async def rename_object(
         except Rejected as refusal:
             if refusal.reason is not Reason.SOURCE_CHANGED:
                 raise
-    raise Unavailable(f"the keys of a rename changed {limits.commit_retries_max + 1} times")
+    raise Unavailable(Message("requests.keys-changing", count=limits.commit_retries_max + 1))
 
 
 def _source(reader: Reader, place: Place, version: VersionId | None) -> Version | None:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from mys3d import limits
 from mys3d.errors import Reason, Rejected, Unavailable
+from mys3d.messages import Message
 from mys3d.model.imports import Imported
 from mys3d.model.names import UploadId, UserId
 from mys3d.model.objects import Checksum, Replica
@@ -94,4 +95,4 @@ async def complete(
             continue
         assert isinstance(applied.detail, VersionPut), f"a version was put, found {applied.detail}"
         return applied.detail
-    raise Unavailable(f"upload {upload} changed {limits.commit_retries_max + 1} times while it was completed")
+    raise Unavailable(Message("requests.upload-changing", upload=upload, count=limits.commit_retries_max + 1))

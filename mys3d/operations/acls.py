@@ -17,7 +17,7 @@ import msgspec
 
 from mys3d import limits
 from mys3d.api.restrictions import Granted
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
+from mys3d.errors import Reason, Rejected, S3Error, Unavailable, refusal_as_cause
 from mys3d.messages import Message
 from mys3d.model.acl import (
     ALL_USERS,
@@ -296,7 +296,7 @@ async def put_object_acl(call: Call, request: PutObjectAcl) -> Response:
         await propose_for(call, bucket, command)
     except Rejected as refusal:
         if refusal.reason is Reason.NO_SUCH_VERSION and named is None:
-            raise Unavailable(f"the object was replaced while its list was: {refusal}") from refusal
+            raise Unavailable(Message("requests.replaced-during-acl", cause=refusal_as_cause(refusal))) from refusal
         raise
     return Response(200)
 

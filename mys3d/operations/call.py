@@ -350,7 +350,7 @@ def writing_to(call: Call, bucket: Bucket) -> Iterator[None]:
     except Rejected as refusal:
         found = queries.bucket(call.services.ports.registry.view(), bucket.name)
         if refusal.reason is Reason.NO_SUCH_BUCKET and found is not None and found.id != bucket.id:
-            raise Unavailable(f"bucket {bucket.name} was created again; this node knew the old one") from refusal
+            raise Unavailable(Message("requests.bucket-recreated", bucket=bucket.name)) from refusal
         raise
 
 

@@ -15,6 +15,7 @@ import msgspec
 from mys3d import limits
 from mys3d.engine.get import Stream
 from mys3d.errors import S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import PartsBody
 from mys3d.model.names import ObjectKey, parse_object_key
 from mys3d.model.objects import Checksum, Version
@@ -399,7 +400,7 @@ def _part_rows(reader: Reader, body: PartsBody, request: GetObjectAttributes, co
     for ordinal in range(request.part_number_marker + 1, last + 1):
         part = queries.part(reader, body, ordinal)
         if part is None:
-            raise Unavailable("the object was removed while its parts were listed")
+            raise Unavailable(Message("requests.removed-during-listing"))
         kept = [checksums.element_of(checksum) for checksum in codec.plain_checksums(part.checksums)]
         rows.append(xml.row("Part", (("PartNumber", str(ordinal)), ("Size", str(part.length)), *kept)))
     head = (

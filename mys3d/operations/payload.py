@@ -13,6 +13,7 @@ from mys3d.engine.budget import Reservation
 from mys3d.engine.hashing import BodyHashes
 from mys3d.engine.intake import KnownSource, Pause
 from mys3d.errors import S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.runtime.threads import in_turn
 from mys3d.s3 import promises, schema
 from mys3d.s3.chunked import ChunkedDecoder, ChunkSigner
@@ -115,7 +116,7 @@ async def _next_piece(payload: Payload, held: Reservation) -> bytes:
             return await payload.read()
         except Pause:
             if held.is_wanted_elsewhere:
-                raise Unavailable("a document came too slowly for a node whose body buffers are all taken") from None
+                raise Unavailable(Message("requests.slow-document")) from None
             payload.pause_after(limits.document_pause_seconds)
 
 

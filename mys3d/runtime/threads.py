@@ -14,6 +14,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 
 Result = TypeVar("Result")
 
@@ -30,7 +31,7 @@ async def in_turn(work: Callable[[], Result], line: trio.Lock = _holder_of_the_l
         with trio.fail_after(limits.work_wait_seconds):
             await line.acquire()
     except trio.TooSlowError as error:
-        raise Unavailable(f"other requests were worked on for {limits.work_wait_seconds} s") from error
+        raise Unavailable(Message("requests.cpu-busy", seconds=limits.work_wait_seconds)) from error
     try:
         return await trio.to_thread.run_sync(work)
     finally:

@@ -19,6 +19,7 @@ from mys3d import limits
 from mys3d.auth.issuers import Page
 from mys3d.config.record import Kubernetes
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.ports import HttpRequest
 from mys3d.web.client import HttpClient
 
@@ -75,9 +76,9 @@ async def _read(path: Path | None) -> str:
         async with await trio.open_file(path, "rb") as file:
             text = (await file.read(limits.issuer_bytes_max)).decode("ascii", "ignore").strip()
     except OSError as error:
-        raise Unavailable(f"{path} cannot be read: {error.strerror}") from error
+        raise Unavailable(Message("declared.unreadable-file", file=path, cause=str(error.strerror))) from error
     if not text:
-        raise Unavailable(f"{path} is empty")
+        raise Unavailable(Message("openid.empty-file", path=path))
     return text
 
 
@@ -96,7 +97,7 @@ async def _fetch(
         answer = await client.send(request)
     if answer.status != 200:
         why = _why(answer.body, headers.get("authorization", "").partition(" ")[2])
-        raise Unavailable(f"{url}: expected status 200, found {answer.status}{why}")
+        raise Unavailable(Message("openid.unexpected-status", url=url, status=answer.status, why=why))
     return Page(answer.body, _fresh_seconds(answer.headers))
 
 

@@ -18,6 +18,7 @@ import trio
 
 from mys3d import limits
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.runtime.connection_slots import Visitor, by_turn
 
 _AT_WORK: Final = 0
@@ -169,7 +170,7 @@ class Turns:
         while not served.is_set():
             now = trio.current_time()
             if now >= deadline:
-                raise Unavailable(f"no request was finished in the {self._wait_seconds} s that this one waited")
+                raise Unavailable(Message("requests.queue-timeout", seconds=self._wait_seconds))
             if now >= self._relieved_at + limits.relief_seconds:
                 self._relieve(now)
             # Without a slow connection there is none to close, and each check would cost a waiting request 20 us.

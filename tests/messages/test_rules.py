@@ -57,6 +57,26 @@ WITHOUT_FRENCH = {
     "migration.target-option": "a hint, which the console replaces",
     "s3.replication-calls": "a response of the S3 router",
 }
+# Folders and files in which an Unavailable may have plain text, by where that text appears.
+NEVER_IN_THE_CONSOLE = (
+    # The output of commands, and the responses to `mc`.
+    "backup/export/", "bench/", "cli/bench/", "cli/kubernetes/", "minio/metrics.py", "minio/usage.py", "node/offline/",
+    "peers/join.py",
+    # The terminal of a node that starts.
+    "blobs/roster.py", "consensus/generation_files.py", "consensus/mirrors/alignment.py", "node/gateways/process.py",
+    "node/identity/", "node/mirrors/keeper.py", "node/mirrors/starting.py", "peers/identity.py",
+    # The log.
+    "consensus/applier.py", "consensus/comparing.py", "consensus/mirrors/snapshots.py", "consensus/snapshot.py",
+    "console/sign_in/user_info.py", "web/certificate.py",
+    # Drivers for tests.
+    "blobs/memory", "consensus/memory.py", "peers/memory.py", "ports/",
+)  # fmt: skip
+# Functions whose plain text describes bytes that violate a protocol or a format.
+PROTOCOL_VIOLATIONS = (
+    "blobs/index.py _load_state", "blobs/shards.py _check", "consensus/store.py _manifest",
+    "consensus/store.py refuse_strange_records", "peers/network.py examine", "peers/network.py have",
+    "peers/shard_calls.py fingerprints", "peers/shard_calls.py have", "peers/shard_calls.py read_whole",
+)  # fmt: skip
 
 _ERRORS = re.compile(r"error|refusal|failure|message|note|problem|trouble|obstacle|fault|warning")
 _TEXTS = {"detail", "message", "hint", "original", "risk", "remedy", "trouble", "obstacle", "sentence", "why"}
@@ -177,10 +197,30 @@ def lines_with_literal_errors(tree: ast.Module, kinds: set[str]) -> Iterator[int
 def test_refusals_are_records() -> None:
     literal = []
     for path, tree in trees().items():
-        kinds = {"Rejected", "Unavailable"} if path.startswith(("admin/", "health/")) else {"Rejected"}
         if not path.startswith("registry/"):  # its rules store their text in rows
-            literal += [f"{path}:{line}" for line in lines_with_literal_errors(tree, kinds)]
+            literal += [f"{path}:{line}" for line in lines_with_literal_errors(tree, {"Rejected"})]
     assert literal == [], "pass a Message, and put the sentence into mys3d/messages/texts"
+
+
+def kinds_of_unavailable() -> set[str]:
+    """Its subclasses, and `kind`, the usual name of a variable that holds one of them."""
+    classes = [node for tree in trees().values() for node in tree.body if isinstance(node, ast.ClassDef)]
+    kinds, found = set[str](), {"Unavailable"}
+    while found:
+        kinds |= found
+        found = {each.name for each in classes if kinds.intersection(map(ast.unparse, each.bases))} - kinds
+    return kinds - {"Refused"} | {"kind"}  # several other classes are called Refused
+
+
+def test_an_unavailable_that_can_reach_the_console_is_a_record() -> None:
+    kinds, literal = kinds_of_unavailable(), set[str]()
+    for path, tree in trees().items():
+        for line in lines_with_literal_errors(tree, kinds):
+            around = (each for each in ast.walk(tree) if isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef))
+            name = next((each.name for each in around if each.lineno <= line <= (each.end_lineno or 0)), "")
+            literal.add(next(filter(path.startswith, NEVER_IN_THE_CONSOLE), f"{path} {name}"))
+    expected = {*NEVER_IN_THE_CONSOLE, *PROTOCOL_VIOLATIONS}
+    assert literal == expected, "pass a Message, and put the sentence into mys3d/messages/texts"
 
 
 @pytest.mark.parametrize(

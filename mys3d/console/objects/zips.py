@@ -30,6 +30,7 @@ from mys3d.console.frame.visitor import Visitor
 from mys3d.console.objects.listing import Row
 from mys3d.console.objects.selection import Selection, Walk, selected
 from mys3d.errors import S3Error, Unavailable
+from mys3d.messages import Message
 from mys3d.s3.message import Response as S3Response
 from mys3d.s3.message import texts
 
@@ -60,7 +61,7 @@ async def download_selected(visit: Visit) -> Response:
 
 async def _zip(visit: Visit, selection: Selection) -> Response:
     bucket, prefix = selection.bucket, selection.prefix
-    _check_room(visit)
+    _check_room()
     name = prefix.rstrip("/").rpartition("/")[2] or bucket
     _running.append(bucket)  # its list takes memory too
     try:
@@ -74,10 +75,10 @@ async def _zip(visit: Visit, selection: Selection) -> Response:
     return Response(written, 200, {"content-disposition": disposition}, content_type="application/zip")
 
 
-def _check_room(visit: Visit) -> None:
+def _check_room() -> None:
     """Raises Unavailable."""
     if len(_running) >= limits.zips_max:
-        raise Unavailable(visit.t("This node makes as many zip files as it can: try again later, or at another node."))
+        raise Unavailable(Message("pages.too-many-zips"))
 
 
 async def _rows(visit: Visit, selection: Selection) -> list[Row]:
@@ -210,4 +211,4 @@ async def _content(
             return
         await trio.sleep(limits.zip_retry_seconds)
         response = await _opened(visitor, bucket, key, {"range": f"bytes={sent}-", "if-match": etag})
-    raise Unavailable("It broke off again and again.")
+    raise Unavailable(Message("pages.download-broke-off"))

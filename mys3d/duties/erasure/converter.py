@@ -25,6 +25,7 @@ from mys3d.engine.scheme import CopyScheme, present_copy_scheme
 from mys3d.engine.shard_holders import complete_in, put_shards
 from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable
 from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch, NodeId, Partition
@@ -175,7 +176,9 @@ class Converter:
 
         _, errors = await ask_all(batch.scheme.final_homes(partition_of(blob.digest)), put)
         if errors:
-            raise Unavailable("; ".join(f"{batch.names.get(node, node)}: {errors[node]}" for node in sorted(errors)))
+            named = ((batch.names.get(node, node), recognize(errors[node])) for node in sorted(errors))
+            causes = tuple(Message("status.on-node", node=name, cause=cause) for name, cause in named)
+            raise Unavailable(Message("status.clauses", clauses=causes))
 
     async def _commit(self, batch: Batch, stored: Sequence[BlobRef]) -> dict[BlobRef, str]:
         """Returns those whose form may not have changed, each with the reason."""

@@ -10,6 +10,7 @@ from mys3d.duties.duty import is_witness
 from mys3d.engine.scheme import scheme_for
 from mys3d.engine.shard_holders import check_pieces
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest, partition_of
 from mys3d.model.names import GcEpoch
@@ -27,7 +28,7 @@ class ShardService:
 
     async def put(self, shards: Sequence[Placed], touch: GcEpoch) -> None:
         if is_witness(self._ports):
-            raise Unavailable("a witness stores no objects")
+            raise Unavailable(Message("peers.witness"))
         await check_pieces([shard for _, shard in shards], self._ports.node)
         await self._ports.shards.put(shards, touch)
 

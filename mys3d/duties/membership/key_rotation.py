@@ -72,7 +72,7 @@ async def renew(ports: Ports, keys: Keychain, new_authority: Callable[[], Author
         except Rejected as refusal:
             if refusal.reason not in (Reason.KEYS_ROTATED, Reason.MEMBERS_CHANGED):
                 raise
-    raise Unavailable("other nodes keep changing the members or the keys: try again")
+    raise Unavailable(Message("requests.members-changing"))
 
 
 async def rotate(ports: Ports, keys: Keychain, new_authority: Callable[[], Authority]) -> Keyring:
@@ -87,7 +87,7 @@ async def rotate(ports: Ports, keys: Keychain, new_authority: Callable[[], Autho
     check_software(view)
     staying = [member for member in queries.members(view) if member.state is not MemberState.LEAVING]
     if ports.node not in [member.id for member in staying]:
-        raise Unavailable("this node is leaving the cluster: send this to another node")
+        raise Unavailable(Message("requests.node-leaving"))
     keys.check(queries.keyring(view))
     generation = queries.key_generation(view) + 1
     cluster_key = ports.entropy.token(cluster_keys.KEY_BYTES)
@@ -105,8 +105,8 @@ def check_software(view: Reader) -> None:
     if old := below(view, ROTATION):
         leaving = [member.name for member in queries.members(view) if member.state is MemberState.LEAVING]
         first = [name for name in old if name not in leaving]
-        remedy = f"upgrade {', '.join(first)} first" if first else f"wait until {', '.join(old)} is gone"
-        raise Unavailable(f"the cluster's own keys are rotated when all nodes run this software: {remedy}")
+        why = "requests.rotation-needs-upgrade" if first else "requests.rotation-awaits-removal"
+        raise Unavailable(Message(why, nodes=tuple(first or old)))
 
 
 async def reseal(ports: Ports, vault: Vault) -> None:
@@ -207,13 +207,13 @@ async def _envelopes(cluster_key: bytes, staying: Sequence[Member]) -> tuple[Env
     """One for each member. Raises Unavailable: the certificate of one is not known yet."""
     unknown = [member.name for member in staying if not member.certificate]
     if unknown:
-        raise Unavailable(f"the certificate of {', '.join(unknown)} is not known yet: try again in a moment")
+        raise Unavailable(Message("requests.certificate-unknown", nodes=tuple(unknown)))
     found: list[Envelope] = []
     for member in staying:
         try:
             found.append(Envelope(member.id, cluster_keys.enclose(cluster_key, member.certificate)))
         except (ValueError, TypeError) as error:
-            raise Unavailable(f"no key can be sealed for {member.name}, remove it: {error}") from error
+            raise Unavailable(Message("requests.key-not-wrapped", node=member.name, error=str(error))) from error
         await trio.lowlevel.checkpoint()  # 160 us each
     return tuple(found)
 

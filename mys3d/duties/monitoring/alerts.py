@@ -23,7 +23,7 @@ from mys3d.duties.duty import NEVER, Duty, Load, Save, own_name
 from mys3d.duties.monitoring import alert_webhook as webhook
 from mys3d.duties.posting import Refused
 from mys3d.errors import Unavailable
-from mys3d.messages import Remedy
+from mys3d.messages import Message, Remedy
 from mys3d.model.alerts import Alert, Debouncer, Key, merged, owed
 from mys3d.model.names import NodeId
 from mys3d.model.problems import Kind, Problem, Severity, Template
@@ -150,9 +150,9 @@ class Alerts:
         try:
             word = msgspec.msgpack.decode(question.removeprefix(QUESTION), type=Word)
         except msgspec.DecodeError as error:
-            raise Unavailable(f"this node does not understand these alerts: {error}") from error
+            raise Unavailable(Message("alerts.unreadable-question", error=str(error))) from error
         if self._webhook is None or word.webhook_at != self._webhook.changed_at or word.sender is None:
-            raise Unavailable("this node knows another webhook")
+            raise Unavailable(Message("alerts.other-webhook"))
         heard = self._heard if self._is_fresh() else None
         if heard is None or word.sender.node == heard.node or word.sender < heard:
             self._heard, self._heard_at = word.sender, trio.current_time()

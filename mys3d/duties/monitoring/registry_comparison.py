@@ -16,6 +16,7 @@ from mys3d import limits
 from mys3d.duties.duty import Duty
 from mys3d.duties.idleness import Idleness
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.model.names import LogIndex, NodeId
 from mys3d.ports import Compared, Ports
 from mys3d.registry import levels, queries
@@ -107,7 +108,7 @@ class Comparison:
         members = tuple(member.id for member in queries.members(self._ports.registry.view()))
         named = await self._named(applied.index, members)
         if self._ports.node not in named:
-            raise Unavailable(f"this node did not compute the checksum of its rows at entry {applied.index} in time")
+            raise Unavailable(Message("requests.checksum-late", index=applied.index))
         finding = judge(named[self._ports.node], named, members)
         if finding.differing:
             await self._tell(finding, start)

@@ -20,6 +20,7 @@ from mys3d.engine.shard_holders import holder_of
 from mys3d.engine.shard_sources import may_hold_shards
 from mys3d.errors import Damaged, Unavailable
 from mys3d.messages import Message
+from mys3d.messages.adapter import recognize
 from mys3d.model.body import BlobRef
 from mys3d.model.copies import CopyState
 from mys3d.model.digest import Digest, partition_of
@@ -177,4 +178,4 @@ async def _quarantine(ports: Ports, node: NodeId, records: Sequence[Fingerprinte
         raise Unavailable(Message("shards.cannot-quarantine"))
     _, errors = await ask_all(records, holder_of(ports, node).quarantine)
     if errors:
-        raise Unavailable("; ".join(errors.values()))
+        raise Unavailable(Message("status.clauses", clauses=tuple(map(recognize, errors.values()))))

@@ -111,7 +111,7 @@ class LiveStore:
         except Refused as error:
             raise Unusable(Message("import_source.may-not-list", why=reason(error))) from error
         except Unreadable as error:
-            raise Unavailable(str(error)) from error
+            raise Unavailable(*error.args) from error
         if root is None or not root.tag.startswith("ListAllMyBuckets"):
             raise Unavailable(Message("import_source.invalid-bucket-list"))
         for bucket in root.iterfind("Buckets/Bucket"):

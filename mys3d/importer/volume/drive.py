@@ -49,7 +49,7 @@ class Drive:
         try:
             top = Directory.top(self.path)
         except OSError as error:
-            raise Unavailable(str(failure(error, str(self.path)))) from error
+            raise Unavailable(*failure(error, str(self.path)).args) from error
         with top:
             try:
                 is_same = _read_format(top) == self.format_json

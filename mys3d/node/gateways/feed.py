@@ -12,6 +12,7 @@ from typing import Final
 from mys3d import limits
 from mys3d.auth.vault import ClusterKeys, Vault
 from mys3d.errors import Unavailable
+from mys3d.messages import Message
 from mys3d.node.gateways.calls import Page, Rows, Update
 from mys3d.registry import keys
 from mys3d.registry.transaction import Reader
@@ -69,7 +70,7 @@ class Feed:
         """The step to the present state, which must be sent. Raises Unavailable."""
         if self._has_changed:
             if len(self._states) >= limits.gateway_states_max:
-                raise Unavailable("a gateway does not keep up with the registry")
+                raise Unavailable(Message("requests.worker-behind"))
             self._state += 1
             held = ExitStack()
             self._states[self._state] = held.enter_context(self._snapshot()), held
@@ -96,5 +97,5 @@ class Feed:
 
     def _reader(self, state: int) -> Reader:
         if state not in self._states:
-            raise Unavailable(f"state {state} of the registry was released")
+            raise Unavailable(Message("requests.state-released", state=state))
         return self._states[state][0]

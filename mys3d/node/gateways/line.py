@@ -25,7 +25,7 @@ import trio
 from mys3d import limits
 from mys3d.auth.data_keys import KeyRefused, NoSuchKey
 from mys3d.errors import Damaged, OutcomeUnknown, Reason, Rejected, Unavailable, record_of
-from mys3d.messages import wire
+from mys3d.messages import Message, wire
 from mys3d.node.gateways.arena import Arena, watched
 from mys3d.ports import Buffer, Bytes
 
@@ -40,8 +40,8 @@ _FAULT: Final = "!"
 _FREE: Final = "-"
 _FILES_MAX: Final = 250  # with one write: SCM_MAX_FD is 253
 
-Message = tuple[str, int, msgspec.Raw]  # a method or one of the marks above; the call's number, 0: it has no answer
-_decode_frame: Final = msgspec.msgpack.Decoder(list[Message]).decode
+_Item = tuple[str, int, msgspec.Raw]  # a method or one of the marks above; the call's number, 0: it has no answer
+_decode_frame: Final = msgspec.msgpack.Decoder(list[_Item]).decode
 
 
 class Broken(Exception):
@@ -116,7 +116,7 @@ class Line(Generic[Side]):
         self._decoders: Final[dict[object, Callable[[msgspec.Raw], Any]]] = {}
         self._numbers: Final = count(1)
         self._open: Final[dict[int, tuple[Callable[..., object], Answer[Any]]]] = {}
-        self._unsent: list[Message] = []
+        self._unsent: list[_Item] = []
         self._unsent_bytes = 0
         self._files_out: Final[list[int]] = []
         self._files_in: Final[deque[int]] = deque()
@@ -147,7 +147,7 @@ class Line(Generic[Side]):
             if self.is_closed:
                 raise Broken("the line is closed")
             if len(self._open) >= limits.gateway_calls_max:
-                raise Unavailable("too many calls between a node and its gateway are under way")
+                raise Unavailable(Message("requests.worker-busy"))
             number = next(self._numbers)
             self._queue(method.__name__, number, arguments)
             self._open[number] = method, answer
@@ -289,7 +289,7 @@ class Line(Generic[Side]):
             raise Broken("the other process has ended")
         self._received.extend(data)
 
-    def _take_frame(self) -> list[Message] | None:
+    def _take_frame(self) -> list[_Item] | None:
         stop = 4 + int.from_bytes(self._received[:4])
         if len(self._received) < stop:
             return None
@@ -337,7 +337,7 @@ class Line(Generic[Side]):
                 return self._share(value.pieces)
             self._files_out.append(os.dup(value.fileno()))
         except OSError as error:
-            raise Unavailable(f"a file cannot be passed between a node and its gateway: {error}") from error
+            raise Unavailable(Message("requests.file-not-passed", error=str(error))) from error
         return True
 
     def _share(self, pieces: Sequence[Buffer]) -> bytes | tuple[int | None, int]:

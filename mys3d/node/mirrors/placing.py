@@ -18,7 +18,7 @@ from mys3d import limits
 from mys3d.blobs.identity import is_there
 from mys3d.consensus.mirrors.mirror_set import MirrorSet
 from mys3d.duties.duty import NEVER, Duty
-from mys3d.errors import Unavailable
+from mys3d.errors import Unavailable, message_of
 from mys3d.filesystem import devices
 from mys3d.filesystem.durable import sync_folder
 from mys3d.messages import Message
@@ -121,7 +121,7 @@ class Placing:
         if not self._has_begun:
             raise Unavailable(Message("ownership.not-caught-up"))
         if is_used and (missing := await trio.to_thread.run_sync(devices.missing_mount, self._home)) is not None:
-            raise Unavailable(f"nothing is mounted at {missing}, where the disk for {self._home} belongs")
+            raise Unavailable(Message("metadata_disks.mount-data", point=missing, path=self._home))
         async with self._looking:
             self._uses_home = self._is_home_replaced = is_used
             self._retries.pop(self._home, None)
@@ -129,7 +129,7 @@ class Placing:
             try:
                 await self._describe()  # so that a crash does not undo it
             except OSError as error:
-                raise Unavailable(f"the list of this node's disks cannot be written: {error}") from error
+                raise Unavailable(Message("metadata_disks.list-unwritable", error=str(error))) from error
             finally:
                 self.duty.wake()
 
@@ -279,7 +279,7 @@ class Placing:
         try:
             (error,) = await _in_time([partial(files.require_list, path)])
             if error is not None:  # its disk was unmounted while another mirror was filled
-                raise Unavailable(f"no mirror was made in {path}: {error}") from error
+                raise Unavailable(Message("metadata_disks.not-made", path=path, cause=message_of(error))) from error
             await self._mirrors.add(self._keeper.place_of(path))
         except Unavailable as error:
             if self._mirrors.places == sources:  # else it failed because its source did

@@ -3,15 +3,17 @@
 import json
 from contextlib import nullcontext
 from html import unescape
+from pathlib import Path
 
 import pytest
 from quart import Response
 
 from mys3d.admin.calls import CALLS
+from mys3d.consensus.store_faults import fault_of
 from mys3d.console.frame.messages import explain
 from mys3d.console.frame.visit import PAGES, Page, Visit
-from mys3d.errors import Reason, Rejected, S3Error, Unavailable
-from mys3d.messages import Message
+from mys3d.errors import Damaged, Reason, Rejected, S3Error, Unavailable, failure_at
+from mys3d.messages import Message, wire
 from mys3d.s3.errors import CATALOGUE, error_of, quota_error
 from tests.console.conftest import Reader
 from tests.messages.nonsense import nonsense
@@ -104,3 +106,37 @@ async def test_an_upload_in_the_browser_gets_its_sentences_by_code(stranger: Rea
     assert sentences[""].endswith("Détail technique (en anglais) : {detail}")
     error = quota_error(Message("registry.owner-objects-quota", most=3))
     assert error.fields == {"QuotaHolder": "owner", "QuotaLimit": "3", "QuotaUnit": "objects"}
+
+
+@pytest.mark.parametrize("is_text", [False, True], ids=["a record", "the text of an older node"])
+@pytest.mark.parametrize(
+    ("error", "french"),
+    [
+        (fault_of(Exception("IO error: No space left on device"), Path("/m")), "registre dans /m est plein"),
+        (Unavailable(Message("peers.timeout", node="0a")), "le nœud 0a n’a pas répondu à temps"),
+        (Unavailable(Message("engine.too-few-nodes", count=1, needed=2)), "une écriture nécessite 2 nœuds"),
+        (Unavailable(Message("requests.queue-timeout", seconds=30)), "aucune requête ne s’est terminée"),
+    ],
+)
+def test_the_cause_of_an_outage_is_french(error: Unavailable, french: str, is_text: bool) -> None:
+    status, sentence = explain(Unavailable(str(error)) if is_text else error, "fr", "")
+    assert status == 503
+    assert french in sentence
+    assert "en anglais" not in sentence
+
+
+def test_the_failures_of_single_nodes_stay_french_on_their_way_to_another_node() -> None:
+    causes = (
+        failure_at("0a", Unavailable(Message("peers.unreachable", node="0a"))),
+        failure_at("0b", Damaged(b"\xff", "0b", "volume 3 is missing")),
+    )
+    sent = Message("engine.no-holder", digest="ff", causes=causes)
+    received = Unavailable(wire.unpack(wire.pack(sent), str(sent)))
+    assert str(received) == (
+        "blob ff: no holder answered with it: 0a: node 0a is not reachable; "
+        "0b: blob ff on node 0b is damaged: volume 3 is missing"
+    )
+    assert explain(received, "fr", "")[1] == (
+        "blob ff : aucun nœud ne l’a fourni : 0a : le nœud 0a est injoignable ; "
+        "0b : le blob ff est endommagé sur le nœud 0b"
+    )
