@@ -46,6 +46,7 @@ class Style(NamedTuple):
     number: Callable[[int], str] = "{:,}".format
     span: Callable[[float], str] = units.span
     is_singular: Callable[[float], bool] = lambda count: count == 1
+    amount: Callable[[str], str] = str  # a size or a span that a row or an older node has as text: `3.0 MB`, `2 d`
 
 
 PLAIN: Final = Style()
@@ -163,7 +164,7 @@ def _formatted(value: Value, spec: str, style: Style) -> str:
     if kind in ("shell", "repr"):
         return shlex.quote(str(value)) if kind == "shell" else repr(value)
     if isinstance(value, str):  # also a number that an older node has formatted already
-        return value
+        return style.amount(value) if kind in ("size", "span") else value
     if kind in ("size", "count"):
         return style.size(int(value)) if kind == "size" else style.number(int(value))
     return style.span(value) if kind == "span" else format(value, spec)

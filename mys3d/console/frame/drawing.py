@@ -99,7 +99,14 @@ def _style(language: str) -> Style:
         partial(count, language=language),
         lambda seconds: units.span(seconds).replace("d", "j") if is_french else units.span(seconds),
         lambda number: words.is_singular(language, int(number)),
+        _french_amount if is_french else str,
     )
+
+
+def _french_amount(text: str) -> str:
+    number, _, unit = text.partition(" ")
+    french = {"B": "o", "d": "j", **dict(zip(_UNITS, _UNITS_FRENCH, strict=True))}.get(unit)
+    return text if french is None else f"{number.replace('.', ',')} {french}"
 
 
 def count(number: int, language: str = words.ENGLISH) -> str:

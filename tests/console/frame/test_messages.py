@@ -10,10 +10,12 @@ from quart import Response
 
 from mys3d.admin.calls import CALLS
 from mys3d.consensus.store_faults import fault_of
+from mys3d.console.frame.drawing import say
 from mys3d.console.frame.messages import explain
 from mys3d.console.frame.visit import PAGES, Page, Visit
 from mys3d.errors import Damaged, Reason, Rejected, S3Error, Unavailable, failure_at
 from mys3d.messages import Message, wire
+from mys3d.messages.adapter import recognize
 from mys3d.s3.errors import CATALOGUE, error_of, quota_error
 from tests.console.conftest import Reader
 from tests.messages.nonsense import nonsense
@@ -140,3 +142,9 @@ def test_the_failures_of_single_nodes_stay_french_on_their_way_to_another_node()
         "blob ff : aucun nœud ne l’a fourni : 0a : le nœud 0a est injoignable ; "
         "0b : le blob ff est endommagé sur le nœud 0b"
     )
+
+
+def test_the_stored_progress_of_a_backup_has_french_units() -> None:
+    stored = "50 %, 120 blobs, 3.5 GB; 2 d left"
+    assert say("en", recognize(stored)) == stored
+    assert say("fr", recognize(stored)).split() == ["50", "%,", "120", "blobs,", "3,5", "Go", ";", "encore", "2", "j"]
