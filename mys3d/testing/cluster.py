@@ -14,10 +14,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from mys3d.cli import admin_client
 from mys3d.cli.dev.control import ask_supervisor
 from mys3d.cli.dev.plan import DevNode, plan_nodes
-from mys3d.cli.dev.supervisor import member_of
+from mys3d.cli.dev.supervisor import passes_check
 from mys3d.cli.nodes import read_node
 from mys3d.testing.accounts import new_account
 from mys3d.testing.balancer import Balancer
@@ -119,13 +118,9 @@ class Nodes:
         nodes = [self._node(name) for name in NODES if name not in self._killed and name not in self._paused]
         check = "ready" if 2 * len(nodes) > len(NODES) else "live"
         for node in nodes:
-            if not wait_for(partial(_passes, node, check), _POLL_SECONDS):
+            if not wait_for(partial(passes_check, node, check), _POLL_SECONDS):
                 log = node.log.read_text(errors="replace")[-_LOG_CHARACTERS_SHOWN:]
                 raise RuntimeError(f"{node.name} did not become {check}:\n{log}")
-
-
-def _passes(node: DevNode, check: str) -> bool:
-    return read_node(node.data) is not None and admin_client.health(member_of(node), check)
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,7 +22,7 @@ from mys3d.cli.dev.control import SERVE_SECONDS, serve_control
 from mys3d.cli.dev.plan import HOST, DevNode, DevPlan, ready_facts, write_whole
 from mys3d.cli.dev.process import DevProcess, Wish, is_member
 from mys3d.cli.failure import Exit, Failure
-from mys3d.cli.nodes import DEV_FILE, RunningNode
+from mys3d.cli.nodes import DEV_FILE, read_node
 from mys3d.cli.run.lifeline import cancel_when_stdin_closes
 from mys3d.cli.suggestions import data_words
 from mys3d.limits import replicas_max
@@ -111,7 +111,7 @@ class Supervisor:
         process = self.processes[node.name]
         with trio.move_on_after(SERVE_SECONDS):
             while process.wish is Wish.UP:
-                if await trio.to_thread.run_sync(admin_client.health, member_of(node), "ready"):
+                if await trio.to_thread.run_sync(passes_check, node, "ready"):
                     process.has_served = True
                     return
                 await trio.sleep(POLL_SECONDS)
@@ -192,9 +192,17 @@ class Supervisor:
                 process.kill()
 
 
-def member_of(node: DevNode) -> RunningNode:
-    """A node before it has written `node.json`: enough to check its health."""
-    return RunningNode(node.name, 0, str(node.s3), str(node.admin), node.data)
+def passes_check(node: DevNode, check: str) -> bool:
+    """True when the node passes this health check.
+
+    Another process may have taken its port, so a response counts only once the node has written `node.json`, which it
+    does after it has bound its ports.
+    """
+    try:
+        running = read_node(node.data)
+    except Failure:  # an earlier run left a damaged file, which the node replaces
+        return False
+    return running is not None and admin_client.health(running, check)
 
 
 def is_settled(status: calls.ClusterStatus, count: int) -> bool:

@@ -3,8 +3,10 @@
 import json
 import os
 import signal
+import threading
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from http.server import HTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +21,7 @@ from mys3d.cli.dev.supervisor import Supervisor, is_settled
 from mys3d.cli.failure import Failure, failure_of
 from mys3d.cli.nodes import is_alive, read_node
 from tests.cli.departures import status_with
+from tests.cli.stand_in_node import Answers
 
 LIMIT_SECONDS = 30
 
@@ -113,6 +116,22 @@ async def test_a_killed_node_stays_down_until_it_is_started(plan: DevPlan) -> No
         assert supervisor.pids()["n2"] == 0
         await trio.to_thread.run_sync(ask_supervisor, plan.data, "start", "n2")
         assert supervisor.pids()["n2"]
+
+
+@pytest.mark.slow
+async def test_another_process_on_the_port_of_a_node_is_not_taken_for_it(
+    plan: DevPlan, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running(plan):
+        await trio.to_thread.run_sync(ask_supervisor, plan.data, "kill", "n2")
+        monkeypatch.setattr("mys3d.cli.dev.supervisor.SERVE_SECONDS", 1.0)
+        with HTTPServer(plan.nodes[1].admin, Answers) as other:
+            threading.Thread(target=other.serve_forever, daemon=True).start()
+            try:
+                with pytest.raises(Failure, match="n2 did not serve"):
+                    await trio.to_thread.run_sync(ask_supervisor, plan.data, "start", "n2")
+            finally:
+                other.shutdown()
 
 
 @pytest.mark.slow
