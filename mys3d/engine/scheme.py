@@ -87,6 +87,22 @@ class CopyScheme(NamedTuple):
         """Those of `homes` that get new blobs, and remain after the change."""
         return self.layout.homes(partition)
 
+    def initial_homes(self, partition: Partition) -> tuple[NodeId, ...]:
+        """Those of `homes` that had the partition before the change. They keep every blob until it ends."""
+        return self.layout.base[partition]
+
+    def initial_home_sets(self) -> frozenset[frozenset[NodeId]]:
+        """The different `initial_homes` that partitions have."""
+        return frozenset(map(frozenset, self.layout.base))
+
+    def final_loads(self) -> Counter[NodeId]:
+        """Of how many partitions each node is one of the `final_homes`."""
+        return Counter(node for homes in self.layout.target or self.layout.base for node in homes)
+
+    def stays_home(self, node: NodeId) -> bool:
+        """True when a node holds copies both before and after the change."""
+        return node in self.final_loads() and any(node in homes for homes in self.layout.base)
+
     def filled_homes(self, partition: Partition) -> set[NodeId]:
         """Those of `homes` that count as a copy. A new home does once it has verified its blobs."""
         return set(self.layout.reported).intersection(self.final_homes(partition)).union(self.layout.base[partition])

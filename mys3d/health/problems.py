@@ -400,7 +400,7 @@ def _copies(reports: Reports, away_count: int) -> Iterator[Problem]:
     gone = [partition for partition, count in reports.copies_left.items() if not count]
     unfound = {each.digest: each for answer in reports.answers.values() for each in answer.unfound}
     if gone:
-        homes = reports.named({node for partition in gone for node in reports.layout.base[partition]})
+        homes = reports.named({node for partition in gone for node in reports.scheme.initial_homes(partition)})
         template = ALL_HOMES_DOWN_CODED if reports.coded.blobs_count else ALL_HOMES_DOWN
         yield template.problem(percent=max(1, 100 * len(gone) // limits.partitions_count), nodes=homes)
     elif unfound and reports.is_confirmed:
@@ -409,7 +409,9 @@ def _copies(reports: Reports, away_count: int) -> Iterator[Problem]:
     if blocked := reports.full.intersection(reports.lacking):
         yield COPIES_BLOCKED.problem("", 0, nodes=reports.named(blocked), **counts)
     elif away_count:
-        away = {node for partition in reports.copies_left for node in reports.layout.base[partition]} - reports.up
+        away = {
+            node for partition in reports.copies_left for node in reports.scheme.initial_homes(partition)
+        } - reports.up
         since = min((each.away_since for each in reports.members if each.id in away and each.away_since), default=0)
         yield COPIES_AWAY.problem("", since, nodes=reports.named(away), **counts)
     elif fetching := [node for node, count in reports.lacking.items() if _can_fetch(reports.answers[node], count)]:

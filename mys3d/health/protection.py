@@ -10,7 +10,6 @@ from dataclasses import replace
 from typing import Final
 
 from mys3d import limits
-from mys3d.duties.membership.layouts import nodes_of
 from mys3d.health.disks import data_of
 from mys3d.health.redundancy import mirrored_count, staying_disks
 from mys3d.health.reports import Reports
@@ -97,9 +96,7 @@ MIRRORING_BLOCKED: Final = replace(MIRRORING, name="mirrors-blocked", remedy="st
 def protection_problems(reports: Reports, node: NodeId) -> Iterator[Problem]:
     """Nothing depends on a new home until it is filled. Older software reports no mirrors, and has no such setting."""
     answer = reports.answers[node]
-    if not answer.mirrors.each or node not in nodes_of(reports.layout.base) & nodes_of(
-        reports.layout.target or reports.layout.base
-    ):
+    if not answer.mirrors.each or not reports.scheme.stays_home(node):
         return
     name = reports.named([node])
     if not any(each.offline for each in answer.disk.directories):  # else the remedy is that of the disk

@@ -94,7 +94,7 @@ class Reports:
     @cached_property
     def pair(self) -> Nodes:
         """The two machines, if each may acknowledge writes alone while the other is down. Else empty."""
-        homes = self.layout.homes(Partition(0))
+        homes = self.scheme.final_homes(Partition(0))
         return frozenset(() if single_machine.obstacle(self.members, homes, self.settings) else homes)
 
     @cached_property
@@ -254,7 +254,7 @@ class Reports:
             voting=self.voters_up & self.serving,
             write_quorum=self.scheme.write_quorum,
             writable=frozenset(storage & self.answers.keys() - self.full),
-            homes=frozenset(map(frozenset, self.layout.base)),
+            homes=self.scheme.initial_home_sets(),
             complete=complete.intersection(*([each.node] for each in self.single_copies)),
             cuts=self.cuts,
             skewed=self.skewed,

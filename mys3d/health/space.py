@@ -102,8 +102,7 @@ def usable_for_copies(reports: Reports) -> int:
 
 def _free_for_copies(reports: Reports) -> int:
     """Nodes at one address share their room, unless their directories are known to lie on different devices."""
-    table = reports.layout.target or reports.layout.base
-    partitions = Counter(node for homes in table for node in homes)
+    partitions, partitions_count = reports.scheme.final_loads(), len(reports.layout.base)
     copies_count = reports.disk_copies_count
     disks = {node: answer.disk for node, answer in reports.answers.items() if partitions[node]}
     devices = {node: {each.device for each in disk.directories if not each.offline} for node, disk in disks.items()}
@@ -118,8 +117,8 @@ def _free_for_copies(reports: Reports) -> int:
             unknown = None if are_apart else devices[node]
             sharing = sum(partitions[other] for other in nodes if devices.get(other, unknown) == devices[node])
             room = _room(reports.answers[node], copies_count)
-            bounds.append(room * len(table) // partitions[node])
-            bounds.append(_shared_room(disks[node], room) * len(table) // sharing)
+            bounds.append(room * partitions_count // partitions[node])
+            bounds.append(_shared_room(disks[node], room) * partitions_count // sharing)
     return min(bounds, default=0)
 
 

@@ -9,7 +9,6 @@ from dataclasses import replace
 from typing import Final
 
 from mys3d.auth.admission import name_or_id
-from mys3d.duties.membership.layouts import nodes_of
 from mys3d.health.reports import Reports
 from mys3d.messages import Remedy
 from mys3d.messages.units import size
@@ -73,7 +72,7 @@ def witness_problems(reports: Reports) -> Iterator[Problem]:
 
 
 def _single_copies(reports: Reports) -> Iterator[Problem]:
-    homes = nodes_of(reports.layout.target or reports.layout.base)
+    homes = set(reports.scheme.final_loads())
     for each in reports.single_copies:
         others = homes - {each.node}
         if each.node not in reports.up:

@@ -42,6 +42,13 @@ def test_while_a_partition_moves_its_old_and_new_homes_hold_it() -> None:
     assert [moving("abc", new).is_moving(partition) for new in ("abd", "cba", "")] == [True, False, False]
 
 
+def test_a_change_says_which_nodes_are_homes_before_and_after_it() -> None:
+    scheme = moving("abc", "abd")
+    assert (scheme.initial_homes(Partition(0)), scheme.initial_home_sets()) == (tuple("abc"), {frozenset("abc")})
+    assert scheme.final_loads() == moving("abd", "").final_loads() == dict.fromkeys("abd", limits.partitions_count)
+    assert [node for node in "abcde" if scheme.stays_home(node)] == ["a", "b"]
+
+
 def test_a_new_home_counts_once_it_has_verified_its_blobs() -> None:
     assert moving("abc", "abd").filled_homes(Partition(0)) == set("abc")
     assert moving("abc", "abd", reported="de").filled_homes(Partition(0)) == set("abcd")
