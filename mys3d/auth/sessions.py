@@ -1,8 +1,8 @@
 """Tokens of temporary credentials.
 
 Invariant: a token is sealed with AES-256-GCM under a key derived from the cluster key, and bound to its access key. So
-every node accepts it at once, and no row has to be written or removed. Another cluster key ends all sessions: whoever
-knew the old one could seal any token.
+every node accepts it at once, and no row has to be written or removed. Another cluster key ends all sessions: anyone
+who knew the old one could seal any token.
 Source: NIST SP 800-38D; docs/decisions/0031.
 """
 

@@ -102,7 +102,7 @@ def remove_empty(directory: Directory) -> int:
     return len(numbers)
 
 
-def obstacle(directory: Directory, goal: Goal, last: int) -> Message | None:
+def blocker(directory: Directory, goal: Goal, last: int) -> Message | None:
     """Why volumes up to number `last` are still worth compacting after a compaction. None: there are none."""
     numbers = [number for number in directory.volume_numbers() if number <= last]
     left = [directory.index.use_of(number) for number in numbers if _is_worth_it(directory, number, goal)]

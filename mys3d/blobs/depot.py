@@ -373,21 +373,21 @@ class Depot:
         `goal`: None: as the free space demands. No further volume is begun after `seconds`. One call at a time on
         each file system: they would share one reserve.
         """
-        directory, until, obstacle = self.directory, trio.current_time() + seconds, None
+        directory, until, blocker = self.directory, trio.current_time() + seconds, None
         try:
             if directory.offline is None:
                 last = max(directory.volume_numbers(), default=0)  # so that it ends although more is deleted meanwhile
                 while await self._compact_some(goal, last, until):
                     pass
-                obstacle = await self._in_thread(compaction.obstacle, directory, self._present(goal), last)
+                blocker = await self._in_thread(compaction.blocker, directory, self._present(goal), last)
         except IndexLost as error:
             directory.lose_index(error)
         except Unavailable as error:  # no space, or offline: a later call tries again
             log.info("blobs.not_compacted", folder=str(directory.folder), why=str(error))
-            obstacle = message_of(error)
+            blocker = message_of(error)
         finally:
             directory.copied_bytes = 0
-        return recognize(directory.offline) if directory.offline else obstacle
+        return recognize(directory.offline) if directory.offline else blocker
 
     def _present(self, goal: Goal | None) -> Goal:
         return goal or compaction.background_goal(self.directory.space())

@@ -161,12 +161,12 @@ class BlobStore:
         self._background.cancel()  # it is slow on purpose; what it has copied stays copied
         async with self._compacting:
             goal = compaction.PURGE if purges else compaction.RECLAIM
-            obstacles = [await depot.compact(goal) for depot in self.depots]
-        obstacles += [Message("reclaim.disk-offline", path=folder) for folder in self._depots.absent]
+            blockers = [await depot.compact(goal) for depot in self.depots]
+        blockers += [Message("reclaim.disk-offline", path=folder) for folder in self._depots.absent]
         if purges:
             unreadable = [depot.directory.folder for depot in self.depots if depot.directory.unreadable_count]
-            obstacles += [Message("reclaim.unreadable-volumes", path=folder) for folder in unreadable]
-        return [obstacle for obstacle in obstacles if obstacle]
+            blockers += [Message("reclaim.unreadable-volumes", path=folder) for folder in unreadable]
+        return [blocker for blocker in blockers if blocker]
 
     async def put(self, digest: Digest, data: Sequence[Buffer], touch: GcEpoch, disks_min: int = 1) -> None:
         length = sum(map(len, data))

@@ -51,7 +51,7 @@ def coding_work(reports: Reports) -> Iterator[Message]:
         yield Message("shards.converting-back", size=reports.coded.bytes_count)
 
 
-def coding_obstacles(reports: Reports) -> Iterator[Message]:
+def coding_blockers(reports: Reports) -> Iterator[Message]:
     """What needs a person."""
     plan = reports.plan
     if reports.coding is None:

@@ -173,9 +173,9 @@ def coding_state(
         for node, each in reports.items()
         for cause in filter(None, (each.planning_obstacle, each.repair_obstacle, each.conversion_obstacle))
     )
-    obstacles = tuple(sorted(causes, key=str))
+    blockers = tuple(sorted(causes, key=str))
     if plan is None:
-        return CodingState(is_on, idle=idle, planning_obstacle=recognize(planning_obstacle), obstacles=obstacles)
+        return CodingState(is_on, idle=idle, planning_obstacle=recognize(planning_obstacle), obstacles=blockers)
     to_convert = 0 if plan.goal is Goal.NONE else sum(each.bytes_to_convert for each in reports.values())
     is_counting = plan.goal is not Goal.NONE and any(each.is_counting for each in reports.values())
     has_percent = plan.goal is Goal.SHARDS and to_convert and not is_counting
@@ -200,7 +200,7 @@ def coding_state(
         move_percent=100 * (limits.partitions_count - len(plan.moving)) // limits.partitions_count,
         bytes_to_move=sum(each.bytes_coming for each in reports.values()) if plan.moving else 0,
         waits_for=tuple(sorted(names.get(node, node) for node in plan.awaited)),
-        obstacles=obstacles,
+        obstacles=blockers,
     )
 
 
@@ -209,7 +209,7 @@ def _idle(
     plan: CodingPlan | None,
     members: tuple[Member, ...],
     answers: Mapping[NodeId, NodeStatus],
-    obstacle: str,
+    blocker: str,
 ) -> Idle:
     if not survive:
         return "survive-0"
@@ -218,7 +218,7 @@ def _idle(
         return "old-software"
     if plan is not None and plan.goal is Goal.SHARDS:
         return ""
-    if obstacle:
+    if blocker:
         return "blocked"
     if plan is not None and plan.goal is Goal.NONE and plan.survive == survive:
         return "no-saving"

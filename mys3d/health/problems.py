@@ -23,7 +23,7 @@ from mys3d.health.drives import drive_problems
 from mys3d.health.protection import protection_problems
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports, follows
-from mys3d.health.tolerance import obstacles
+from mys3d.health.tolerance import blockers
 from mys3d.health.troubles import Trouble, in_order
 from mys3d.health.two_machines import witness_problems
 from mys3d.messages import Message, Remedy
@@ -438,13 +438,13 @@ def _failure_domains(reports: Reports) -> Iterator[Problem]:
     )
     at_best = replace(at_best, spreads=reports.shards.planned, holders=reports.shards.nodes)
     for machine, lost in reports.shared_machines.items():
-        if {Trouble.VOTE_NEEDED, Trouble.SPACE_NEEDED, Trouble.SHARDS_NEEDED}.intersection(obstacles(at_best, lost)):
+        if {Trouble.VOTE_NEEDED, Trouble.SPACE_NEEDED, Trouble.SHARDS_NEEDED}.intersection(blockers(at_best, lost)):
             yield SHARED_MACHINE.problem(machine, nodes=reports.named(lost))
     for zone in zones if reports.has_zones else ():
         lost = frozenset[NodeId](member.id for member in members if member.zone == zone)
         if lost in reports.shared_machines.values():
             continue  # the zone is a single machine, which was judged above
-        reasons = obstacles(at_best, lost)
+        reasons = blockers(at_best, lost)
         if Trouble.VOTE_NEEDED in reasons and len(zones) == 2:
             yield FEW_ZONES.problem(zone)
         elif Trouble.VOTE_NEEDED in reasons:

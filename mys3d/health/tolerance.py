@@ -75,7 +75,7 @@ class Resources:
         )
 
 
-def obstacles(resources: Resources, lost: Nodes) -> tuple[Message, ...]:
+def blockers(resources: Resources, lost: Nodes) -> tuple[Message, ...]:
     """Why the loss of these nodes may not be survived. Empty: it is.
 
     A cut link always counts: either of its ends may be elected, and the other one then serves nothing. So do

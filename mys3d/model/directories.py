@@ -46,7 +46,7 @@ class DiskCopies:
     bytes_lacking: int = 0  # of the copies that they lack
     bytes_moving: int = 0  # still to be moved between disks, to rebalance or to empty one
     obstacle: str = ""  # why copies cannot be made or moved now
-    is_stuck: bool = False  # the obstacle is a failed attempt, and not a wait that ends by itself
+    is_stuck: bool = False  # the cause is a failed attempt, and not a wait that ends by itself
     is_rechecking: bool = False  # no copy lacked before the restart, and the setting and the disks are the same
 
     @property

@@ -36,6 +36,6 @@ class ReclaimProgress(msgspec.Struct, frozen=True):
     waits_for: Message = NOTHING
     nodes: tuple[NodeReclaim, ...] = ()
     obstacles: tuple[Message, ...] = ()  # that concern all nodes
-    is_complete: bool = False  # it is done, and nothing stood in the way
+    is_complete: bool = False  # it is done, and nothing was blocked
     snapshot_count: int = 0  # deleted or overwritten objects that stay, because snapshots hold them
     snapshot_bytes: int = 0

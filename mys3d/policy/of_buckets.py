@@ -1,6 +1,6 @@
 """What S3 wants of the policy of a bucket.
 
-Invariant: whoever mistypes a name learns it at once, and not from a Deny that denies nothing.
+Invariant: a mistyped name is reported at once, instead of making a Deny that denies nothing.
 Source: Service Authorization Reference, "Actions, resources, and condition keys for Amazon S3"; IAM User Guide, "AWS
 global condition context keys".
 """

@@ -224,7 +224,7 @@ class Blobs(ObjectBlobs, Protocol):
     async def reclaim(self, *, purges: bool) -> list[Message]:
         """Free the space of forgotten blobs now, at full speed. `purges`: leave no byte of any of them in a file.
 
-        Returns what stood in the way; empty: nothing did."""
+        Returns what kept space from being freed; empty: nothing did."""
         ...
 
     async def verify(self, after: str, bytes_max: int) -> Verification:

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from mys3d.admin.topology.plans import progress_of
-from mys3d.health.coding_progress import coding_obstacles, coding_work, shard_bytes_left
+from mys3d.health.coding_progress import coding_blockers, coding_work, shard_bytes_left
 from mys3d.health.problems import problems_of
 from mys3d.model.body import Unfound
 from mys3d.model.shards import Goal
@@ -43,14 +43,14 @@ def test_it_waits_for_the_conversion_back():
     state = replace(state, settings=survive(1), plan=replace(state.plan, goal=Goal.COPIES))
     assert work(state) == ["1.0 TB of objects are converted back to copies"]
     blocked = with_answer(state, "n2", coding=CodingStatus(1, conversion_obstacle="n3 is full"))
-    assert (work(blocked), list(map(str, coding_obstacles(blocked)))) == ([], ["n2: n3 is full"])
+    assert (work(blocked), list(map(str, coding_blockers(blocked)))) == ([], ["n2: n3 is full"])
 
 
 def test_what_needs_a_person_ends_the_wait():
     state = with_directory(planned(3, 1, 1), "n2d1", is_leaving=True)
     blocked = with_answer(state, "n1", coding=CodingStatus(1, planning_obstacle="no room"))
-    assert (work(blocked), list(map(str, coding_obstacles(blocked)))) == ([], ["no room"])
-    assert list(map(str, coding_obstacles(without(state, "n3")))) == ["n3 does not answer: mys3d status"]
+    assert (work(blocked), list(map(str, coding_blockers(blocked)))) == ([], ["no room"])
+    assert list(map(str, coding_blockers(without(state, "n3")))) == ["n3 does not answer: mys3d status"]
 
 
 def test_a_disk_whose_shards_cannot_move_is_not_being_emptied():
@@ -73,4 +73,4 @@ def test_after_a_disk_has_failed_it_says_what_the_rebuild_waits_for():
     (waiting,) = work(coded(1, 4, 16, 2, out=["n1d1"]))
     assert waiting.startswith("the rebuild of shards waits up to ") and waiting.endswith(" n1:/d1/blobs to return")
     stuck = coded(1, 4, 16, 2, out=["n1d1", "n1d2"])
-    assert work(stuck) == [] and next(map(str, coding_obstacles(stuck))).startswith("too few disks work")
+    assert work(stuck) == [] and next(map(str, coding_blockers(stuck))).startswith("too few disks work")

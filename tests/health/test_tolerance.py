@@ -10,9 +10,9 @@ from mys3d.health.states import Tolerance
 from mys3d.health.tolerance import (
     Redundancy,
     Resources,
+    blockers,
     disks_to_destroy,
     losses_survived,
-    obstacles,
     planned_tolerance,
     spread_of,
     tolerance,
@@ -25,15 +25,15 @@ THREE = Resources(3, names(1, 2, 3), 2, names(1, 2, 3), frozenset({names(1, 2, 3
 
 
 def test_each_need_is_an_obstacle_of_its_own():
-    assert obstacles(THREE, names(1)) == ()
-    assert obstacles(replace(THREE, voting=names(1, 2)), names(1)) == (Trouble.VOTE_NEEDED,)
-    assert obstacles(replace(THREE, writable=names(1, 2)), names(1)) == (Trouble.SPACE_NEEDED,)
-    assert obstacles(replace(THREE, complete=names(1)), names(1)) == (Trouble.ONLY_COPY,)
+    assert blockers(THREE, names(1)) == ()
+    assert blockers(replace(THREE, voting=names(1, 2)), names(1)) == (Trouble.VOTE_NEEDED,)
+    assert blockers(replace(THREE, writable=names(1, 2)), names(1)) == (Trouble.SPACE_NEEDED,)
+    assert blockers(replace(THREE, complete=names(1)), names(1)) == (Trouble.ONLY_COPY,)
 
 
 def test_only_an_end_of_a_cut_link_may_be_lost():
     cut = replace(THREE, cuts=frozenset({names(2, 3)}))
-    assert [obstacles(cut, names(number)) for number in (1, 2, 3)] == [(Trouble.LINK_NEEDED,), (), ()]
+    assert [blockers(cut, names(number)) for number in (1, 2, 3)] == [(Trouble.LINK_NEEDED,), (), ()]
 
 
 def test_the_number_of_losses_is_what_trying_every_loss_gives():
@@ -50,8 +50,8 @@ def test_the_number_of_losses_is_what_trying_every_loss_gives():
         resources = Resources(len(voters), most(voters), dice.choice((2, 3)), most(nodes), homes, most(nodes), cuts)
         domain_of = {node: dice.choice((node, node, "A", "B")) for node in nodes}
         count = 0
-        while not obstacles(resources, frozenset()) and not any(
-            obstacles(resources, frozenset(node for node in nodes if domain_of[node] in lost))
+        while not blockers(resources, frozenset()) and not any(
+            blockers(resources, frozenset(node for node in nodes if domain_of[node] in lost))
             for lost in combinations(set(domain_of.values()), count + 1)
         ):
             count += 1
@@ -62,11 +62,11 @@ def test_the_number_of_losses_is_what_trying_every_loss_gives():
 
 def test_one_of_two_machines_writes_alone_only_while_the_other_is_down():
     two = replace(THREE, writable=names(1, 2), homes=frozenset({names(1, 2)}))
-    assert obstacles(two, names(1)) == (Trouble.SPACE_NEEDED,)
+    assert blockers(two, names(1)) == (Trouble.SPACE_NEEDED,)
     partners = replace(two, partners=names(1, 2))
-    assert obstacles(partners, names(1)) == ()
+    assert blockers(partners, names(1)) == ()
     one_is_full = replace(partners, writable=names(1))
-    assert [bool(obstacles(one_is_full, lost)) for lost in (names(), names(1), names(2))] == [True, True, False]
+    assert [bool(blockers(one_is_full, lost)) for lost in (names(), names(1), names(2))] == [True, True, False]
     assert losses_survived(one_is_full, {node: node for node in names(1, 2, 3)}) == 0
 
 
@@ -120,7 +120,7 @@ def test_the_number_of_disks_is_what_trying_every_loss_gives():
 
             rest = resources.without(without("metadata"))
             rest = replace(rest, writable=rest.writable - without("writes"), complete=rest.complete - without("blobs"))
-            return obstacles(rest, frozenset())
+            return blockers(rest, frozenset())
 
         losses = [lost for count in range(10) for lost in combinations(list(chain(*disks.values())), count)]
         stopping = next(len(lost) for lost in losses if after(lost))
@@ -189,7 +189,7 @@ def test_the_figures_for_shards_are_what_trying_every_loss_gives(shares_disks, r
             assert found.disks == nodes_count  # else it is not known which disks have the metadata
         if not shares_disks and all(mirrored[node] == len(disks[node]) for node in nodes):
             assert (found.disks, found.failures_without_loss) == (disks_count, failures)
-        is_needed = [Trouble.SHARDS_NEEDED in obstacles(resources, frozenset({node})) for node in nodes]
+        is_needed = [Trouble.SHARDS_NEEDED in blockers(resources, frozenset({node})) for node in nodes]
         assert any(is_needed) == (nodes_count == 0)
         seen.add(found.failures_without_loss)
     assert seen >= {0, 1, 2}

@@ -1,6 +1,6 @@
 """What a node says of its disks when it starts.
 
-Invariant: it says what new writes get, from what this node knows alone; it asks no other node. Whoever has less
+Invariant: it says what new writes get, from what this node knows alone; it asks no other node. An operator with less
 protection than several directories suggest reads that here, with the command that helps.
 """
 

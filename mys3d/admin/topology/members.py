@@ -35,7 +35,7 @@ from mys3d.duties.repair.scrub import Scrub
 from mys3d.engine.scheme import storing_nodes
 from mys3d.errors import OutcomeUnknown, Reason, Rejected, Unavailable, message_of
 from mys3d.health.reports import Reports, collect_reports
-from mys3d.health.tolerance import Nodes, losses_survived, obstacles
+from mys3d.health.tolerance import Nodes, blockers, losses_survived
 from mys3d.health.troubles import Trouble, in_order
 from mys3d.messages import Message, Remedy
 from mys3d.model.access import Authority
@@ -173,7 +173,7 @@ async def _plan(ports: Ports, reports: Reports, member: Member, act: Act) -> Dep
             meanwhile, writable=meanwhile.writable - {member.id}, write_quorum=needed, partners=frozenset()
         )
     may_fail = losses_survived(meanwhile, {node: node for node in reports.answers})
-    lacks = obstacles(meanwhile, frozenset())
+    lacks = blockers(meanwhile, frozenset())
     has_only_copies = any(each.node == member.id for each in reports.single_copies)
     is_needed = not {Trouble.VOTE_NEEDED, Trouble.SPACE_NEEDED, Trouble.SHARDS_NEEDED}.isdisjoint(lacks)
     stops = act is Act.PAUSE and (is_needed or has_only_copies)
@@ -276,7 +276,7 @@ async def may_stop(ports: Ports, missing: MissingCopies, scrub: Scrub, request: 
 def stop_verdict(reports: Reports, name: str) -> StopVerdict:
     """Raises Rejected when no member has this name or id."""
     member = member_called(reports.members, name)
-    reasons = set(obstacles(reports.resources, frozenset({member.id})))
+    reasons = set(blockers(reports.resources, frozenset({member.id})))
     if Trouble.ONLY_COPY in reasons and all(homes & reports.serving - {member.id} for homes in reports.resources.homes):
         reasons = reasons - {Trouble.ONLY_COPY} | {Trouble.OTHERS_LACK}  # the other homes run: it is a matter of time
     if Trouble.SPACE_NEEDED in reasons and _only_the_second_copy_lacks(reports, member, reasons):

@@ -17,7 +17,7 @@ from mys3d.admin.calls import StoragePlan, StorageProgress
 from mys3d.config.cluster_settings import ClusterSettings, SingleMachineWrites, WriteQuorum
 from mys3d.duties.membership.layouts import nodes_of
 from mys3d.errors import Rejected, message_of
-from mys3d.health.coding_progress import coding_obstacles, coding_work, shard_bytes_left
+from mys3d.health.coding_progress import coding_blockers, coding_work, shard_bytes_left
 from mys3d.health.drives import may_share_drives
 from mys3d.health.redundancy import staying_disks
 from mys3d.health.reports import Reports
@@ -291,7 +291,7 @@ def progress_of(reports: Reports, nodes: Iterable[NodeId]) -> StorageProgress:
     return StorageProgress(
         left_bytes + shard_bytes_left(reports),
         (*waits_for, *coding_work(reports)),
-        tuple(dict.fromkeys((*blockers, *coding_obstacles(reports)))),
+        tuple(dict.fromkeys((*blockers, *coding_blockers(reports)))),
     )
 
 
@@ -335,7 +335,7 @@ def _keeps_shards(reports: Reports, answer: NodeStatus) -> bool:
     """True when the plan still needs a disk that is being removed, and that does not end by itself."""
     leaving = {each.id for each in answer.disk.directories if each.is_leaving}
     is_needed = reports.plan is not None and any(place.directory in leaving for place in reports.plan.places)
-    return is_needed and any(coding_obstacles(reports))
+    return is_needed and any(coding_blockers(reports))
 
 
 def _lacks_disks(reports: Reports, answer: NodeStatus) -> bool:

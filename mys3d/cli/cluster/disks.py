@@ -258,14 +258,14 @@ def state_lines(state: Protection) -> Iterator[str]:
     yield f"  usable space  {size(state.usable_bytes)}, of which {size(state.free_bytes)} are free"
     yield from coding_state_lines(state)
     yield from (f"  in progress   {work}" for work in state.progress.waits_for)
-    yield from (f"  in the way    {obstacle}" for obstacle in state.progress.obstacles)
+    yield from (f"  blocked by    {blocker}" for blocker in state.progress.obstacles)
     yield from (f"  note: {note}" for note in state.notes)
 
 
 def _result_lines(state: Protection | DiskList) -> Iterator[str]:
-    obstacles = state.progress.obstacles
-    yield from (f"not finished: {obstacle}" for obstacle in obstacles)
-    yield f"{'until then' if obstacles else 'done:'} the cluster survives {state.survives}"
+    blockers = state.progress.obstacles
+    yield from (f"not finished: {blocker}" for blocker in blockers)
+    yield f"{'until then' if blockers else 'done:'} the cluster survives {state.survives}"
     coding = state.coding if isinstance(state, Protection) and state.code else None
-    if coding and (coding.bytes_to_convert or coding.is_counting) and not obstacles:
+    if coding and (coding.bytes_to_convert or coding.is_counting) and not blockers:
         yield "large objects are converted to shards in the background: `mys3d survive` shows the progress"

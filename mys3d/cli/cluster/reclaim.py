@@ -1,6 +1,6 @@
 """`reclaim`: frees the space of deleted objects now.
 
-Invariant: exit code 0 means that every node has finished and nothing stood in the way.
+Invariant: exit code 0 means that every node has finished and nothing was blocked.
 """
 
 from collections.abc import Iterator
@@ -71,8 +71,8 @@ def progress_line(progress: ReclaimProgress) -> str:
 def result_lines(progress: ReclaimProgress) -> Iterator[str]:
     for node in progress.nodes:
         yield f"{node.name}  {size(node.freed_bytes)} freed"
-        yield from (f"  not finished: {obstacle}" for obstacle in node.obstacles)
-    yield from (f"not finished: {obstacle}" for obstacle in progress.obstacles)
+        yield from (f"  not finished: {blocker}" for blocker in node.obstacles)
+    yield from (f"not finished: {blocker}" for blocker in progress.obstacles)
     if kept_count := progress.snapshot_count:
         kept = f"{counted(kept_count, 'deleted or overwritten object')} ({size(progress.snapshot_bytes)})"
         yield f"Snapshots keep {kept}. They are released when the snapshots are deleted."

@@ -112,10 +112,10 @@ class Reclaimer:
         return tell
 
     def _answer(self, question: Question) -> Answer:
-        obstacles = dict(self._ended).get(question.id)
+        blockers = dict(self._ended).get(question.id)
         if question.job is Job.NONE:
             self._collector.hurry()
-        elif obstacles is None and self._asked is None:
+        elif blockers is None and self._asked is None:
             self._asked = question
             self._working.wake()
         return Answer(
@@ -126,7 +126,7 @@ class Reclaimer:
             self._collector.kept_bytes,
             self._collector.overdue_bytes,
             sum(each.reclaimable_bytes for each in self._ports.blobs.usage().directories),
-            obstacles,
+            blockers,
         )
 
     async def _lead(self) -> None:
@@ -139,16 +139,16 @@ class Reclaimer:
             self._asked = None
 
     async def _do(self, job: Job) -> list[Message]:
-        """Return what stood in the way."""
+        """Return what kept space from being freed."""
         ports = self._ports
-        obstacles = [] if job is Job.SETTLE else await ports.blobs.reclaim(purges=job is Job.PURGE)
+        blockers = [] if job is Job.SETTLE else await ports.blobs.reclaim(purges=job is Job.PURGE)
         try:
             if job is not Job.COMPACT:
                 await ports.registry.barrier()
                 await (ports.registry.purge() if job is Job.PURGE else ports.carrier.settle())
         except (Unavailable, OutcomeUnknown) as error:
-            obstacles.append(Message("reclaim.not-purged", cause=message_of(error)))
-        return obstacles
+            blockers.append(Message("reclaim.not-purged", cause=message_of(error)))
+        return blockers
 
 
 class _NotEarly(Exception):
@@ -172,7 +172,7 @@ class _Run:
         self._own: Final = own
         self._question = Question()
         self._waits_for = NOTHING
-        self._obstacles: Final[list[Message]] = []
+        self._blockers: Final[list[Message]] = []
         # All by the name of a member:
         self._first: Final[dict[str, Answer]] = {}
         self._last: Final[dict[str, Answer]] = {}
@@ -185,36 +185,36 @@ class _Run:
     def progress(self) -> ReclaimProgress:
         nodes = tuple(self._progress_of(name) for name in sorted({*self._last, *self._absent}))
         is_complete = (
-            self.phase is ReclaimPhase.DONE and not self._obstacles and not any(node.obstacles for node in nodes)
+            self.phase is ReclaimPhase.DONE and not self._blockers and not any(node.obstacles for node in nodes)
         )
-        obstacles = tuple(self._obstacles)
+        blockers = tuple(self._blockers)
         return ReclaimProgress(
-            self.phase, self.purges, self._waits_for, nodes, obstacles, is_complete, *self._in_snapshots
+            self.phase, self.purges, self._waits_for, nodes, blockers, is_complete, *self._in_snapshots
         )
 
     def _progress_of(self, name: str) -> NodeReclaim:
-        obstacles = [self._absent[name]] if name in self._absent else []
+        blockers = [self._absent[name]] if name in self._absent else []
         if name not in self._last:
-            return NodeReclaim(name, 0, 0, tuple(obstacles))
+            return NodeReclaim(name, 0, 0, tuple(blockers))
         first, last = self._first[name], self._last[name]
         if last.started_at != first.started_at:  # a crash brings back blobs whose deletion was not flushed yet
-            obstacles.append(Message("reclaim.restarted"))
+            blockers.append(Message("reclaim.restarted"))
         if self._overdue.get(name):
-            obstacles.append(Message("reclaim.keeps-garbage", bytes=self._overdue[name]))
+            blockers.append(Message("reclaim.keeps-garbage", bytes=self._overdue[name]))
         freed_bytes = first.reclaimable_bytes + last.deleted_bytes - first.deleted_bytes - last.reclaimable_bytes
-        return NodeReclaim(name, max(0, freed_bytes), last.reclaimable_bytes, (*obstacles, *(last.obstacles or ())))
+        return NodeReclaim(name, max(0, freed_bytes), last.reclaimable_bytes, (*blockers, *(last.obstacles or ())))
 
     async def lead(self) -> None:
         with self.scope:
             try:
                 await self._collect()
             except (_NotEarly, Rejected, Unavailable, OutcomeUnknown) as error:
-                self._obstacles.append(Message("reclaim.not-collected", cause=message_of(error)))
+                self._blockers.append(Message("reclaim.not-collected", cause=message_of(error)))
             self.phase = ReclaimPhase.COMPACTING
             try:
                 await self._have_done(Job.PURGE if self.purges else Job.COMPACT, "reclaim.compaction", math.inf)
             except Unavailable as error:
-                self._obstacles.append(Message("reclaim.not-followed", cause=message_of(error)))
+                self._blockers.append(Message("reclaim.not-followed", cause=message_of(error)))
             self.phase, self._waits_for = ReclaimPhase.DONE, NOTHING
 
     async def _collect(self) -> None:
@@ -242,7 +242,7 @@ class _Run:
         await self._have_done(Job.SETTLE, "reclaim.small-bodies", limits.reclaim_wait_seconds_max)
         await registry.barrier()
         if carried.queue(registry.view()).start < stop:
-            self._obstacles.append(Message("reclaim.small-bodies-stay"))
+            self._blockers.append(Message("reclaim.small-bodies-stay"))
 
     async def _sweep(self) -> None:
         """Release what only deleted snapshots held, and count what the other snapshots hold."""

@@ -71,17 +71,17 @@ def _version_of(row: Element, maker: Maker, *, is_encoded: bool) -> SourceVersio
     size, etag = int(row.findtext("Size") or ""), (row.findtext("ETag") or "").strip('"')
     if not 0 <= size < 2**63:
         raise ValueError("a row has an impossible size")
-    details, obstacle = None, ""
+    details, blocker = None, ""
     if not is_encoded and "\ufffd" in key and maker is Maker.SEAWEEDFS:
-        obstacle = str(Message("import_source.control-character"))
+        blocker = str(Message("import_source.control-character"))
     elif maker is Maker.AMAZON and row.findtext("StorageClass") in _ARCHIVES:
-        obstacle = "" if row.findtext("RestoreStatus/RestoreExpiryDate") else str(ARCHIVED)
+        blocker = "" if row.findtext("RestoreStatus/RestoreExpiryDate") else str(ARCHIVED)
     elif maker is Maker.MINIO:
         try:
             details = _listed_details(row)
         except Unreadable as error:
-            obstacle = str(error)
-    return SourceVersion(key, version_id, modified_at, size, etag, False, details, obstacle)
+            blocker = str(error)
+    return SourceVersion(key, version_id, modified_at, size, etag, False, details, blocker)
 
 
 def _listed_details(row: Element) -> Details | None:

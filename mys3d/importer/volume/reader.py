@@ -160,12 +160,12 @@ class Volume:
 
     async def _document(self, folder: Names, key: StoredKey) -> bytes:
         """Raises Unreadable."""
-        obstacle = key.obstacle or key.versions[-1].version.obstacle
-        if not obstacle and key.versions[-1].version.size > limits.minio_document_bytes_max:
-            obstacle = str(Message("imports.document-too-large", most=limits.minio_document_bytes_max))
-        if obstacle:
+        blocker = key.obstacle or key.versions[-1].version.obstacle
+        if not blocker and key.versions[-1].version.size > limits.minio_document_bytes_max:
+            blocker = str(Message("imports.document-too-large", most=limits.minio_document_bytes_max))
+        if blocker:
             raise Unreadable(
-                Message("import_volume.document-unreadable", folder=shown(folder), name=key.key, why=obstacle)
+                Message("import_volume.document-unreadable", folder=shown(folder), name=key.key, why=blocker)
             )
         async with aclosing(Body(self._blocks, key.versions[-1]).read(0, key.versions[-1].version.size)) as pieces:
             return b"".join([piece async for piece in pieces])

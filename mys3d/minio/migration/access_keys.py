@@ -55,11 +55,11 @@ class Keys:
     def __init__(self, draft: Draft, export: Export, vault: Vault, entropy: Entropy) -> None:
         self._draft, self._export, self._vault, self._entropy = draft, export, vault, entropy
         self._wanted: Final[dict[str, _Key]] = {}
-        self._obstacles: Final[dict[str, Message]] = {}  # of the keys of users
+        self._blockers: Final[dict[str, Message]] = {}  # of the keys of users
         self._settled: Final[set[str]] = set()
         for name, user in export.users.items():
             if why := _invalid(name, user.secret_key):
-                self._obstacles[name] = why
+                self._blockers[name] = why
             else:
                 self._wanted[name] = _Key(name, user.secret_key)
         for name, account in export.service_accounts.items():
@@ -156,11 +156,11 @@ class Keys:
             if here is not None and (origin is Origin.IMPORTED or is_edited):
                 self._settle(name, UserId(here.user))
 
-    def obstacle_of_own(self, name: str) -> Message | None:
+    def blocker_of_own(self, name: str) -> Message | None:
         """Why a new user cannot have its access key. None: it can."""
         if self._here(name) is not None:
             return Message("migration.key-of-root" if is_root(self._draft.rows, name) else "migration.key-of-other")
-        return self._obstacles.get(name)
+        return self._blockers.get(name)
 
     def has_own(self, user: User) -> bool:
         here, wanted = self._here(user.name), self._wanted.get(user.name)
@@ -180,7 +180,7 @@ class Keys:
                 self._settle(name, owner.id)
             elif name != wanted.owner:
                 self._say(Status.LEFT_OUT, name, partial(Message, "migration.owner-differs", user=wanted.owner))
-        for name, why in self._obstacles.items():
+        for name, why in self._blockers.items():
             if name in owners:
                 self._say(Status.LEFT_OUT, name, partial(left_out, why=why))
 

@@ -46,8 +46,8 @@ class Stage(enum.Enum):
 def reconcile(draft: Draft, wanted: Wanted, stage: Stage, *, has_key_server: bool = False) -> bool:
     """False when the objects of this bucket must not be imported."""
     run = _Run(draft, wanted, stage)
-    if obstacle := run.claim():
-        run.say(Status.LEFT_OUT, BUCKET, obstacle)
+    if blocker := run.claim():
+        run.say(Status.LEFT_OUT, BUCKET, blocker)
         return False
     for name in _BEFORE_OBJECTS if stage is Stage.BEFORE_OBJECTS else SETTINGS:
         run.settle(name)
@@ -133,8 +133,8 @@ class _Run:
         self._is_shared = not buckets.is_empty(draft.rows, self._bucket.id) if mark is None else mark.is_shared
         if mark is not None:
             self._restrict()
-        if obstacle := self._more_open() or self._misfit():
-            return Message("migration.bucket-unfit", why=obstacle)
+        if blocker := self._more_open() or self._misfit():
+            return Message("migration.bucket-unfit", why=blocker)
         if mark is None:
             draft.write(replace(draft.step(item), is_shared=self._is_shared))
             self._restrict()
@@ -216,7 +216,7 @@ class _Run:
                 self.say(Status.SAME, name, Message("migration.same", subject=title))
         elif value is None and self._stage is Stage.WITHOUT_OBJECTS:
             return None
-        elif why := self._obstacle(name, origin):
+        elif why := self._blocker(name, origin):
             return self.say(Status.LEFT_OUT, name, why)
         elif why := self._write(name, value):
             if origin is Origin.IMPORTED and name in _WITHDRAWN:
@@ -233,7 +233,7 @@ class _Run:
         if self._draft.origin(self._item(name)) is Origin.ABSENT and not self._write(name, Versioning.ENABLED):
             self.say(Status.NOTE, name, Message("migration.versioning-enabled"))
 
-    def _obstacle(self, name: str, origin: Origin) -> Message | None:
+    def _blocker(self, name: str, origin: Origin) -> Message | None:
         title, value, block = SETTINGS[name].title, self._values[name], self._bucket.public_access
         if not origin.is_writable:
             has_rules = name == "lifecycle" and origin is not Origin.DELETED and self._draft.source

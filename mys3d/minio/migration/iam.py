@@ -239,7 +239,7 @@ class _Run:
         elif not origin.is_writable:
             self._say(Status.LEFT_OUT, item, conflict_text(_SUBJECTS[USER], origin))
             return None
-        elif user is None and (why := self._keys.obstacle_of_own(name)):
+        elif user is None and (why := self._keys.blocker_of_own(name)):
             self._say(Status.LEFT_OUT, item, left_out(_SUBJECTS[USER], why))
             return None
         elif why := blocker or self._write(item, origin, *creation, wanted):

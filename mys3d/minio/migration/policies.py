@@ -52,7 +52,7 @@ def _filtered(text: str, bucket: str) -> Translated:
     kept, denials, omitted, is_deny_lost = [], [], [], False
     for number, statement in enumerate(given, 1):
         is_allow = isinstance(statement, dict) and statement.get("Effect") == "Allow"
-        if why := _obstacle(with_only([statement]) or "", bucket):
+        if why := _blocker(with_only([statement]) or "", bucket):
             omitted.append(Message("migration.statement-left-out", number=number, why=why))
             is_deny_lost |= not is_allow
             continue
@@ -74,7 +74,7 @@ def _within_statement(fault: Message) -> Message:
     return relative.received_as(relative.render().lstrip(".: "))
 
 
-def _obstacle(text: str, bucket: str) -> Message | None:
+def _blocker(text: str, bucket: str) -> Message | None:
     """Why a policy of one statement cannot keep its meaning. None: it can."""
     try:
         policy = minio.parse_policy(text, has_principals=True)
