@@ -139,7 +139,7 @@ class Directory:
             return self._volumes.pin(number)
         except OSError as error:
             if error.errno not in volume.SCARCE:
-                self.take_offline(f"opening volume {number}: {error}")
+                self.take_offline(str(Message("blobs.opening-failed", number=number, error=str(error))))
             raise Unavailable(
                 Message("blobs.volume-unopened", number=number, path=self.folder, error=str(error))
             ) from error
@@ -179,7 +179,7 @@ class Directory:
             sync_folder(self.folder)
         except OSError as error:  # a power cut may bring a file back: no row names it then
             if error.errno not in (*volume.SCARCE, *volume.FULL):
-                self.take_offline(f"removing a volume: {error}")
+                self.take_offline(str(Message("blobs.removing-failed", error=str(error))))
             raise Unavailable(Message("blobs.volume-stays", path=self.folder, cause=message_of(error))) from error
         finally:
             self._volumes.close_retired()
@@ -362,7 +362,7 @@ class Directory:
         except OSError as error:
             if error.errno in volume.FULL:  # a hole splits an extent, which may need a block
                 raise Unavailable(Message("blobs.too-full-to-free", path=self.folder, error=str(error))) from error
-            self.take_offline(f"punching a hole: {error}")
+            self.take_offline(str(Message("blobs.punching-failed", error=str(error))))
         return count
 
     def _release_preallocated(self) -> None:
@@ -395,7 +395,7 @@ class Directory:
         try:
             set_aside_bytes = 0 if current is None else current.set_aside_bytes()
         except OSError as error:  # XFS that was shut down still reports its free space, but not the size of a file
-            self.take_offline(f"reading the size of a volume: {error}")
+            self.take_offline(str(Message("blobs.size-unreadable", error=str(error))))
             return Space(0, 0)
         return replace(found, free_bytes=found.free_bytes + set_aside_bytes, copied_bytes=self.copied_bytes)
 
@@ -403,7 +403,7 @@ class Directory:
         try:
             return self._space(self.folder)
         except OSError as error:
-            self.take_offline(f"reading its free space: {error}")
+            self.take_offline(str(Message("blobs.space-unreadable", error=str(error))))
             return Space(0, 0)
 
     def probe(self, reads: bool = False) -> None:
@@ -455,7 +455,7 @@ class Directory:
         if self.offline is None:
             self.is_index_stuck = isinstance(error, IndexStuck)
             self.is_index_lost = not self.is_index_stuck
-            self.take_offline(f"{error}; it is opened again in a few seconds")
+            self.take_offline(str(Message("blobs.reopens-soon", cause=message_of(error))))
 
     def close(self) -> None:
         """Close everything. Preallocated space is released, so that the next open has no tail to search."""

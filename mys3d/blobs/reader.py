@@ -19,6 +19,7 @@ from mys3d.blobs.index import Place
 from mys3d.blobs.record import Key, RecordHeader, digest_in
 from mys3d.blobs.volume import Volume
 from mys3d.errors import Damaged
+from mys3d.messages import Message
 from mys3d.ports import Bytes
 from mys3d.runtime.buffers import Buffers
 
@@ -192,7 +193,7 @@ class Reader:
         if flags and error.errno in (errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS):
             self.nowait = False
             return False
-        self._directory.take_offline(f"reading {record.described(key)}: {error}")
+        self._directory.take_offline(str(Message("blobs.reading-failed", what=record.described(key), error=str(error))))
         raise Damaged(digest_in(key), found=str(error)) from error
 
 

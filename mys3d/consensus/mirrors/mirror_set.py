@@ -168,7 +168,7 @@ class MirrorSet:
         if mirror is not self._mirrors.joining:
             self.store.tend(0.0)
             return
-        self._mirrors.lose(mirror, "its filling was given up")
+        self._mirrors.lose(mirror, str(Message("metadata_disks.lost-unfilled")))
         self._unlisted.add(mirror)
         try:
             await self._is_released(mirror.place)

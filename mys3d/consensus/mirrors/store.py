@@ -156,7 +156,7 @@ class MirroredStore:
     def purge(self) -> None:
         joining = self._mirrors.joining
         if joining is not None:
-            self._mirrors.lose(joining, "deleted bodies were purged from the files that it had copied")
+            self._mirrors.lose(joining, str(Message("metadata_disks.lost-by-purge")))
         self._on_all(self._mirrors.current, self._purge_one, math.inf, _is_damage)
 
     def unpurged(self) -> tuple[str, ...]:
@@ -208,7 +208,7 @@ class MirroredStore:
                 mirror.stalled_seconds += seconds
                 self._try_backlog(mirror, limits.mirror_merged_batches_max)
             if mirror.stalled_seconds > limits.mirror_flush_seconds and any(m.is_level for m in self._mirrors.current):
-                self._mirrors.lose(mirror, f"its registry has accepted no rows for {mirror.stalled_seconds:.0f} s")
+                self._mirrors.lose(mirror, str(Message("metadata_disks.lost-stalled", seconds=mirror.stalled_seconds)))
         self._announce()
 
     # --- inside
@@ -254,7 +254,7 @@ class MirroredStore:
             if mirror.backlog_bytes > limits.mirror_backlog_bytes_max and not mirror.loss:
                 if mirror in self._mirrors.current:
                     raise Unavailable(Message("metadata_disks.mirror-stalled", path=mirror.place.registry))
-                self._mirrors.lose(mirror, "its disk does not keep up with the writes")
+                self._mirrors.lose(mirror, str(Message("metadata_disks.lost-slow")))
         self.chosen()
 
     def _write_level(self, writes: Writes) -> list[Mirror]:
