@@ -209,7 +209,7 @@ class ShardSources:
         whys = tuple(dict.fromkeys(filter(None, (*self._failures.values(), *self._searched.values()))))
         digest, needed = self._blob.digest.hex(), limits.data_shards_count
         shortage = Message("engine.too-few-shards", digest=digest, needed=needed, count=found_count)
-        why = Message("engine.with-causes", what=shortage, causes=whys) if whys else shortage
+        why = Message("engine.shards-unread", **shortage.values, causes=whys) if whys else shortage
         return (NoGoodCopy if self._have_all_answered else Unavailable)(why)
 
     async def _search_at(self, node: NodeId) -> None:

@@ -213,7 +213,7 @@ def _value(piece: str, spec: str, depth: int, subjects: tuple[str, ...]) -> Valu
         return _recognize(piece, depth, subjects)
     if kind == "messages":
         items = piece.split(separator or ", ", _ITEMS_MAX)
-        return tuple(_recognize(each, depth, subjects) for each in items) if len(items) <= _ITEMS_MAX else piece
+        return tuple(_item(each, depth, subjects) for each in items) if len(items) <= _ITEMS_MAX else piece
     try:
         if kind in _WHOLE_NUMBERS and len(piece.replace(",", "")) <= _DIGITS_MAX:
             return int(piece.replace(",", ""))
@@ -222,3 +222,11 @@ def _value(piece: str, spec: str, depth: int, subjects: tuple[str, ...]) -> Valu
     except ValueError:
         return piece
     return piece[1:-1] if kind == "repr" else piece
+
+
+def _item(text: str, depth: int, subjects: tuple[str, ...]) -> Message:
+    """An item of a list may be the failure of one node, which begins with its id and has no words of its own."""
+    node, _, detail = text.partition(": ")
+    if _HEX.fullmatch(node) and not (cause := _recognize(detail, depth, subjects)).is_a("general.verbatim"):
+        return Message("status.on-node", node=node, cause=cause).received_as(text)
+    return _recognize(text, depth, subjects)

@@ -148,3 +148,25 @@ def test_the_stored_progress_of_a_backup_has_french_units() -> None:
     stored = "50 %, 120 blobs, 3.5 GB; 2 d left"
     assert say("en", recognize(stored)) == stored
     assert say("fr", recognize(stored)).split() == ["50", "%,", "120", "blobs,", "3,5", "Go", ";", "encore", "2", "j"]
+
+
+@pytest.mark.parametrize(
+    ("stored", "french"),
+    [
+        (
+            "blob ff: no holder answered with it: 0a: node 0a is not reachable; 0b does not hold it",
+            "blob ff : aucun nœud ne l’a fourni : 0a : le nœud 0a est injoignable ; 0b ne le détient pas",
+        ),
+        (
+            "blob ff: 1 of 2 durable copies, missing 0b: /d is full: ENOSPC",
+            "blob ff : 1 copie écrite durablement sur 2 (0b : /d est plein : ENOSPC)",
+        ),
+        (
+            "blob ff: expected 8 shards, found 5: 0a: node 0a did not answer in time",
+            "blob ff : 8 fragments sont nécessaires, 5 ont été trouvés (0a : le nœud 0a n’a pas répondu à temps)",
+        ),
+    ],
+)
+def test_the_failures_of_single_nodes_are_french_in_the_stored_error_of_a_job(stored: str, french: str) -> None:
+    assert say("en", recognize(stored)) == stored
+    assert say("fr", recognize(stored)) == french
