@@ -222,7 +222,7 @@ class MirrorList:
         values, errors = dict(results.values), dict(results.errors)
         for mirror in mirrors:
             if mirror not in values and mirror not in errors:
-                why = mirror.loss or f"the disk has not answered for {seconds:g} s"
+                why = mirror.loss or str(Message("metadata_disks.lost-hung", seconds=seconds))
                 errors[mirror] = OSError(errno.ETIMEDOUT, why, str(mirror.place.journal))
         return values, errors
 
@@ -239,7 +239,7 @@ class MirrorList:
 def _cause_of(mirror: Mirror, error: Exception) -> str:
     """A journal explains its errors as the end of the node, which the loss of one mirror is not."""
     if isinstance(error, OSError) and isinstance(error.__cause__, OSError):
-        return f"the journal in {mirror.place.journal} cannot be written: {error.__cause__.strerror}"
+        return str(Message("metadata_disks.unwritten", path=mirror.place.journal, why=str(error.__cause__.strerror)))
     return str(error)
 
 

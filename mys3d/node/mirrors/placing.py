@@ -36,7 +36,7 @@ log = structlog.get_logger("mys3d.node")
 
 T = TypeVar("T")
 
-_EMPTY: Final = "it is missing or empty"
+_EMPTY: Final = Message("metadata_disks.lost-empty")
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +104,7 @@ class Placing:
         keeper, current = self._keeper, self._current()
         troubles = dict(keeper.troubles) if len(current) < self._wanted_count else {}
         if self._uses_home and (self._is_home_empty or self._home in keeper.troubles):
-            troubles[self._home] = keeper.troubles.get(self._home, _EMPTY)
+            troubles[self._home] = keeper.troubles.get(self._home, str(_EMPTY))
         paths = dict.fromkeys([*current, *filter(None, [self._filling]), *troubles])
         each = [
             Mirror(

@@ -170,3 +170,15 @@ def test_the_stored_progress_of_a_backup_has_french_units() -> None:
 def test_the_failures_of_single_nodes_are_french_in_the_stored_error_of_a_job(stored: str, french: str) -> None:
     assert say("en", recognize(stored)) == stored
     assert say("fr", recognize(stored)) == french
+
+
+@pytest.mark.parametrize(
+    ("reported", "french"),
+    [
+        ("it is missing or empty", "il est absent ou vide"),
+        ("[Errno 110] the disk has not answered for 30 s: '/m/journal'", "le disque n’a pas répondu pendant 30 s"),
+        ("the journal in /m cannot be written: EIO", "impossible d’écrire le journal dans /m : EIO"),
+    ],
+)
+def test_why_a_mirror_has_failed_is_french(reported: str, french: str) -> None:
+    assert say("fr", recognize(reported)) == french
