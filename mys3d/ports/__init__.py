@@ -313,8 +313,8 @@ class Peers(ObjectPeers, ChainPeers, Protocol):
         ...
 
     async def ask(self, node: NodeId, question: bytes) -> bytes:
-        """Have `node` answer its part of a call of the admin API, see `admin.live`. A member below `members.LIVE` hangs
-        up instead."""
+        """Have `node` answer its part of a call of the admin API (admin/monitoring). A member below `members.LIVE`
+        hangs up instead."""
         ...
 
 

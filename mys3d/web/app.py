@@ -132,7 +132,7 @@ def admin_app(
 ) -> Front:
     """The application of the admin port. `answer` runs a call of the table. `scrape`: None: it has no metrics.
 
-    `pages`: the console; None: there is none. `transfers`: see `console.relay`.
+    `pages`: the console; None: there is none. `transfers`: see `relay`.
     """
     app = Front(None, guard=guard, note=note, proxies=proxies, transfers=S3Front(transfers) if transfers else None)
     app.register_blueprint(health_routes(health))

@@ -1,4 +1,4 @@
-"""Begins a run of `duties.reclaim`, or tells how far it is.
+"""Begins a run of `duties.gc.reclaim`, or tells how far it is.
 
 Invariant: the call returns at once; the run goes on whether or not anyone asks again.
 """

@@ -1,5 +1,4 @@
-"""`mys3d dev`: forms a cluster with the ordinary commands, and keeps it running. Called by:
-commands.
+"""`mys3d dev`: forms a cluster with the ordinary commands, and keeps it running.
 
 Invariant: nodes are ordinary processes that were started and joined by the ordinary commands; the supervisor only runs
 them. It stops them all when it stops, and they stop by themselves when it is killed.

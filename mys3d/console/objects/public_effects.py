@@ -1,6 +1,6 @@
 """Say in sentences what is public in a bucket, and what a change would make public.
 
-Each of them asks first, with these sentences.
+Each form that can open a bucket asks first, with these sentences.
 """
 
 from collections.abc import Sequence

@@ -1,5 +1,4 @@
-"""Everything that a node keeps on its disks, by name, so that it can be closed to other accounts.        Floor:
-composition root.
+"""Everything that a node keeps on its disks, by name, so that it can be closed to other accounts.
 
 Invariant: every file that mys3d writes is listed here; a directory with an unlisted name counts as shared, and keeps
 its mode.

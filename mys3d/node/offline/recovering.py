@@ -1,5 +1,4 @@
-"""Makes a surviving node a cluster of one, when the majority is lost for good. Called by:
-cli.
+"""Makes a surviving node a cluster of one, when the majority is lost for good.
 
 Invariant: everything that this node holds becomes valid, including entries of its log that it did not know to be
 committed: others may have acknowledged them. The other members are strangers to the new cluster, until they rejoin
