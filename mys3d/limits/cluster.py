@@ -197,8 +197,8 @@ peer_unsent_bytes_max: Final = 24 * MIB
 peer_served_count_max: Final = 4_096  # Calls of one connection being served; more are not read.
 peer_batch_bytes: Final = 256 * KIB  # The size of one write, and one read: TLS records are 16 KiB, so 16 of them.
 peer_batch_pieces: Final = 512  # Buffers in one write; Linux IOV_MAX is 1,024.
-# The size of the first read of an unencrypted frame. The rest goes straight into its buffer.
-plain_first_bytes: Final = 16 * KIB
+# The first read of a frame or record, which takes small blobs whole. The rest goes straight into its buffer.
+plain_first_bytes: Final = 256 * KIB
 # The size of one read of an unencrypted connection: 0.2 ms of copying on the event loop.
 plain_batch_bytes: Final = 1 * MIB
 peer_connections_max: Final = 512  # Incoming connections of members. More are closed.

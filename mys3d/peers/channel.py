@@ -16,6 +16,7 @@ import trio
 from mys3d import limits
 from mys3d.peers.flow import Flow
 from mys3d.ports import Buffer
+from mys3d.runtime.watermark import wait_readable
 
 _RECORD_BYTES: Final = 16 * limits.KIB  # RFC 8446 section 5.1; one read returns at most one record
 _JOINED_BYTES_MAX: Final = 64 * limits.KIB  # copying this much is cheaper than a record for the head of a frame
@@ -167,13 +168,13 @@ def _wrap(stream: trio.SocketStream, context: ssl.SSLContext, host: str | None, 
         raise
 
 
-async def ready(sock: socket.socket, *, for_reading: bool) -> None:
-    """Wait until a socket is ready. Raises OSError if this side closed it."""
+async def ready(sock: socket.socket, *, for_reading: bool, expected_bytes: int = 1) -> None:
+    """Wait until a socket is ready. Raises OSError if this side closed it. `expected_bytes`: see `watermark`."""
     if sock.fileno() < 0:
         raise OSError("the connection was closed on this side")
     try:
         if for_reading:
-            await trio.lowlevel.wait_readable(sock)
+            await wait_readable(sock, expected_bytes)
         else:
             await trio.lowlevel.wait_writable(sock)
     except trio.ClosedResourceError as error:

@@ -43,23 +43,21 @@ class PlainChannel:
 
     async def receive(self) -> memoryview:
         """Return received bytes, at least one. Empty: the peer closed. Valid until the next call."""
-        await channel.ready(self._sock, for_reading=True)
-        return self._buffer[: await self._read(self._buffer)]
+        return self._buffer[: await self._read(self._buffer, 1)]
 
     async def receive_into(self, room: memoryview) -> int:
-        """Receive at least one byte into `room`; return how many. 0: the peer closed."""
-        await trio.lowlevel.checkpoint()  # let other connections run
-        return await self._read(room[: limits.plain_batch_bytes])
+        """Receive at least one byte into `room`, which the peer is about to fill. Return how many; 0: it closed."""
+        return await self._read(room[: limits.plain_batch_bytes], len(room))
 
-    async def _read(self, room: memoryview) -> int:
+    async def _read(self, room: memoryview, expected_bytes: int) -> int:
         while True:
+            await channel.ready(self._sock, for_reading=True, expected_bytes=expected_bytes)
             try:
                 count = self._sock.recv_into(room)
             except BlockingIOError:
-                await channel.ready(self._sock, for_reading=True)
-            else:
-                self.flow.received_bytes += count
-                return count
+                continue
+            self.flow.received_bytes += count
+            return count
 
     async def send(self, *pieces: Buffer) -> None:
         """Send all of `pieces`. If this fails or is cancelled, the channel must be closed."""
@@ -72,8 +70,8 @@ class PlainChannel:
                 continue
             self.flow.sent_bytes += sent
             left = _rest(left, sent)
-            if left:
-                await trio.lowlevel.checkpoint()
+            if left:  # the send buffer is full
+                await channel.ready(self._sock, for_reading=False)
 
     def close(self) -> None:
         """Close the socket; tasks that wait for it get an OSError."""

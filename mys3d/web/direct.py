@@ -12,15 +12,20 @@ from contextlib import suppress
 
 import trio
 
+from mys3d.runtime.watermark import wait_readable
+
 Stream = trio.SocketStream | trio.SSLStream[trio.SocketStream]
 
 
-async def receive_next(stream: Stream, size: int) -> bytes:
-    """Wait for bytes that are not there yet; b"": the client left. Raises trio.BrokenResourceError."""
+async def receive_next(stream: Stream, size: int, expected_bytes: int = 1) -> bytes:
+    """Wait for bytes that are not there yet; b"": the client left. Raises trio.BrokenResourceError.
+
+    `expected_bytes`: how many the client has announced, see `watermark`.
+    """
     if not isinstance(stream, trio.SocketStream):
         return bytes(await stream.receive_some(size))
     while True:
-        await trio.lowlevel.wait_readable(stream.socket)
+        await wait_readable(stream.socket, expected_bytes)
         try:
             return os.read(stream.socket.fileno(), size)  # -1 when it was closed meanwhile, never another's number
         except BlockingIOError:

@@ -87,7 +87,7 @@ class Exchange:
         try:
             await self._ask()
             while not piece and not self._body.is_done:
-                data = await self._wire.receive(self._body.wants)
+                data = await self._wire.receive(self._body.wants, self.left)
                 if not data:
                     self._failure = "left"
                     break

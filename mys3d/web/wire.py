@@ -140,18 +140,19 @@ class Wire:
         self._wait_is_over()
         return data, 2 if data[:2] == b"\r\n" else 0, end
 
-    async def receive(self, bytes_max: int = limits.receive_bytes) -> bytes:
+    async def receive(self, bytes_max: int = limits.receive_bytes, expected_bytes: int = 1) -> bytes:
         """Return the next bytes of a body; b"" when the client left. Raises Stalled.
 
         All waits for a body together may take `body_stall` at most. Received bytes give time back, at `body_pace` and
-        up to that maximum. So a byte now and then does not keep a body alive.
+        up to that maximum. So a byte now and then does not keep a body alive. `expected_bytes`: how many are known to
+        follow.
         """
         if self.unread:
             data, self.unread = self.unread[:bytes_max], self.unread[bytes_max:]
             return data
         at_hand = direct.read_now(self._stream, bytes_max)
         if at_hand is None:
-            return await self._wait_for_body(bytes_max)
+            return await self._wait_for_body(bytes_max, expected_bytes)
         self._has_sent(len(at_hand), 0.0)
         await trio.lowlevel.cancel_shielded_checkpoint()  # other connections have their turn
         return at_hand
@@ -164,7 +165,7 @@ class Wire:
         """Let reads of the body raise Pause after this time when there is nothing to read."""
         self._pause_at = trio.current_time() + seconds
 
-    async def _wait_for_body(self, bytes_max: int) -> bytes:
+    async def _wait_for_body(self, bytes_max: int, expected_bytes: int) -> bytes:
         """Let other requests run meanwhile. Raises Stalled; Pause; Unavailable: there is no place to continue."""
         turn = self.turn
         data: bytes | None = None
@@ -175,7 +176,9 @@ class Wire:
         before = self._stand_still(self._deadlines.standstill if self._body_due == math.inf else self._guest.rest)
         due = min(before + self._patience, self._body_due)
         with trio.move_on_at(min(due, self._pause_at)):
-            data = await direct.receive_next(self._stream, bytes_max)
+            data = await direct.receive_next(self._stream, bytes_max, expected_bytes)
+        if data is None:  # fewer bytes than expected may have arrived in time
+            data = direct.read_now(self._stream, bytes_max)
         self._has_sent(len(data or b""), trio.current_time() - before)
         self._go_on()
         if turn is not None:
@@ -210,8 +213,9 @@ class Wire:
             if count is not None:
                 self._has_sent(count, 0.0)
             else:
+                missing = len(room) - filled
                 try:
-                    data = await self._wait_for_body(min(len(room) - filled, limits.receive_bytes))
+                    data = await self._wait_for_body(min(missing, limits.receive_bytes), missing)
                 except Pause:
                     if filled:
                         break

@@ -9,9 +9,11 @@ from typing import Any
 import pytest
 import trio
 
+from mys3d import limits
 from mys3d.errors import S3Error
 from mys3d.s3.message import BodySource, KnownBody, Request, Response
 from mys3d.web.s3_front import S3Front
+from tests.runtime.connections import tcp_pair
 from tests.web.booth import Booth, read_all
 
 GET = b"GET /b/k HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -104,6 +106,33 @@ async def test_a_slow_body_is_read_to_its_end_only_above_the_minimum_pace(
             await stream.send_eof()
         answer = await read_all(stream)
     assert answer.endswith(b"500" if is_heard else b"RequestTimeout")
+
+
+@pytest.mark.parametrize("is_put_in_place", [False, True])
+async def test_bytes_that_the_kernel_still_collects_at_the_deadline_have_arrived_in_time(
+    nursery: trio.Nursery, mock_clock: trio.testing.MockClock, is_put_in_place: bool
+) -> None:
+    is_reading = trio.Event()
+
+    async def dispatch(request: Request, body: BodySource) -> Response:
+        assert isinstance(body, KnownBody)
+        is_reading.set()
+        size = await body.fill(memoryview(bytearray(MIB))) if is_put_in_place else 0
+        while piece := await body.read():
+            size += len(piece)
+        return Response(200, [], b"%d" % size)
+
+    stall_seconds = limits.gather_seconds / 2
+    async with Booth(nursery, S3Front(dispatch), body_stall=stall_seconds).connect(ends=tcp_pair()) as stream:
+        await stream.send_all(b"PUT /b/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: %d\r\n\r\n" % MIB)
+        await is_reading.wait()
+        await trio.testing.wait_all_tasks_blocked()
+        await stream.send_all(bytes(1000))
+        await trio.testing.wait_all_tasks_blocked(0.01)
+        mock_clock.jump(stall_seconds)
+        await trio.testing.wait_all_tasks_blocked()
+        await stream.send_all(bytes(MIB - 1000))
+        assert (await read_all(stream)).endswith(b"%d" % MIB)
 
 
 async def test_who_has_to_hurry_gains_no_time_by_a_byte_now_and_then(
