@@ -174,6 +174,7 @@ class Serving:
     ) -> None:
         """`request` is None for a forwarded blob, whose origin gets a receipt instead of an answer."""
         self._storing.append(digest)
+        acknowledges = False
         try:
             await store()
         except (Unavailable, Rejected, Damaged) as error:
@@ -182,13 +183,15 @@ class Serving:
         else:
             if request is not None:
                 self._durable.append(request)
-                if len(self._durable) == 1:
-                    trio.lowlevel.current_trio_token().run_sync_soon(self._acknowledge)
+                acknowledges = len(self._durable) == 1
         self._storing.remove(digest)
         self._done(cost)
+        if acknowledges:
+            await self._acknowledge()
 
-    def _acknowledge(self) -> None:
-        """Runs once after the current turn of the loop, in which a whole batch of pushes becomes durable."""
+    async def _acknowledge(self) -> None:
+        """Answer after the current turn of the loop, in which a whole batch of pushes becomes durable."""
+        await trio.lowlevel.cancel_shielded_checkpoint()
         requests, self._durable = self._durable, []
         payload = messages.pushed(requests)
         self._reply(0, (Kind.PUSHED, payload, b""))
