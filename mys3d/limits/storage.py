@@ -51,6 +51,7 @@ buffer_bytes: Final = blob_bytes_max + 64 * KIB
 buffer_bytes_min: Final = 128 * KIB  # A smaller body does not get a reusable buffer.
 # Reusable buffers of one node: 65 MiB, which smaller ones share. Further ones are kept only for `give_back_seconds`.
 buffers_kept_max: Final = 16
+buffer_filled_percent_min: Final = 90  # A further buffer is reusable only if its first request fills this much of it.
 give_back_seconds: Final = 10.0  # Free memory is returned to the kernel this often: 5 ms each time under full load.
 # A request that waits longer for body buffers gets 503 SlowDown, unless pushes make progress.
 buffer_wait_seconds: Final = 5.0

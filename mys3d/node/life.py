@@ -326,6 +326,7 @@ class Node:
             drivers.start_soon(self.marking.stop_if_refuted, self.config)
             drivers.start_soon(self.marking.run)
             drivers.start_soon(self.blobs.maintain)
+            drivers.start_soon(self.buffers.follow_demand)
             drivers.start_soon(self.audit.run)
             drivers.start_soon(self.ports.downloads.run)
             drivers.start_soon(run_duties, self.duties)

@@ -7,6 +7,8 @@ into a new bytearray and 0.15 into a used one, because the kernel need not find 
 
 from typing import Final
 
+import trio
+
 from mys3d import limits
 
 
@@ -16,6 +18,9 @@ class Buffers:
     Its buffers have `size` bytes, or a half, a quarter and so on of that. Together they take no more memory than
     `kept_max` of the largest, which goes to the sizes that are in demand. Requests beyond that, below `size_min` or
     above `size` get a new buffer.
+
+    While `follow_demand` runs, it also keeps buffers beyond that limit for a few seconds. It grows only when all its
+    buffers are in use, so it holds hardly more than its callers have held at one moment.
     """
 
     def __init__(
@@ -28,6 +33,8 @@ class Buffers:
         self._size: Final = size
         self._spare_bytes = kept_max * size
         self._kept: Final[dict[int, list[bytearray]]] = {}  # by length
+        self._may_grow = False
+        self._excess_bytes = 0  # by which the limit is raised
 
     def take(self, size: int) -> memoryview:
         """A view of `size` bytes with undefined content. It belongs to the caller until it and all views derived from
@@ -38,22 +45,42 @@ class Buffers:
         kept = self._kept.setdefault(length, [])
         buffer = next(filter(_is_free, kept), None)
         if buffer is None:
-            if not self._make_room(length):
-                return memoryview(bytearray(size))
+            if not self._make_room(length, but=length):
+                if not self._may_grow or size * 100 < length * limits.buffer_filled_percent_min:
+                    return memoryview(bytearray(size))
+                self._excess_bytes += length - self._spare_bytes
+                self._spare_bytes = length
             kept.append(buffer := bytearray(length))
             self._spare_bytes -= length
         return memoryview(buffer)[:size]
 
-    def _make_room(self, length: int) -> bool:
-        """Drop free buffers of other lengths until one of `length` may be kept. False: too many are in use."""
-        for other, kept in self._kept.items():
-            for index in reversed(range(len(kept) if other != length else 0)):
-                if self._spare_bytes >= length:
+    async def follow_demand(self) -> None:
+        """Exceed the limit under load, and return to it afterwards. Runs until it is cancelled.
+
+        Concurrent uploads hold more than an idle node should keep, and a new buffer for each blob costs a page fault
+        for every 4 KiB.
+        """
+        self._may_grow = True
+        try:
+            while True:
+                await trio.sleep(limits.give_back_seconds)
+                self._make_room(self._excess_bytes)
+                returned_bytes = min(self._excess_bytes, self._spare_bytes)
+                self._excess_bytes -= returned_bytes
+                self._spare_bytes -= returned_bytes
+        finally:
+            self._may_grow = False
+
+    def _make_room(self, wanted_bytes: int, but: int = 0) -> bool:
+        """Drop free buffers, except those of length `but`, until so much is spare. False: too many are in use."""
+        for length, kept in self._kept.items():
+            for index in reversed(range(len(kept) if length != but else 0)):
+                if self._spare_bytes >= wanted_bytes:
                     return True
                 if _is_free(kept[index]):
                     del kept[index]
-                    self._spare_bytes += other
-        return self._spare_bytes >= length
+                    self._spare_bytes += length
+        return self._spare_bytes >= wanted_bytes
 
 
 def _is_free(buffer: bytearray) -> bool:

@@ -4,6 +4,8 @@ import ctypes
 import gc
 
 import pytest
+import trio
+import trio.testing
 
 from mys3d import limits
 from mys3d.runtime.buffers import Buffers
@@ -84,3 +86,56 @@ def test_the_memory_of_free_buffers_goes_to_the_size_that_is_in_demand() -> None
     whole[0][0] = 7
     del whole
     assert buffers.take(SIZE)[0] == 7
+
+
+async def following_demand(nursery: trio.Nursery, kept_max: int) -> Buffers:
+    buffers = Buffers(kept_max)
+    nursery.start_soon(buffers.follow_demand)
+    await trio.testing.wait_all_tasks_blocked()
+    return buffers
+
+
+def marked(buffers: Buffers, count: int, size: int = SIZE) -> list[memoryview]:
+    views = [buffers.take(size) for _ in range(count)]
+    for view in views:
+        view[0] = 7
+    return views
+
+
+def reused_count(buffers: Buffers, count: int, size: int = SIZE) -> int:
+    """Of so many buffers that are taken at once, how many were `marked` before."""
+    views = [buffers.take(size) for _ in range(count)]
+    return sum(view[0] == 7 for view in views)
+
+
+async def test_buffers_beyond_the_limit_are_reused_under_load_and_dropped_afterwards(nursery, autojump_clock) -> None:
+    buffers = await following_demand(nursery, 2)
+    marked(buffers, 5)
+    assert reused_count(buffers, 5) == 5
+    await trio.sleep(limits.give_back_seconds + 1)
+    assert reused_count(buffers, 5) == 2
+
+
+async def test_a_buffer_beyond_the_limit_that_is_in_use_is_dropped_later(nursery, autojump_clock) -> None:
+    buffers = await following_demand(nursery, 1)
+    views = marked(buffers, 3)
+    await trio.sleep(limits.give_back_seconds + 1)
+    assert place(buffers.take(SIZE)) not in map(place, views)
+    del views
+    assert reused_count(buffers, 3) == 3
+    await trio.sleep(limits.give_back_seconds)
+    assert reused_count(buffers, 3) == 1
+
+
+async def test_free_buffers_of_another_size_are_dropped_before_the_limit_is_raised(nursery) -> None:
+    buffers = await following_demand(nursery, 1)
+    marked(buffers, 3)
+    quarters = marked(buffers, 12, SIZE // 4)
+    assert reused_count(buffers, 3) == 0
+    del quarters
+
+
+async def test_a_buffer_beyond_the_limit_is_not_much_larger_than_its_request(nursery) -> None:
+    buffers = await following_demand(nursery, 1)
+    views = [buffers.take(size) for size in (SIZE, SIZE // 2 + 1, limits.blob_bytes_max)]
+    assert [len(view.obj) for view in views] == [SIZE, SIZE // 2 + 1, SIZE]
