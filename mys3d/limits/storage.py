@@ -53,6 +53,9 @@ buffer_bytes_min: Final = 128 * KIB  # A smaller body does not get a reusable bu
 buffers_kept_max: Final = 16
 buffer_filled_percent_min: Final = 90  # A further buffer is reusable only if its first request fills this much of it.
 give_back_seconds: Final = 10.0  # Free memory is returned to the kernel this often: 5 ms each time under full load.
+huge_pages_seconds_min: Final = 5.0  # A process moves its memory into huge pages this long after its start.
+huge_pages_seconds_max: Final = 3600.0  # It repeats that at doubling intervals, up to this one.
+huge_pages_unused_percent_max: Final = 5  # The share of a huge page that may have been unused before.
 # A request that waits longer for body buffers gets 503 SlowDown, unless pushes make progress.
 buffer_wait_seconds: Final = 5.0
 # Requests that may go on waiting for buffers while pushes make progress. Each counts towards `requests_max`.

@@ -14,6 +14,7 @@ import trio
 
 from mys3d import limits
 from mys3d.cli.failure import Failure, as_failures
+from mys3d.cli.run.huge_pages import keep_collapsing
 from mys3d.cli.run.lifeline import cancel_when_stdin_closes
 from mys3d.errors import OutcomeUnknown, Rejected, Unavailable
 from mys3d.filesystem import modes
@@ -35,6 +36,7 @@ def run_child(work: Callable[[], Awaitable[None]]) -> None:
         _drop_instruments()
         async with trio.open_nursery() as nursery:
             nursery.start_soon(_give_memory_back)
+            nursery.start_soon(keep_collapsing)
             await work()
             nursery.cancel_scope.cancel()
 
@@ -70,6 +72,7 @@ async def _serve(node: Callable[[], Awaitable[None]], until_stdin_closes: bool) 
             if until_stdin_closes:
                 nursery.start_soon(cancel_when_stdin_closes, nursery.cancel_scope)
             nursery.start_soon(_give_memory_back)
+            nursery.start_soon(keep_collapsing)
             await node()
             nursery.cancel_scope.cancel()
 
