@@ -40,9 +40,9 @@ keeping_up_bytes_per_second: Final = 32 * MIB  # A client this fast counts as ke
 read_buffers_kept_max: Final = 12  # Reusable read buffers of one directory: 14 MiB, which smaller reads share.
 headers_kept_max: Final = 64  # Verified headers of blobs that are read piece by piece: 10 KB each at most.
 receive_bytes: Final = 64 * KIB  # The socket read size for uploads. Larger ones measured slower.
-gather_bytes_min: Final = 16 * KIB  # A read of fewer bytes does not wait until all of them have arrived.
-gather_bytes_max: Final = 512 * KIB  # The most that the kernel collects of a large body before it wakes the node.
-gather_seconds: Final = 0.05  # The longest time for which it collects them.
+watermark_bytes_min: Final = 16 * KIB  # A read of fewer bytes does not wait until all of them have arrived.
+watermark_bytes_max: Final = 512 * KIB  # The most that the kernel collects of a large body before it wakes the node.
+watermark_seconds: Final = 0.05  # The longest time for which it collects them.
 hash_batch_bytes: Final = 1 * MIB  # How much is hashed in one switch to a thread.
 # The body buffers of one node. With the queues for disks and peers, its RSS stays below 400 MB.
 buffer_budget_bytes: Final = 128 * MIB

@@ -3,8 +3,8 @@
 A network delivers a large body in packets, and an idle event loop wakes for each few KiB. A receive low watermark lets
 the kernel collect them first.
 
-Invariant: bytes that have arrived are reported within `gather_seconds`, so a slow sender still shows its progress. The
-watermark is back at one byte after each wait, so it delays no other read.
+Invariant: bytes that have arrived are reported within `watermark_seconds`, so a slow sender still shows its progress.
+The watermark is back at one byte after each wait, so it delays no other read.
 Source: socket(7), SO_RCVLOWAT. Decision 108.
 """
 
@@ -39,10 +39,10 @@ async def wait_readable(sock: Socket, expected_bytes: int = 1) -> None:
 
     The other side must be obliged to send that many without waiting for us. Raises trio.ClosedResourceError.
     """
-    if expected_bytes >= limits.gather_bytes_min and _IS_SUPPORTED:
-        _set_watermark(sock, min(expected_bytes, limits.gather_bytes_max))
+    if expected_bytes >= limits.watermark_bytes_min and _IS_SUPPORTED:
+        _set_watermark(sock, min(expected_bytes, limits.watermark_bytes_max))
         try:
-            with trio.move_on_after(limits.gather_seconds):
+            with trio.move_on_after(limits.watermark_seconds):
                 await trio.lowlevel.wait_readable(sock)
                 return
         finally:

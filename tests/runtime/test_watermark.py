@@ -13,7 +13,7 @@ from mys3d import limits
 from mys3d.runtime.watermark import supports_watermark, wait_readable
 from tests.runtime.connections import arrived, tcp_pair
 
-MANY = 4 * limits.gather_bytes_min
+MANY = 4 * limits.watermark_bytes_min
 needs_watermark = pytest.mark.skipif(
     not supports_watermark(sys.platform, os.uname().release), reason="needs Linux 4.18 or newer"
 )
@@ -58,8 +58,8 @@ async def test_a_reader_sleeps_until_all_expected_bytes_have_arrived(pair, nurse
 async def test_a_reader_of_more_than_a_receive_buffer_is_woken_by_a_part(pair, nursery, mock_clock) -> None:
     ours, theirs = pair
     woken = await waiting(nursery, ours, 5 << 30)
-    assert watermark(ours) == limits.gather_bytes_max
-    await trio.to_thread.run_sync(theirs.sendall, bytes(limits.gather_bytes_max))
+    assert watermark(ours) == limits.watermark_bytes_max
+    await trio.to_thread.run_sync(theirs.sendall, bytes(limits.watermark_bytes_max))
     await woken.wait()
 
 
@@ -69,7 +69,7 @@ async def test_one_byte_of_a_slow_sender_is_reported_after_a_moment(pair, nurser
     woken = await waiting(nursery, ours, MANY)
     if arrives_in_time:
         theirs.sendall(b"x")
-    mock_clock.jump(limits.gather_seconds)
+    mock_clock.jump(limits.watermark_seconds)
     if not arrives_in_time:
         await trio.testing.wait_all_tasks_blocked()
         assert not woken.is_set()
@@ -89,7 +89,7 @@ async def test_the_end_of_the_connection_is_reported_at_once(pair, nursery, mock
 
 async def test_a_reader_of_few_bytes_is_woken_by_the_first(pair, nursery, mock_clock) -> None:
     ours, theirs = pair
-    woken = await waiting(nursery, ours, limits.gather_bytes_min - 1)
+    woken = await waiting(nursery, ours, limits.watermark_bytes_min - 1)
     theirs.sendall(b"x")
     await woken.wait()
 
@@ -114,7 +114,7 @@ async def test_closing_the_socket_ends_the_wait(pair, mock_clock, is_overdue) ->
         nursery.start_soon(wait)
         await trio.testing.wait_all_tasks_blocked()
         if is_overdue:
-            mock_clock.jump(limits.gather_seconds)
+            mock_clock.jump(limits.watermark_seconds)
             await trio.lowlevel.checkpoint()  # the order of the two tasks in this turn is random, and both must work
         trio.lowlevel.notify_closing(ours)
         ours.close()

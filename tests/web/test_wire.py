@@ -122,7 +122,7 @@ async def test_bytes_that_the_kernel_still_collects_at_the_deadline_have_arrived
             size += len(piece)
         return Response(200, [], b"%d" % size)
 
-    stall_seconds = limits.gather_seconds / 2
+    stall_seconds = limits.watermark_seconds / 2
     async with Booth(nursery, S3Front(dispatch), body_stall=stall_seconds).connect(ends=tcp_pair()) as stream:
         await stream.send_all(b"PUT /b/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: %d\r\n\r\n" % MIB)
         await is_reading.wait()
