@@ -58,6 +58,7 @@ def test_only_private_anonymous_ranges_that_are_resident_are_chosen() -> None:
     first = -address % HUGE
     memory[first : first + HUGE] = bytes(HUGE)
     memory[first + HUGE : first + HUGE * 3 // 2] = bytes(HUGE // 2)
+    assert not any(memory[first + 2 * HUGE : first + 3 * HUGE])  # pages that were only read take no memory
     memory[first + 3 * HUGE + mmap.PAGESIZE : first + 4 * HUGE] = bytes(HUGE - mmap.PAGESIZE)
 
     def chosen(kind: str) -> list[int]:
@@ -65,7 +66,7 @@ def test_only_private_anonymous_ranges_that_are_resident_are_chosen() -> None:
         return [(start - address - first) // HUGE for start in huge_pages.resident_ranges(line, HUGE)]
 
     assert chosen("rw-p 00000000 00:00 0") == chosen("rw-p 00000000 00:00 0    [heap]") == [0, 3]
-    assert chosen("rw-s 00000000 00:00 0") == chosen("rw-p 00000000 fe:00 12   /a file (deleted)") == []
+    assert chosen("rw-s 00000000 00:00 0") == chosen("rw-p 00000000 fe:00 12   /a\rfile (deleted)") == []
 
 
 @on_linux
@@ -97,6 +98,11 @@ async def test_it_ends_where_huge_pages_are_turned_off_or_unknown(settings, auto
         (settings / "enabled").write_text(enabled)
     await huge_pages.keep_collapsing()
     assert trio.current_time() == limits.huge_pages_seconds_min
+
+
+def test_a_process_that_may_not_read_its_page_table_leaves_its_memory_alone(settings, monkeypatch) -> None:
+    monkeypatch.setattr(huge_pages, "PAGEMAP", settings / "hidden")
+    assert huge_pages.collapse() is None
 
 
 async def test_it_is_repeated_at_growing_intervals(autojump_clock, monkeypatch) -> None:
