@@ -51,6 +51,7 @@ buffer_bytes: Final = blob_bytes_max + 64 * KIB
 buffer_bytes_min: Final = 128 * KIB  # A smaller body does not get a reusable buffer.
 # Reusable buffers of one node: 65 MiB, which smaller ones share. Further ones are kept only for `give_back_seconds`.
 buffers_kept_max: Final = 16
+buffers_excess_bytes_max: Final = 64 * MIB  # The size of these further buffers together.
 buffer_filled_percent_min: Final = 90  # A further buffer is reusable only if its first request fills this much of it.
 give_back_seconds: Final = 10.0  # Free memory is returned to the kernel this often: 5 ms each time under full load.
 huge_pages_seconds_min: Final = 5.0  # A process moves its memory into huge pages this long after its start.

@@ -20,7 +20,7 @@ class Buffers:
     above `size` get a new buffer.
 
     While `follow_demand` runs, it also keeps buffers beyond that limit for a few seconds. It grows only when all its
-    buffers are in use, so it holds hardly more than its callers have held at one moment.
+    buffers are in use, and by a limited amount, since smaller requests may later leave up to half of a buffer unused.
     """
 
     def __init__(
@@ -46,7 +46,7 @@ class Buffers:
         buffer = next(filter(_is_free, kept), None)
         if buffer is None:
             if not self._make_room(length, but=length):
-                if not self._may_grow or size * 100 < length * limits.buffer_filled_percent_min:
+                if not self._can_exceed(size, length):
                     return memoryview(bytearray(size))
                 self._excess_bytes += length - self._spare_bytes
                 self._spare_bytes = length
@@ -70,6 +70,10 @@ class Buffers:
                 self._spare_bytes -= returned_bytes
         finally:
             self._may_grow = False
+
+    def _can_exceed(self, size: int, length: int) -> bool:
+        is_filled = size * 100 >= length * limits.buffer_filled_percent_min
+        return self._may_grow and is_filled and self._excess_bytes + length <= limits.buffers_excess_bytes_max
 
     def _make_room(self, wanted_bytes: int, but: int = 0) -> bool:
         """Drop free buffers, except those of length `but`, until so much is spare. False: too many are in use."""

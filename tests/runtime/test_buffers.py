@@ -139,3 +139,10 @@ async def test_a_buffer_beyond_the_limit_is_not_much_larger_than_its_request(nur
     buffers = await following_demand(nursery, 1)
     views = [buffers.take(size) for size in (SIZE, SIZE // 2 + 1, limits.blob_bytes_max)]
     assert [len(view.obj) for view in views] == [SIZE, SIZE // 2 + 1, SIZE]
+
+
+async def test_the_limit_is_raised_only_so_far(nursery, monkeypatch) -> None:
+    monkeypatch.setattr(limits, "buffers_excess_bytes_max", 2 * SIZE)
+    buffers = await following_demand(nursery, 1)
+    marked(buffers, 5)
+    assert reused_count(buffers, 5) == 3
