@@ -319,9 +319,22 @@ class Depot:
                 place = self._place_after(Bad(key, place, error))
         return None
 
-    async def fill_unverified(self, parts: Sequence[Part], seconds: float) -> None:
-        """As `Reader.fill_unverified`. Nothing is quarantined."""
-        await self._in_thread(self._timed, partial(self._reader.fill_unverified, parts), is_read=True, seconds=seconds)
+    @property
+    def prefetches(self) -> bool:
+        return self._reader.prefetches
+
+    def with_reader(self, read: Callable[[Reader, Part], T], part: Part, /) -> T:
+        """As `joining.Disk`. A slow call counts as a stall of this disk, and `close` waits for it."""
+
+        def read_if_open() -> T:
+            if self._is_closed:
+                raise Unavailable(Message("blobs.closed", path=self.directory.folder))
+            return read(self._reader, part)
+
+        return self._timed(read_if_open)
+
+    async def read_in_thread(self, read: Callable[[], None], /) -> None:
+        await self._in_thread(read, is_read=True)
 
     def _place_after(self, bad: Bad) -> Place | None:
         """Where a record has moved while it was read. None: it was forgotten. Raises Damaged if it is still there."""

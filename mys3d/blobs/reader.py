@@ -1,14 +1,15 @@
 """Read and verify blobs and shards.        Floor: blobs (driver). Called by: blobs.store.
 
 Law: no byte is returned before its record header and every 64 KiB stretch it lies in were verified. Only the stretches
-of the requested range are read. The exception is `fill_unverified`, whose caller checks the digest of the whole blob.
+of the requested range are read. The exceptions are `fill_cached` and `fill_unverified`, whose callers check the digest
+of the whole blob.
 """
 
 import errno
 import os
 import threading
-from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import Final, Protocol
 
 from blake3 import blake3
@@ -95,26 +96,43 @@ class Reader:
         finally:
             self._directory.unpin(volume)
 
-    def fill_unverified(self, parts: Sequence[Part]) -> None:
-        """Read the first bytes of records for a caller that verifies them, in a thread. Raises Damaged, Unavailable.
+    @property
+    def prefetches(self) -> bool:
+        """False: `prefetch` may do nothing. A file system that supports RWF_NOWAIT reads through the page cache."""
+        return self.nowait
 
-        The kernel is told the exact ranges first. Its own read-ahead would also read the parity shards behind them.
-        """
-        with ExitStack() as pins:
-            reads = []
-            for key, place, room in parts:
-                assert len(room) <= place.length
-                volume = self._directory.pin(place.volume)
-                if volume is None:
-                    raise Damaged(digest_in(key), found=f"volume {place.volume} is missing")
-                pins.callback(self._directory.unpin, volume)
-                offset = place.offset + record.header_bytes(place.length)
-                if hasattr(os, "posix_fadvise"):
-                    with suppress(OSError):  # only a hint: the read meets the error too
-                        os.posix_fadvise(volume.fd, offset, len(room), os.POSIX_FADV_WILLNEED)
-                reads.append((volume, key, room, offset))
-            for volume, key, room, offset in reads:
-                self._fill(volume, key, room, offset, 0)
+    def fill_cached(self, part: Part) -> bool:
+        """As `fill_unverified`. False: the bytes are not all in memory."""
+        with self._pinned(part) as (volume, offset):
+            return self._fill(volume, part[0], part[2], offset, _NOWAIT)
+
+    def prefetch(self, part: Part) -> None:
+        """Have the kernel begin to read exactly these bytes. Its own read-ahead would also read the parity shards
+        behind them. Runs in a thread, and raises as `fill_unverified`.
+
+        LIMIT: Linux requests no more than the larger of a disk's read-ahead and its largest request. The rest waits
+        for the read."""
+        if hasattr(os, "posix_fadvise"):
+            with self._pinned(part) as (volume, offset), suppress(OSError):  # only a hint: the read meets the error too
+                os.posix_fadvise(volume.fd, offset, len(part[2]), os.POSIX_FADV_WILLNEED)
+
+    def fill_unverified(self, part: Part) -> None:
+        """Read the first bytes of a record in a thread, for a caller to verify. Raises Damaged, Unavailable."""
+        with self._pinned(part) as (volume, offset):
+            self._fill(volume, part[0], part[2], offset, 0)
+
+    @contextmanager
+    def _pinned(self, part: Part) -> Iterator[tuple[Volume, int]]:
+        """The volume of a record, and the offset of its data."""
+        key, place, room = part
+        assert len(room) <= place.length
+        volume = self._directory.pin(place.volume)
+        if volume is None:
+            raise Damaged(digest_in(key), found=f"volume {place.volume} is missing")
+        try:
+            yield volume, place.offset + record.header_bytes(place.length)
+        finally:
+            self._directory.unpin(volume)
 
     def forget_cached(self, place: Place) -> None:
         """Have the next read of a record come from the disk. Raises Unavailable if the file cannot be opened now."""

@@ -19,16 +19,16 @@ from mys3d.blobs.depots import Depots
 from mys3d.blobs.directory import NewBlob
 from mys3d.blobs.disks import StoreDisks
 from mys3d.blobs.index import QUARANTINED, Index, IndexLost, Place
-from mys3d.blobs.reader import Part
+from mys3d.blobs.joining import Joiner
 from mys3d.blobs.record import Key, shard_key
 from mys3d.blobs.writer import Job, Writes
 from mys3d.errors import Damaged, Unavailable
 from mys3d.messages import Message
 from mys3d.messages.adapter import recognize_all
 from mys3d.model.copies import CopyState
-from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest, digest_of
+from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
 from mys3d.model.names import GcEpoch, Partition
-from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt, shard_bytes
+from mys3d.model.shards import DirectoryId, Fingerprinted, FoundShard, Shard, ShardAt
 from mys3d.ports import Bytes
 from mys3d.ports.shards import Placed, StoredShard
 
@@ -43,6 +43,7 @@ class StoreShards:
         self._depots: Final = depots
         self._disks: Final = disks
         self._touches: Final = depots.shard_touches
+        self._joiner: Final = Joiner()
         self._busy: Final[dict[_Record, int]] = {}  # how many calls count on each
 
     async def put(self, shards: Sequence[Placed], touch: GcEpoch) -> None:
@@ -112,25 +113,9 @@ class StoreShards:
     async def join(self, digest: Digest, room: memoryview) -> bool:
         """The disks are read in parallel, and nothing is read or hashed on the loop."""
         self._disks.requests_count += 1
-        size, shares = shard_bytes(len(room)), dict[Depot, list[Part]]()
         depots = [depot for depot in self._depots.each if not depot.is_stalled()]
-        for number in range(limits.data_shards_count):
-            key = shard_key(digest, number)
-            found = next(((depot, place) for depot in depots if (place := depot.find(key)) is not None), None)
-            if found is None or found[1].length != size:
-                return False
-            shares.setdefault(found[0], []).append((key, found[1], room[number * size : (number + 1) * size]))
-
-        async def fill(depot: Depot) -> None:
-            try:
-                await depot.fill_unverified(shares[depot], _patience_seconds(depot))
-            except (Damaged, Unavailable):
-                nursery.cancel_scope.cancel()
-
-        async with trio.open_nursery() as nursery:
-            for depot in shares:
-                nursery.start_soon(fill, depot)
-        return not nursery.cancel_scope.cancel_called and await trio.to_thread.run_sync(digest_of, room) == digest
+        records = (_first_record(depots, shard_key(digest, number)) for number in range(limits.data_shards_count))
+        return await self._joiner.join(digest, room, list(filter(None, records)))
 
     async def _read(
         self, digest: Digest, number: int, read: Callable[[Depot, Key, float], Awaitable[T | None]]
@@ -279,6 +264,10 @@ def _record_at(at: ShardAt, serving: dict[DirectoryId, Depot]) -> _Record | None
     if at.directory not in serving or len(at.digest) != DIGEST_BYTES or not 0 <= at.number < limits.shard_numbers_count:
         return None
     return serving[at.directory], shard_key(at.digest, at.number)
+
+
+def _first_record(depots: Sequence[Depot], key: Key) -> tuple[Depot, Place] | None:
+    return next(((depot, place) for depot in depots if (place := depot.find(key)) is not None), None)
 
 
 def _patience_seconds(depot: Depot) -> float:

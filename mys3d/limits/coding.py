@@ -39,6 +39,7 @@ move_room_percent: Final = 10  # Of the shards that a directory receives in exch
 disk_patience_seconds_min: Final = 0.5  # The shortest wait for a local disk before a download reads other shards.
 # While a read of a local shard takes this long on average, downloads read ahead on all disks.
 disk_read_ahead_from_seconds: Final = 0.002
+join_threads_max: Final = 32  # Threads of one process that each read a whole blob from its local shards.
 shard_patience_unmeasured_seconds: Final = 1.0  # The shortest wait for a shard while no link has been measured.
 shard_link_bytes_per_second_min: Final = 64 * KIB  # Until then, a holder may be this slow before others are asked.
 slow_holder_factor: Final = 4  # A slow holder of shards is avoided if another one is this many times as fast.
