@@ -6,28 +6,35 @@ nothing about the disk: the caller asks the owner.
 
 import os
 import threading
+from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 import trio
 
 from mys3d import limits
 from mys3d.blobs.index import Place
-from mys3d.blobs.reader import Reader
+from mys3d.blobs.joining import Joiner
+from mys3d.blobs.reader import Part, Reader
 from mys3d.blobs.record import Key, Malformed
 from mys3d.blobs.shelf import Shelf
 from mys3d.blobs.volume import DiskCalls, Volume, open_volume, path_of
 from mys3d.errors import Damaged
+from mys3d.model.digest import Digest
 from mys3d.ports import Bytes
 
+T = TypeVar("T")
 Location = tuple[bytes, Place]  # the folder of the volumes, and the record
 
 
 class _Folder(Shelf):
-    """Opens volumes for reading when they are first needed."""
+    """Opens volumes for reading when they are first needed. Implements `joining.Disk`."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, threads: trio.CapacityLimiter) -> None:
         super().__init__(limits.gateway_volumes_open_max)
+        self.reader: Final = Reader(self)
+        self._threads: Final = threads
         self._path: Final = path
         self._opening: Final = threading.Lock()
 
@@ -40,6 +47,16 @@ class _Folder(Shelf):
     def take_offline(self, why: str) -> None:
         """The owner decides that, when it reads the same bytes."""
 
+    @property
+    def prefetches(self) -> bool:
+        return self.reader.prefetches
+
+    def with_reader(self, read: Callable[[Reader, Part], T], part: Part, /) -> T:
+        return read(self.reader, part)
+
+    async def read_in_thread(self, read: Callable[[], T], /) -> T:
+        return await trio.to_thread.run_sync(read, limiter=self._threads, abandon_on_cancel=True)
+
     def close_all(self) -> None:
         with self._opening:
             for number in self.numbers():
@@ -49,31 +66,36 @@ class _Folder(Shelf):
 
 class OutsideReader:
     def __init__(self) -> None:
-        self._folders: Final[dict[bytes, tuple[_Folder, Reader]]] = {}
+        self._folders: Final[dict[bytes, _Folder]] = {}
+        self._joiner: Final = Joiner()
         self._threads: Final = trio.CapacityLimiter(limits.blob_reads_waiting_max)
 
     async def read(self, key: Key, location: Location, start: int, stop: int) -> Bytes | None:
         """Return verified bytes [start, stop), cut to the record's length. None: they cannot be read there."""
         name, place = location
-        if name not in self._folders:
-            folder = _Folder(Path(os.fsdecode(name)))
-            self._folders[name] = folder, Reader(folder)
-        reader = self._folders[name][1]
+        folder = self._folder(name)
         stop = min(stop, place.length)
         wanted = key, place, min(start, stop), stop
         try:
-            data = reader.read_cached(*wanted) if stop - start <= limits.read_piece_bytes_max else None
+            data = folder.reader.read_cached(*wanted) if stop - start <= limits.read_piece_bytes_max else None
             if data is None:
-                data = await trio.to_thread.run_sync(
-                    reader.read_waiting, *wanted, limiter=self._threads, abandon_on_cancel=True
-                )
+                data = await folder.read_in_thread(partial(folder.reader.read_waiting, *wanted))
         except (Damaged, Malformed, OSError):
             return None
         return data
+
+    async def join(self, digest: Digest, room: memoryview, locations: Sequence[Location]) -> bool:
+        """As `Joiner.join`."""
+        return await self._joiner.join(digest, room, [(self._folder(name), place) for name, place in locations])
+
+    def _folder(self, name: bytes) -> _Folder:
+        if name not in self._folders:
+            self._folders[name] = _Folder(Path(os.fsdecode(name)), self._threads)
+        return self._folders[name]
 
     async def run(self) -> None:
         """Close all files from time to time, until cancelled: an open file keeps the space of a removed volume."""
         while True:
             await trio.sleep(limits.gateway_volume_seconds)
-            for folder, _ in list(self._folders.values()):
+            for folder in list(self._folders.values()):
                 await trio.to_thread.run_sync(folder.close_all, abandon_on_cancel=True)

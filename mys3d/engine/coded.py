@@ -3,7 +3,7 @@
 A range comes from the data shards that it touches, which their holders verify. If one of them is missing, damaged or
 slow, the blob is decoded from any eight shards and compared with its digest. Bytes that were requested before are
 used for that, so a blob crosses the network once. A whole blob whose data shards are all here is joined from them in
-threads, and compared with its digest. A blob that is known to have a wrong shard is always decoded.
+a thread, and compared with its digest. A blob that is known to have a wrong shard is always decoded.
 """
 
 import math
@@ -83,7 +83,7 @@ class CodedBlob:
         if stop - start < self.blob.length:
             return False
         if self._can_join is None:
-            self._can_join = not isinstance(self._ports, GatewayPorts) and self.is_local(start, stop)
+            self._can_join = self.is_local(start, stop)
         return self._can_join
 
     def needs_whole_blob(self, start: int, stop: int) -> bool:
@@ -162,10 +162,10 @@ class CodedBlob:
 
     async def _join(self) -> Bytes | None:
         """None: a shard is missing, damaged or slow. Reading them one by one shows which."""
-        assert not isinstance(self._ports, GatewayPorts), "only a node has shards"
+        shards = self._ports.delegate if isinstance(self._ports, GatewayPorts) else self._ports.shards
         room = self._ports.downloads.buffers.take(self.blob.length)
         with trio.move_on_after(self._sources.disk_patience_seconds()):
-            if await self._ports.shards.join(self.blob.digest, room):
+            if await shards.join(self.blob.digest, room):
                 return room.toreadonly()
         self._can_join = False
         return None

@@ -110,7 +110,7 @@ async def test_a_large_put_is_written_directly_and_with_the_given_digests(open_s
         outside = OutsideReader()
         assert await outside.read(key, location, 70_000, 200_000) == shards[1].data[70_000:200_000]
         assert await outside.read(shards[1].digest, location, 0, 1) is None
-        outside._folders[location[0]][0].close_all()
+        outside._folders[location[0]].close_all()
 
 
 @pytest.mark.parametrize(

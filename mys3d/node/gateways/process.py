@@ -37,6 +37,7 @@ from mys3d.ports import GatewayPorts
 from mys3d.ports.downloads import Downloads
 from mys3d.registry import keys
 from mys3d.runtime import meters
+from mys3d.runtime.buffers import Buffers
 from mys3d.web import in_flight
 from mys3d.web.certificate import Certificate, checked_certificate
 from mys3d.web.deadlines import Deadlines
@@ -74,6 +75,7 @@ class Gateway(GatewaySide):
         self._peers: Final = remote.RemotePeers(line)
         self._audit: Final = ForwardedAudit(registry, clock, lambda who, texts: line.tell(NodeSide.audit, who, texts))
         self._recent: Final = remote.RemoteRecent(line, clock)
+        buffers = Buffers()
         ports = GatewayPorts(
             setup.node,
             registry,
@@ -86,12 +88,13 @@ class Gateway(GatewaySide):
             audit=self._audit,
             key_server=remote.RemoteKeyServer(line) if setup.has_key_server else None,
             delegate=self._blobs,
-            downloads=Downloads(limits.gateway_read_ahead_bytes),
+            downloads=Downloads(limits.gateway_read_ahead_bytes, buffers),
         )
         self._suspects: Final = ports.downloads.suspects
         self._suspects.on_added = lambda blob, nodes: line.tell(NodeSide.suspect, blob, nodes)
         vault = Vault(ports.entropy.token(32))  # opens nothing until the first update
-        services = services_of(setup.settings, ports, BufferBudget(limits.gateway_budget_bytes), vault)
+        budget = BufferBudget(limits.gateway_budget_bytes, buffers=buffers)
+        services = services_of(setup.settings, ports, budget, vault)
         self._services: Final = replace(services, access_logs=remote.RemoteAccessLogs(line))
         self._s3: Final = S3Front(partial(dispatch, self._services), recent=self._recent)
         self._proxies: Final = Proxies([ip_network(each) for each in setup.proxies]) if setup.proxies else None

@@ -171,6 +171,10 @@ class RemoteBlobs:
         found = await self._line.call(NodeSide.read_shard, node, digest, number, start, stop)
         return None if found is None else found.data
 
+    async def join(self, digest: Digest, room: memoryview) -> bool:
+        shards = self._coded[digest].shards if await self.is_coded(digest) else {}
+        return await self.files.join(digest, room, [shards[number] for number in sorted(shards)])
+
     async def find_shards(self, node: NodeId, digests: Sequence[Digest]) -> list[FoundShard]:
         for digest in digests:
             self._coded.pop(digest, None)  # it may have copies again

@@ -7,9 +7,11 @@ from dataclasses import dataclass, replace
 from types import SimpleNamespace
 
 import pytest
+import trio
 
 from mys3d.auth.vault import Vault
 from mys3d.blobs.store import BlobStore
+from mys3d.blobs.volume import path_of
 from mys3d.engine.holdings import touch_shards
 from mys3d.engine.shard_holders import put_shards
 from mys3d.erasure.shards import encode
@@ -17,13 +19,15 @@ from mys3d.errors import Rejected
 from mys3d.model.body import InlineBlobs
 from mys3d.model.digest import partition_of
 from mys3d.model.names import GcEpoch
-from mys3d.model.shards import ShardAt, ShardPlace
+from mys3d.model.shards import Shard, ShardAt, ShardPlace
 from mys3d.node.gateways import remote
+from mys3d.node.gateways.calls import Coded
 from mys3d.node.gateways.desk import Desk, Parts
 from mys3d.node.gateways.feed import Feed
 from mys3d.node.gateways.line import Line
 from mys3d.ports import GatewayPorts
 from mys3d.registry.memory import MemoryRows
+from tests.blobs.kernel import Kernel
 from tests.blobs.machine import Machine
 from tests.blobs.sharded import rot_shard
 from tests.coding import content, rotating, set_plan
@@ -79,6 +83,46 @@ async def test_local_shards_are_read_from_their_volumes_after_one_call(gateway):
     assert await gateway.read() == DATA
     assert await gateway.read(100_000) == DATA[100_000:]
     assert gateway.calls == {"locate": 1}
+
+
+@pytest.mark.parametrize("has_nowait", [True, False])
+async def test_a_whole_blob_is_hashed_once_and_not_in_pieces(gateway, monkeypatch, has_nowait):
+    if not has_nowait:
+        monkeypatch.setattr("mys3d.blobs.reader._NOWAIT", 0)
+    monkeypatch.setattr("mys3d.blobs.reader._verify", lambda *_: pytest.fail("a piece was hashed"))
+    assert await gateway.read() == DATA
+
+
+async def test_a_wrong_shard_with_matching_pieces_is_left_out_of_a_whole_blob(gateway):
+    wrong, other = gateway.shards[2], encode(*content(2), [2])[0]
+    assert gateway.store.shards.forget(wrong, GcEpoch(0))
+    await gateway.store.shards.put([(wrong.directory, Shard(BLOB.digest, 2, other.data, other.pieces))], GcEpoch(0))
+    assert await gateway.read() == DATA
+    assert BLOB in gateway.ports.downloads.suspects.blobs
+
+
+@pytest.mark.parametrize("fault", ["removed", "emptied", "not located"])
+async def test_a_blob_whose_volume_cannot_be_read_from_outside_is_read_by_the_node(gateway, fault, tmp_path):
+    locations = {number: gateway.store.locate_shard(BLOB.digest, number) for number in range(8)}
+    _, place = locations.pop(5)
+    if fault != "not located":
+        locations[5] = bytes(tmp_path), place
+    if fault == "emptied":
+        await trio.Path(path_of(tmp_path, place.volume)).touch()
+    gateway.ports.delegate.learn({BLOB.digest: Coded(locations)})
+    assert await gateway.read() == DATA
+    assert gateway.calls["read_shard"] >= 1
+
+
+@pytest.mark.slow
+async def test_a_whole_blob_is_read_around_a_disk_that_hangs(gateway, monkeypatch):
+    kernel = Kernel(cached_count=0, hanging="b")
+    monkeypatch.setattr("mys3d.limits.disk_patience_seconds_min", 0.5)
+    monkeypatch.setattr("os.preadv", kernel.preadv)
+    try:
+        assert await gateway.read() == DATA
+    finally:
+        kernel.released.set()
 
 
 @pytest.mark.slow
