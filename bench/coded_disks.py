@@ -4,7 +4,8 @@ python -m bench.coded_disks --streams 1,4 --rounds 6
 
 The targets share the disks of `bench.disks`, and take turns, forth and back. In its turn a target takes new objects,
 serves each of them twice, and deletes them. The first GET reads from the disks; the second may find the page cache. One
-more round comes first and does not count. Rates are compared with the first target, round by round.
+more round comes first and does not count. It leaves one object behind, because a node of mys3d computes its coding plan
+again whenever it gets its first coded blob or loses its last. Rates are compared with the first target, round by round.
 """
 
 import argparse
@@ -16,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from bench.disks import ROOT, chosen_disks, fresh, minio_on, serve
-from bench.large import Cell, Sample, delete, measure
+from bench.large import STRIDE, Cell, Sample, delete, measure
 from mys3d.bench.figures import ratio_of_pairs, ratio_of_sums
 from mys3d.bench.run import order_of
 from mys3d.bench.sizes import parse_size
@@ -42,6 +43,8 @@ def rows(targets: Sequence[Target], size: int, streams: int, count: int, rounds:
         for target in order_of(targets, number):
             for step, operation in STEPS.items():
                 found[step, target.name].append(measure(target, {}, Cell(operation, size, streams), "coded", count))
+            if not number:
+                measure(target, {}, Cell("put", STRIDE, 1), "kept", 1)
             delete(target, "coded", count)
     for (step, name), samples in found.items():
         yield f"| {step} | {streams} | {name} | {cells(samples[1:], found[step, targets[0].name][1:])} |"
