@@ -15,7 +15,7 @@ from mys3d.ports import Buffer
 T = TypeVar("T")
 
 
-async def encode(blob: BlobRef, data: Buffer, numbers: Iterable[int]) -> list[Shard]:
+async def encode(blob: BlobRef, data: Buffer | list[Buffer], numbers: Iterable[int]) -> list[Shard]:
     """See `erasure.shards.encode`. Raises Damaged."""
     return await _run(blob, partial(shards.encode, blob, data, tuple(numbers)))
 

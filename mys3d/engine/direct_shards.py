@@ -59,8 +59,7 @@ async def write_shards(ports: Ports, blob: BlobRef, data: Sequence[Buffer], touc
         with trio.move_on_after(limits.shard_write_seconds):
             try:
                 if not is_known or not await complete_in(ports, plan, [blob], touch):
-                    whole = data[0] if len(data) == 1 else b"".join(data)
-                    shards = await encode(blob, whole, [slot.number for slot in slots])
+                    shards = await encode(blob, list(data), [slot.number for slot in slots])
                     await put_shards(ports, zip(slots, shards, strict=True), touch)
             except (Unavailable, Damaged) as error:
                 why = str(error)

@@ -27,14 +27,14 @@ _buffers: Final = Buffers(limits.shard_buffers_kept_max, limits.sub_digest_bytes
 _taking: Final = threading.Lock()
 
 
-def encode(blob: BlobRef, data: Buffer, numbers: Iterable[int]) -> list[Shard]:
-    """The shards of a blob with these numbers. Data shards are views of `data`.
+def encode(blob: BlobRef, data: Buffer | list[Buffer], numbers: Iterable[int]) -> list[Shard]:
+    """The shards of a blob with these numbers. `data` may be in pieces. A data shard within one piece is a view of it.
 
     Each shard is hashed before anything is computed from it, and at last the blob is decoded from the parity. So a
     wrong bit from faulty memory or a faulty library is either found here, or when the shard is read. Raises Damaged.
     """
     numbers = tuple(numbers)
-    every: dict[int, Buffer] = dict(enumerate(_split(data, blob.length)))
+    every: dict[int, Buffer] = dict(enumerate(_split(data if isinstance(data, list) else [data], blob.length)))
     parity = [number for number in numbers if number not in every]
     size = shard_bytes(blob.length)
     pieces = {number: piece_digests([every[number]], size) for number in numbers if number in every}
@@ -72,11 +72,31 @@ def _verified(blob: BlobRef, shards: dict[int, Buffer]) -> list[memoryview]:
     return parts
 
 
-def _split(data: Buffer, length: int) -> list[Buffer]:
-    assert len(data) == length, f"expected a blob of {length} bytes, found {len(data)}"
-    size, whole = shard_bytes(length), memoryview(data)
-    parts = [whole[number * size : (number + 1) * size] for number in DATA_NUMBERS]
-    return [part if len(part) == size else bytes(part).ljust(size, b"\0") for part in parts]
+def _split(pieces: Sequence[Buffer], length: int) -> list[Buffer]:
+    assert sum(map(len, pieces)) == length, f"expected a blob of {length} bytes, found {sum(map(len, pieces))}"
+    size = shard_bytes(length)
+    shares: list[list[memoryview]] = [[] for _ in DATA_NUMBERS]
+    position = 0
+    for piece in (*pieces, bytes(size * len(shares) - length)):
+        rest = memoryview(piece)
+        while rest:
+            part = rest[: size - position % size]
+            shares[position // size].append(part)
+            rest, position = rest[len(part) :], position + len(part)
+    return [share[0] if len(share) == 1 else _joined(share, size) for share in shares]
+
+
+def _joined(parts: Sequence[memoryview], size: int) -> memoryview:
+    shard, position = _room(size), 0
+    for part in parts:
+        shard[position : position + len(part)] = part
+        position += len(part)
+    return shard
+
+
+def _room(size: int) -> memoryview:
+    with _taking:
+        return _buffers.take(size)
 
 
 def _derive(shards: Mapping[int, Buffer], wanted: Sequence[int]) -> dict[int, Buffer]:
@@ -84,7 +104,6 @@ def _derive(shards: Mapping[int, Buffer], wanted: Sequence[int]) -> dict[int, Bu
     if not wanted:
         return {}
     held = tuple(sorted(shards))
-    with _taking:
-        results = [_buffers.take(len(shards[held[0]])) for _ in wanted]
+    results = [_room(len(shards[held[0]])) for _ in wanted]
     isal.fastest()(reference.factors_of(held, tuple(wanted)), [shards[number] for number in held], results)
     return dict(zip(wanted, results, strict=True))

@@ -28,6 +28,27 @@ def test_a_shard_does_not_depend_on_the_others_that_are_made():
     assert encode(blob, data, [11, 3]) == [encode(blob, data, range(16))[number] for number in (11, 3)]
 
 
+@pytest.mark.parametrize("length", [limits.coded_bytes_min, limits.MIB])
+@pytest.mark.parametrize("piece_bytes", [1000, 65_552, limits.MIB // 8, 400_000])
+def test_a_blob_in_pieces_has_the_same_shards(length, piece_bytes):
+    blob, data = content(2, length)
+    pieces = [data[start : start + piece_bytes] for start in range(0, length, piece_bytes)]
+    assert encode(blob, [b"", *pieces, b""], range(10)) == encode(blob, data, range(10))
+
+
+def test_only_a_shard_that_spans_pieces_is_copied():
+    blob, data = content(2, limits.MIB)
+    first, second = data[:200_000], data[200_000:]
+    owners = [shard.data.obj for shard in encode(blob, [first, second], range(8))]
+    assert [owner is first or owner is second for owner in owners] == [True, False, *[True] * 6]
+
+
+def test_the_padding_is_zeros_in_a_buffer_that_was_used_before():
+    encode(*content(1, 600_064), range(16))
+    blob, data = content(2, 600_001)
+    assert bytes(encode(blob, data, [7])[0].data) == data[7 * shard_bytes(blob.length) :] + bytes(63)
+
+
 @pytest.mark.parametrize(("number", "at"), [(0, 0), (7, -1), (8, 5), (8, -1)])
 def test_a_wrong_bit_is_found_even_in_the_padding(number, at):
     blob, data = content(3)
