@@ -6,6 +6,7 @@ nothing about the disk: the caller asks the owner.
 
 import os
 import threading
+import time
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
@@ -31,10 +32,11 @@ Location = tuple[bytes, Place]  # the folder of the volumes, and the record
 class _Folder(Shelf):
     """Opens volumes for reading when they are first needed. Implements `joining.Disk`."""
 
-    def __init__(self, path: Path, threads: trio.CapacityLimiter) -> None:
+    def __init__(self, path: Path) -> None:
         super().__init__(limits.gateway_volumes_open_max)
         self.reader: Final = Reader(self)
-        self._threads: Final = threads
+        self._threads: Final = trio.CapacityLimiter(limits.blob_reads_waiting_max)  # a hanging disk keeps only its own
+        self._began: Final[dict[int, float]] = {}  # when each thread that is joining a blob began its read here
         self._path: Final = path
         self._opening: Final = threading.Lock()
 
@@ -52,7 +54,14 @@ class _Folder(Shelf):
         return self.reader.prefetches
 
     def with_reader(self, read: Callable[[Reader, Part], T], part: Part, /) -> T:
-        return read(self.reader, part)
+        self._began[threading.get_ident()] = time.monotonic()
+        try:
+            return read(self.reader, part)
+        finally:
+            del self._began[threading.get_ident()]
+
+    def is_stalled(self) -> bool:
+        return any(time.monotonic() - began >= limits.disk_stalled_seconds for began in list(self._began.values()))
 
     async def read_in_thread(self, read: Callable[[], T], /) -> T:
         return await trio.to_thread.run_sync(read, limiter=self._threads, abandon_on_cancel=True)
@@ -68,7 +77,6 @@ class OutsideReader:
     def __init__(self) -> None:
         self._folders: Final[dict[bytes, _Folder]] = {}
         self._joiner: Final = Joiner()
-        self._threads: Final = trio.CapacityLimiter(limits.blob_reads_waiting_max)
 
     async def read(self, key: Key, location: Location, start: int, stop: int) -> Bytes | None:
         """Return verified bytes [start, stop), cut to the record's length. None: they cannot be read there."""
@@ -85,12 +93,13 @@ class OutsideReader:
         return data
 
     async def join(self, digest: Digest, room: memoryview, locations: Sequence[Location]) -> bool:
-        """As `Joiner.join`."""
-        return await self._joiner.join(digest, room, [(self._folder(name), place) for name, place in locations])
+        """As `Joiner.join`. A stalled disk is not tried, since each thread that waits for it keeps a whole blob."""
+        records = [(self._folder(name), place) for name, place in locations]
+        return await self._joiner.join(digest, room, [each for each in records if not each[0].is_stalled()])
 
     def _folder(self, name: bytes) -> _Folder:
         if name not in self._folders:
-            self._folders[name] = _Folder(Path(os.fsdecode(name)), self._threads)
+            self._folders[name] = _Folder(Path(os.fsdecode(name)))
         return self._folders[name]
 
     async def run(self) -> None:

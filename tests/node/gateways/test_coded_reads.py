@@ -1,6 +1,7 @@
 """A gateway reads coded blobs: over a real line, from real volumes."""
 
 import socket
+import sys
 from collections import Counter
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
@@ -28,7 +29,7 @@ from mys3d.node.gateways.line import Line
 from mys3d.ports import GatewayPorts
 from mys3d.registry.memory import MemoryRows
 from tests.blobs.kernel import Kernel
-from tests.blobs.machine import Machine
+from tests.blobs.machine import Machine, until
 from tests.blobs.sharded import rot_shard
 from tests.coding import content, rotating, set_plan
 from tests.grid import read_small
@@ -114,6 +115,37 @@ async def test_a_blob_whose_volume_cannot_be_read_from_outside_is_read_by_the_no
     assert gateway.calls["read_shard"] >= 1
 
 
+needs_linux = pytest.mark.skipif(sys.platform != "linux", reason="finds the disk of a read in /proc")
+
+
+@needs_linux
+@pytest.mark.slow
+async def test_many_downloads_are_read_around_a_disk_that_hangs_and_later_ones_do_not_join(gateway, monkeypatch):
+    kernel = Kernel(cached_count=0, hanging="b")
+    monkeypatch.setattr("mys3d.limits.blob_reads_waiting_max", 4)
+    monkeypatch.setattr("mys3d.limits.disk_patience_seconds_min", 0.5)
+    monkeypatch.setattr("mys3d.limits.disk_hung_seconds", 600)
+    monkeypatch.setattr("os.preadv", kernel.preadv)
+    results = []
+
+    async def download() -> None:
+        results.append(await gateway.read() == DATA)
+
+    try:
+        with trio.fail_after(60):
+            async with trio.open_nursery() as nursery:
+                for _ in range(12):
+                    nursery.start_soon(download)
+        assert results == [True] * 12
+        delegate = gateway.ports.delegate
+        await until(lambda: any(folder.is_stalled() for folder in delegate.files._folders.values()))
+        with trio.fail_after(60):
+            assert not await delegate.join(BLOB.digest, memoryview(bytearray(BLOB.length)))
+    finally:
+        kernel.released.set()
+
+
+@needs_linux
 @pytest.mark.slow
 async def test_a_whole_blob_is_read_around_a_disk_that_hangs(gateway, monkeypatch):
     kernel = Kernel(cached_count=0, hanging="b")
