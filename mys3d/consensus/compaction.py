@@ -50,7 +50,7 @@ class Compaction:
             self._due.set()
         applied_count = raft.last_applied - log.first_index
         # Before it is full: a full log refuses proposals until the next trim.
-        is_over = log.entries_bytes > limits.log_bytes_max * 3 // 4 or len(log) > limits.log_entries_max
+        is_over = log.entries_bytes > limits.log_bytes_max * 3 // 4 or len(log) > limits.log_entries_max * 15 // 16
         if not is_over and applied_count <= self.keep_entries + self.keep_entries // 2:
             return
         floor = raft.last_applied - self.keep_entries

@@ -58,7 +58,7 @@ assert peer_queue_bytes_max >= bulk_frame_bytes_max + peer_pushed_bytes_max
 assert peer_queue_bytes_max > peer_unsent_bytes_max + peer_served_bytes_max
 assert peer_ping_seconds < peer_silence_seconds
 assert log_keep_entries <= log_keep_entries_max
-assert log_keep_entries_max * 3 // 2 < log_entries_max
+assert log_keep_entries_max * 3 // 2 <= log_entries_max * 15 // 16
 assert snapshot_piece_bytes <= bulk_frame_bytes_max
 assert 2 * audit_answer_bytes_max <= control_frame_bytes_max
 assert 2 * recent_answer_bytes_max <= control_frame_bytes_max

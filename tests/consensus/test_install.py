@@ -6,6 +6,7 @@ from collections import deque
 import pytest
 import trio
 
+from mys3d import limits
 from mys3d.consensus.disk import NO_OP, Work
 from mys3d.errors import OutcomeUnknown, Unavailable
 from mys3d.registry.outcomes import Applied
@@ -213,6 +214,14 @@ class TestRunning:
         back = await three.start(node)
         await three.until(lambda: back.installer.installs_count)
         assert not faults
+
+    async def test_writes_go_on_while_a_snapshot_is_being_sent(self, three, builders, autojump_clock, monkeypatch):
+        monkeypatch.setattr(limits, "log_entries_max", 64)
+        leader = await three.leader()
+        await leader.propose(builders.bucket("before"))
+        await leader.on_open_snapshot(0)
+        for number in range(200):
+            await leader.propose(builders.bucket(f"b{number}"))
 
 
 async def test_a_disk_that_fails_in_an_install_ends_the_node(builders, autojump_clock):
