@@ -53,6 +53,8 @@ class Compaction:
         is_over = log.entries_bytes > limits.log_bytes_max * 3 // 4 or len(log) > limits.log_entries_max * 15 // 16
         if not is_over and applied_count <= self.keep_entries + self.keep_entries // 2:
             return
+        if is_over and applied_count < len(log) // 8 and raft.last_applied < raft.ready_index():
+            return  # it is catching up, and would flush the rows for every few entries that it applies
         floor = raft.last_applied - self.keep_entries
         held = self.held_index()
         if is_over:

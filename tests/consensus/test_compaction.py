@@ -39,6 +39,9 @@ class Engine:
         self.is_stale = self.is_installing = False
         self.voters_row = Voters(frozenset({"n1"}))
 
+    def ready_index(self):
+        return self.log.last_index
+
 
 def looked(log, applied, keep, held=None):
     compaction = Compaction(Engine(log, applied), keep, lambda: held)
@@ -81,6 +84,22 @@ def test_a_log_that_is_full_of_entries_to_apply_is_left_alone():
     log = Log(last=limits.log_entries_max + 5)
     looked(log, 1, keep=10)
     assert log.first_index == 1
+
+
+def test_a_node_that_catches_up_trims_its_full_log_in_large_steps():
+    log = Log(last=limits.log_entries_max)
+    looked(log, 100, keep=10)
+    assert log.first_index == 1
+    looked(log, limits.log_entries_max // 4, keep=10)
+    assert log.first_index == limits.log_entries_max // 4
+
+
+def test_a_full_log_with_nothing_to_apply_makes_what_room_it_can():
+    log = Log(last=limits.log_entries_max)
+    engine = Engine(log, 100)
+    engine.ready_index = lambda: 100
+    Compaction(engine, 10, lambda: None).look()
+    assert log.first_index == 100
 
 
 def test_a_node_without_its_rows_trims_nothing():
