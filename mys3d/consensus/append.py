@@ -7,6 +7,7 @@ entry at a time until one matches; a probe without a reply is repeated without i
 Source: Ongaro 2014, chapter 3; etcd-io/raft progress states.
 """
 
+from collections.abc import Sequence
 from typing import Final
 
 from pysyncobj.node import Node
@@ -16,6 +17,7 @@ from mys3d.consensus.anatomy import LEADER, Anatomy, append_entries_seconds, bat
 from mys3d.consensus.clocks import Clocks
 from mys3d.consensus.membership import is_sound
 from mys3d.consensus.messages import AppendEntries, AppendReply, Entry, HigherTerm
+from mys3d.consensus.spill import Spill
 from mys3d.consensus.window import Window
 from mys3d.ports import Clock
 
@@ -34,6 +36,7 @@ class Replication(Anatomy):
     probing: set[Node]
     windows: dict[Node, Window]
     full: set[Node]  # nodes whose log takes no entries now
+    spill: Spill  # entries are sent through it: it adds those before the log that were kept for a member
     is_send_due: bool = False
     needs_snapshot: bool = False  # the leader does not hold the entry that follows our log any more
     leader_seen_at: float = -1e9
@@ -201,17 +204,17 @@ class Replication(Anatomy):
 
     def _send_to(self, node: Node, is_heartbeat: bool, frames: _Frames) -> None:
         """Send up to four frames; equal frames are encoded once for all nodes."""
-        log = self.log
+        spill, first = self.spill, self.spill.first_index
         is_probe = node in self.probing
         following = self.next_index[node]
-        if following <= self.log.first_index and not is_heartbeat:
+        if following <= first and not is_heartbeat:
             return  # it needs a snapshot, and a heartbeat says so
         is_repeated = is_probe and self._probed.get(node) == (self.term, following)
         if is_repeated and not is_heartbeat:
             return  # the reply to this probe is under way; a heartbeat repeats it
         last = self.sendable_to(node)
         window = self.windows[node]
-        if (window.is_full() or is_repeated or node in self.full) and following <= last:
+        if (window.is_full() or is_repeated or node in self.full or spill.is_unread(following)) and following <= last:
             if not is_heartbeat:
                 return
             last = following - 1  # send only a heartbeat: entries would wait in a queue, or be dropped
@@ -223,13 +226,13 @@ class Replication(Anatomy):
             self.transport.send_frame(node, frame)
             if is_probe:
                 self._probed[node] = (self.term, following)
-            if is_probe or following <= log.first_index:
+            if is_probe or following <= first:
                 return
             following += count
             self.next_index[node] = following
             if count:
                 window.sent(following - 1, len(frame), self._now())
-            if following > last or window.is_full():
+            if following > last or window.is_full() or spill.is_unread(following):
                 return
         self.is_send_due = True
 
@@ -239,21 +242,21 @@ class Replication(Anatomy):
             return
         for node in sorted(self.voters | self.learners, key=_id):
             match = self.match_index.get(node, 0)
-            if node in self.connected and match > 0 and match >= self.log.first_index:
-                beat = AppendEntries(self.term, self.commit_index, match, self.term_at(match), ())
+            if node in self.connected and match > 0 and match >= self.spill.first_index:
+                beat = AppendEntries(self.term, self.commit_index, match, self.spill.term_at(match), ())
                 self.transport.send(node, beat)
 
     def _frame(self, following: int, last: int, is_probe: bool, is_heartbeat: bool, most: int) -> tuple[int, bytes]:
         """Return how many entries from `following` to `last` go into one frame, and the frame."""
-        log = self.log
-        if following <= log.first_index:
+        spill = self.spill
+        if following <= spill.first_index:
             return 0, messages.encode(AppendEntries(self.term, self.commit_index, 0, 0, ()))
         count = 1 if is_probe else entries_max
-        entries = _fitting(log.between(following, min(following + count, last + 1)), most)
+        entries = _fitting(spill.between(following, min(following + count, last + 1)), most)
         previous = following - 1
         is_quiet = not entries and not is_heartbeat and not is_probe
         message = AppendEntries(
-            self.term, self.commit_index, previous, self.term_at(previous), tuple(entries), is_quiet
+            self.term, self.commit_index, previous, spill.term_at(previous), tuple(entries), is_quiet
         )
         return len(entries), messages.encode(message)
 
@@ -302,7 +305,7 @@ def _is_run(message: AppendEntries) -> bool:
     return True
 
 
-def _fitting(entries: list[Entry], most: int) -> list[Entry]:
+def _fitting(entries: Sequence[Entry], most: int) -> Sequence[Entry]:
     size = 0
     for count, entry in enumerate(entries):
         size += len(entry[0]) + _OVERHEAD

@@ -2,8 +2,8 @@
 
 Applied entries leave the memory first; the journal's segments follow once the rows are flushed, off the loop. Law: the
 disk loses only entries that the flushed store holds, and keeps those that memory holds; memory loses only applied ones.
-A follower that needs an entry which is not in memory fetches a snapshot, though the entry may still be on disk. A
-change of voters is flushed at once: a node that loses its journal reads in its rows who the other voters are.
+A follower that needs an entry which is neither in memory nor spilled fetches a snapshot, though the journal may still
+have it. A change of voters is flushed at once: a node that loses its journal reads in its rows who the others are.
 
 RocksDB keeps a tombstone of each removed row until it is compacted, and a list has to skip the tombstones where it
 begins. In files they trigger a compaction (store.py); in memory they would stay until eight megabytes of other rows
@@ -32,6 +32,7 @@ class Compaction:
     raft: Raft
     keep_entries: int
     held_index: Callable[[], int | None]  # a snapshot of this index is being sent: keep what follows it, within bounds
+    before_trim: Callable[[int], None] = lambda floor: None
     cuts_count: int = 0
     _due: trio.Event = field(default_factory=trio.Event)
     _disk_first: int = field(init=False)
@@ -62,6 +63,7 @@ class Compaction:
         elif held is not None:
             floor = min(floor, held)
         if floor > log.first_index:
+            self.before_trim(floor)
             log.trim(floor)
         if log.first_index > self._disk_first:
             self._due.set()

@@ -32,6 +32,7 @@ from mys3d.consensus.purge import Purge
 from mys3d.consensus.raft import Answer, Raft
 from mys3d.consensus.read_index import ReadIndex
 from mys3d.consensus.snapshot import Snapshots, SnapshotStore
+from mys3d.consensus.spilling import Spilling
 from mys3d.consensus.store_faults import StoreDamaged, again
 from mys3d.consensus.ticker import Sync, Ticker
 from mys3d.consensus.transport import RaftTransport
@@ -122,8 +123,9 @@ class Consensus:
         self._damaged = trio.Event()
         self._handed_over_at = self._compared_clocks_at = 0.0
         self.raft.start(applied)
-        self.compaction = Compaction(self.raft, log_keep_entries, self.snapshots.held_index)
-        self._purge = Purge(self.raft, store, self.snapshots, self.installer, sync, self.ticker.wake)
+        self.spilling = Spilling(self.raft, store, clock, self.ticker.wake)
+        self.compaction = Compaction(self.raft, log_keep_entries, self.snapshots.held_index, self.spilling.before_trim)
+        self._purge = Purge(self.raft, store, self.snapshots, self.spilling, self.installer, sync, self.ticker.wake)
 
     @property
     def is_stale(self) -> bool:
@@ -150,6 +152,7 @@ class Consensus:
                 nursery.start_soon(self.compaction.run, self._store.flush, self._sync, self.ticker.wake)
                 nursery.start_soon(self.installer.run, self._wire, self.ticker, self._sync)
                 nursery.start_soon(self.snapshots.expire)
+                nursery.start_soon(self.spilling.run, self._sync)
                 nursery.start_soon(compaction.sweep, self._store, self._sync)
                 task_status.started()
         finally:
@@ -378,6 +381,7 @@ class Consensus:
         self.read_index.pump()
         self.proposer.pump()
         self.applier.wake()
+        self.spilling.look()
         self.compaction.look()
         self.installer.look()
         self._note_leader()

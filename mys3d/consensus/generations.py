@@ -17,6 +17,7 @@ import structlog
 
 from mys3d import limits
 from mys3d.consensus.generation_files import CHECKPOINT_PREFIX, FILE_NAME, INCOMING_PREFIX, GenerationFiles
+from mys3d.consensus.scratch import ScratchFile
 from mys3d.consensus.snapshot import SnapshotUnusable
 from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
@@ -123,6 +124,11 @@ class GenerationStore:
         """Freeze a copy out of hard links, flushed. Raises Unavailable. For a thread."""
         _, path = self._copied(lambda store, path: store.checkpoint(path))
         return Checkpoint(path)
+
+    def scratch(self) -> ScratchFile:
+        """Open an empty temporary file. Raises Unavailable. For a thread."""
+        self._require_mounted()
+        return ScratchFile(self._files.path, self._free_bytes)
 
     def prove(self) -> None:
         """Read all current rows from the disk again, past every cache. For a thread, at any time.

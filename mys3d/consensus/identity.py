@@ -115,8 +115,8 @@ class Identity(Election):
 
     def report_lost_entries(self, node: Node) -> None:
         match = self.match_index[node]
-        if match >= self.log.first_index:
-            self.transport.send(node, Rejoin(self.term, match, self.term_at(match)))
+        if match >= self.spill.first_index:
+            self.transport.send(node, Rejoin(self.term, match, self.spill.term_at(match)))
 
     def on_rejoin(self, node: Node, message: Rejoin) -> None:
         """Raises JournalForgot when the leader is right."""

@@ -16,6 +16,7 @@ from mys3d import limits
 from mys3d.consensus.install import Installer
 from mys3d.consensus.raft import Raft
 from mys3d.consensus.snapshot import Snapshots, SnapshotStore
+from mys3d.consensus.spilling import Spilling
 from mys3d.consensus.ticker import Sync, result_of
 from mys3d.errors import Unavailable
 from mys3d.messages import Message
@@ -28,6 +29,7 @@ class Purge:
     raft: Raft
     store: SnapshotStore
     snapshots: Snapshots
+    spilling: Spilling
     installer: Installer
     sync: Sync
     wake: Callable[[], None]
@@ -55,6 +57,8 @@ class Purge:
         self._awaited = Message("consensus.files-rewritten")
         await self.sync(self.store.purge)
         await self.snapshots.discard()
+        self.spilling.discard()
+        await self._until(lambda: not self.spilling.has_dropped_file, Message("consensus.journal-disk"))
         while names := await result_of(self.sync, self.store.unpurged):
             await self._pause(Message("consensus.readers-of", name=names[0]))
         return not self.installer.is_busy and self.installer.installs_count == installs_count

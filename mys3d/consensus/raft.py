@@ -29,6 +29,7 @@ from mys3d.consensus.identity import Identity, Life
 from mys3d.consensus.journal import Journal
 from mys3d.consensus.membership import Voters
 from mys3d.consensus.messages import Entry, Forward, ForwardReply
+from mys3d.consensus.spill import Spill
 from mys3d.consensus.transport import RaftTransport
 from mys3d.model.names import NodeId
 from mys3d.ports import Clock
@@ -79,6 +80,7 @@ class Raft(Identity):
         self.probing = set()
         self.windows = {}
         self.full = set()
+        self.spill = Spill(journal)
         self._probed = {}
         self._counted = set()
         self._behind = set()

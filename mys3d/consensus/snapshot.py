@@ -1,7 +1,7 @@
 """Copies of the registry: made for other nodes, fetched from them.        Floor: driver. Called by: consensus, install.
 
 Law: a copy never changes while it is sent; there are at most two, shared by all nodes that need one; a copy that is no
-longer read is removed. The log keeps the entries that follow a copy in use, within its limits.
+longer read is removed. The log keeps the entries that follow a copy in use, within its limits; then they are spilled.
 """
 
 import re
@@ -66,6 +66,16 @@ class Incoming(Protocol):
     def abandon(self) -> None: ...
 
 
+class Scratch(Protocol):
+    """A temporary file. Every method waits for the disk; the first two raise Unavailable."""
+
+    def append(self, data: bytes) -> None: ...
+
+    def read(self, start: int, stop: int) -> bytes: ...
+
+    def close(self) -> None: ...
+
+
 class SnapshotStore(Store, Protocol):
     """A store that can be copied and replaced. Methods that wait for the disk run in a thread, one at a time."""
 
@@ -85,6 +95,10 @@ class SnapshotStore(Store, Protocol):
 
     def export(self) -> Export:
         """Waits for the disk. Raises Unavailable."""
+        ...
+
+    def scratch(self) -> Scratch:
+        """Open an empty temporary file. Waits for the disk. Raises Unavailable."""
         ...
 
     def prove(self) -> None:

@@ -4,7 +4,7 @@ from typing import Final
 
 from mys3d.limits.requests import key_bytes_max
 from mys3d.limits.storage import buffer_bytes
-from mys3d.limits.units import KIB, MIB
+from mys3d.limits.units import GIB, KIB, MIB
 
 # --- Registry and consensus -------------------------------------------------------------------------------------
 command_bytes_max: Final = 128 * KIB  # The size of a command, which is one entry of the Raft log.
@@ -167,6 +167,14 @@ snapshot_quiet_seconds: Final = 5.0  # It is dropped after this idle time if ano
 snapshots_kept_max: Final = 2  # Registry snapshots that a node keeps at a time. Several nodes may fetch the same one.
 snapshot_files_max: Final = 10_000  # Files in a registry snapshot.
 snapshot_rest_seconds: Final = 1.0  # The pause between attempts to fetch a registry snapshot.
+# The size of the spill: log entries that the leader keeps in a temporary file for members that catch up.
+spill_bytes_max: Final = 4 * GIB
+spill_free_divisor: Final = 4  # The spill takes at most the free space of its disk divided by this.
+spill_page_bytes: Final = 1 * MIB  # The size of the entries of the spill that are written and read together.
+spill_pages_max: Final = 16_384  # Pages of the spill, each of which keeps about 300 bytes in memory.
+spill_pages_cached_max: Final = 8  # Pages of the spill that are in memory to be sent. Further members wait.
+# The spill is dropped when more than this still waits for its disk at the next truncation of the log.
+spill_unwritten_bytes_max: Final = 16 * MIB
 # The time to remove deleted bodies from journal and registry; a rewrite under way is finished.
 purge_seconds: Final = 60.0
 purge_look_seconds: Final = 0.05  # The interval between two checks at what a purge waits for.

@@ -17,6 +17,7 @@ class Rows:
     def __init__(self, rows=None):
         self.rows, self.history, self.flushed = {}, [], 0
         self.stalls = 0
+        self.scratches = []
         self.listed_deletes_count = 0
         self.damage = None
         self.generation, self.durable_generation, self.generations = "g-0", "g-0", {}
@@ -61,6 +62,10 @@ class Rows:
 
     def export(self):
         return RowsExport(self.rows)
+
+    def scratch(self):
+        self.scratches.append(RowsScratch())
+        return self.scratches[-1]
 
     def prove(self):
         """Nothing is damaged under a cache here."""
@@ -108,6 +113,21 @@ class RowsExport:
 
     def read(self, file, start, stop):
         return self.data[file][start:stop]
+
+    def close(self):
+        self.is_closed = True
+
+
+class RowsScratch:
+    def __init__(self):
+        self.data, self.is_closed = bytearray(), False
+
+    def append(self, data):
+        self.data += data
+
+    def read(self, start, stop):
+        assert not self.is_closed
+        return bytes(self.data[start:stop])
 
     def close(self):
         self.is_closed = True

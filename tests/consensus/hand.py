@@ -1,6 +1,7 @@
 """A world without an event loop: the clock, the lanes, the disks and the order of everything are moved by hand."""
 
 from collections import deque
+from contextlib import suppress
 from random import Random
 
 from mys3d.consensus import messages
@@ -127,6 +128,15 @@ class Hand:
             if not raft.is_stale:
                 self.nodes[node].compaction.flushed(raft.last_applied)
 
+    def spill(self, node):
+        """One step of moving spilled entries between memory and their file."""
+
+        async def at_once(work):
+            work()
+
+        with suppress(StopIteration):
+            self.nodes[node].spilling.step(at_once).send(None)
+
     def lose_rows(self, node):
         """The directory of the registry of a node that is down is gone."""
         self.rows[node] = Rows()
@@ -216,6 +226,8 @@ class Hand:
             self.begin(node)
         self.finish(node)
         self.apply(node)
+        if self.make is Consensus:
+            self.spill(node)
 
     def apply(self, node):
         while self.nodes[node].applier.apply_slice():

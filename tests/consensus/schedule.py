@@ -87,6 +87,8 @@ class Fuzz:
             self.world.finish(node)
         if self.random.random() < 0.7:
             self.world.nodes[node].applier.apply_slice()
+            if self.is_ours:
+                self.world.spill(node)
         if self.world.works[node] is None and self.is_waiting(node) and self.random.random() < 0.3:
             self.install(node)
 

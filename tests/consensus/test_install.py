@@ -7,6 +7,7 @@ import pytest
 import trio
 
 from mys3d import limits
+from mys3d.consensus import install
 from mys3d.consensus.disk import NO_OP, Work
 from mys3d.errors import OutcomeUnknown, Unavailable
 from mys3d.registry.outcomes import Applied
@@ -222,6 +223,45 @@ class TestRunning:
         await leader.on_open_snapshot(0)
         for number in range(200):
             await leader.propose(builders.bucket(f"b{number}"))
+
+    @pytest.mark.parametrize("has_lost_rows", [False, True])
+    async def test_one_slow_snapshot_is_enough_under_many_logs_of_writes(
+        self, three, builders, autojump_clock, monkeypatch, has_lost_rows
+    ):
+        monkeypatch.setattr(limits, "log_entries_max", 64)
+        monkeypatch.setattr(limits, "spill_page_bytes", 2000)
+        monkeypatch.setattr(limits, "snapshot_idle_seconds", 2.0)
+        node = await self.away(three, builders, count=0)
+        leader = await three.leader()
+        if has_lost_rows:
+            await self.lose_rows(three, builders, node)
+        else:
+            await self.write(leader, builders, range(30))
+        fetch = install.fetch
+
+        async def slow_fetch(*arguments):
+            received = await fetch(*arguments)
+            await trio.sleep(2 * limits.snapshot_idle_seconds)
+            return received
+
+        monkeypatch.setattr(install, "fetch", slow_fetch)
+        back = await three.start(node, members=builders.nodes[:3])
+        await self.write(leader, builders, range(100, 400), 0.02)
+        assert back.installer.installs_count == 1 and not back.installer.is_busy
+        assert b"bucket:b399" in await three.agree()
+        await three.until(lambda: [file.is_closed for file in three.rows[leader.node].scratches] == [True])
+
+    async def lose_rows(self, cluster, builders, node):
+        await cluster.start(node)
+        await self.write(await cluster.leader(), builders, range(30), 0.02)
+        cluster.kill(node)
+        cluster.rows[node] = builders.Rows()
+
+    async def write(self, leader, builders, numbers, pause_seconds=0.0):
+        for number in numbers:
+            await leader.propose(builders.bucket(f"b{number}"))
+            assert len(leader.raft.log) < limits.log_entries_max
+            await trio.sleep(pause_seconds)
 
 
 async def test_a_disk_that_fails_in_an_install_ends_the_node(builders, autojump_clock):

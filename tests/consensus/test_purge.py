@@ -166,3 +166,20 @@ async def test_entries_that_are_not_committed_stay_in_the_journal(files, autojum
     with pytest.raises(Unavailable, match="entries to be committed"):
         await leader.purge()
     assert files.holders(leader.node, KEPT) == {"journal"}
+
+
+async def test_a_purge_drops_the_spilled_entries(nursery, autojump_clock):
+    cluster = Cluster(nursery, sync=at_once, keep=5)
+    for node in (A, B, C):
+        await cluster.start(node, initial=(A, B, C))
+    leader = await cluster.leader()
+    await leader.propose(bucket("first"))
+    behind = next(found for found in cluster.nodes.values() if found is not leader)
+    behind.raft.is_log_full = lambda: True
+    await trio.sleep(1)
+    for number in range(30):
+        await leader.propose(bucket(f"bucket-{number}"))
+    (file,) = cluster.rows[leader.node].scratches
+    assert b"bucket-3" in file.data and not file.is_closed
+    await leader.purge()
+    assert file.is_closed and not leader.raft.spill.pages

@@ -13,7 +13,7 @@ from mys3d.consensus.journal import Journal
 from mys3d.consensus.raft import Raft
 from mys3d.consensus.read_index import ReadIndex
 from mys3d.consensus.segments import JournalDamaged
-from tests.consensus.disks import SimulatedDisk
+from tests.consensus.disks import RowsScratch, SimulatedDisk
 from tests.consensus.schedule import Fuzz, ReadingFuzz, Shape
 from tests.consensus.stock import Disk, Stock
 
@@ -67,6 +67,17 @@ def test_the_schedules_let_learners_join_be_promoted_and_demoted(hand):
         joined += len(fuzz.nodes) - fuzz.shape.voters - fuzz.shape.learners
     assert changes == {True, False}
     assert joined >= 2
+
+
+@pytest.mark.slow
+def test_the_schedules_send_spilled_entries(hand, monkeypatch):
+    reads, read = [], RowsScratch.read
+    monkeypatch.setattr(RowsScratch, "read", lambda *arguments: reads.append(1) or read(*arguments))
+    for seed in range(SEEDS_MAX):
+        Fuzz(hand, seed).run(STEPS)
+        if reads:
+            return
+    pytest.fail(f"the schedules of {SEEDS_MAX} seeds read no page")
 
 
 @pytest.mark.slow

@@ -67,7 +67,7 @@ NEVER_IN_THE_CONSOLE = (
     "node/identity/", "node/mirrors/keeper.py", "node/mirrors/starting.py", "peers/identity.py",
     # The log.
     "consensus/applier.py", "consensus/comparing.py", "consensus/mirrors/snapshots.py", "consensus/snapshot.py",
-    "console/sign_in/user_info.py", "web/certificate.py",
+    "consensus/scratch.py", "consensus/spilling.py", "console/sign_in/user_info.py", "web/certificate.py",
     # Drivers for tests.
     "blobs/memory", "consensus/memory.py", "peers/memory.py", "ports/",
 )  # fmt: skip

@@ -12,6 +12,8 @@ from typing import Final, TypeVar
 
 from mys3d.consensus.generations import Checkpoint, Incoming, Received
 from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, is_fault_of_disk
+from mys3d.consensus.mirrors.threads import in_background
+from mys3d.consensus.scratch import ScratchFile
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
@@ -49,6 +51,27 @@ class MirrorExport:
             if self._is_closed:
                 raise Unavailable("the snapshot is not kept any more") from error
             raise
+
+
+class MirrorScratch:
+    """Implements snapshot.Scratch."""
+
+    def __init__(self, mirrors: MirrorList, mirror: Mirror, file: ScratchFile) -> None:
+        self._mirrors: Final = mirrors
+        self._mirror: Final = mirror
+        self._file: Final = file
+
+    def append(self, data: bytes) -> None:
+        _on(self._mirrors, self._mirror, partial(self._file.append, data))
+
+    def read(self, start: int, stop: int) -> bytes:
+        return _on(self._mirrors, self._mirror, partial(self._file.read, start, stop))
+
+    def close(self) -> None:
+        try:
+            _on(self._mirrors, self._mirror, self._file.close)
+        except Unavailable:  # its mirror is lost and may hang, but an open file would keep the disk mounted
+            in_background(self._file.close)
 
 
 class MirrorReceived:
@@ -101,6 +124,11 @@ class MirrorIncoming:
 def export_of(mirrors: MirrorList, export: Callable[[Mirror], Checkpoint]) -> MirrorExport:
     """Freeze a copy on the first mirror that can. For a thread. Raises Unavailable."""
     return MirrorExport(mirrors, *_on_first(mirrors, export))
+
+
+def scratch_of(mirrors: MirrorList) -> MirrorScratch:
+    """Open a temporary file on the first mirror that can. For a thread. Raises Unavailable."""
+    return MirrorScratch(mirrors, *_on_first(mirrors, lambda mirror: mirror.store.scratch()))
 
 
 def incoming_of(mirrors: MirrorList, files: tuple[SnapshotFile, ...], flush: Flush) -> MirrorIncoming:

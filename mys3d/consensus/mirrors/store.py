@@ -22,7 +22,14 @@ from mys3d.consensus.applier import Writes
 from mys3d.consensus.generations import Checkpoint
 from mys3d.consensus.mirrors.mirror_list import Mirror, MirrorList, is_fault_of_disk
 from mys3d.consensus.mirrors.readers import FailoverReader, FailoverSnapshot
-from mys3d.consensus.mirrors.snapshots import MirrorExport, MirrorIncoming, export_of, incoming_of
+from mys3d.consensus.mirrors.snapshots import (
+    MirrorExport,
+    MirrorIncoming,
+    MirrorScratch,
+    export_of,
+    incoming_of,
+    scratch_of,
+)
 from mys3d.consensus.store_faults import StoreDamaged, StoreStalled, StoreStuck
 from mys3d.errors import Unavailable, message_of
 from mys3d.messages import Message
@@ -142,6 +149,9 @@ class MirroredStore:
 
     def export(self) -> MirrorExport:
         return export_of(self._mirrors, self.export_one)
+
+    def scratch(self) -> MirrorScratch:
+        return scratch_of(self._mirrors)
 
     def prove(self) -> None:
         """Read the rows of every mirror from its disk, one after the other. Raises StoreDamaged, Unavailable."""

@@ -75,3 +75,14 @@ async def test_a_read_of_a_snapshot_that_was_removed_costs_no_mirror(two):
     with pytest.raises(Unavailable, match="not kept"):
         export.read(0, 0, 1)
     assert two.set.places == (two.a, two.b)
+
+
+async def test_a_temporary_file_is_on_one_mirror_and_ends_with_it(two):
+    file = two.store.scratch()
+    file.append(b"entries")
+    assert file.read(2, 5) == b"tri"
+    assert two.store.distrust("a row is damaged")
+    file.close()
+    other = two.store.scratch()
+    other.append(b"more")
+    other.close()
