@@ -14,12 +14,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from rocksdict import BlockBasedOptions, Cache, Options, Rdict, WriteBatch, WriteOptions
+from rocksdict import BlockBasedOptions, Cache, Options, Rdict, ReadOptions, WriteBatch, WriteOptions
 
 from mys3d import limits
 from mys3d.blobs.record import Key, is_shard, record_bytes, shard_key
 from mys3d.errors import Unavailable
 from mys3d.filesystem.rocksdb_errors import Cause, cause_of
+from mys3d.filesystem.rocksdb_rows import rows_while
 from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
@@ -34,6 +35,7 @@ _SHARDS: Final = b"t"  # the totals of shards; absent if there never was one
 STATE: Final = b"s"  # the one row about the index itself
 _VOLUME: Final = b"v"  # one row for each volume that rows of blobs point into
 PLACE: Final = struct.Struct("<IQIBQ")  # volume, offset, length, flags, touch
+_FLAGS_AT: Final = struct.calcsize("<IQI")
 POSITION: Final = struct.Struct("<I16sIQQ")  # format, directory, volume, offset, blobs count
 _TOTALS: Final = struct.Struct("<QQQ")  # as `ShardTotals`
 _USE: Final = struct.Struct("<QQ")  # bytes of held records, quarantined records
@@ -99,6 +101,8 @@ class Index:
         self._get = self._rows.get
         self._unlogged = WriteOptions()
         self._unlogged.disable_wal = True  # type: ignore[method-assign, assignment]  # the stub declares a method
+        self._uncached = ReadOptions()  # for scans, which would push the blocks of lookups out of the cache
+        self._uncached.fill_cache(False)  # type: ignore[call-arg]  # the stub lacks the argument
         self.position = Position(0, 0)
         self.blobs_count = 0  # whole copies that are held
         self.shards = ShardTotals()
@@ -225,11 +229,10 @@ class Index:
         rows = self._scan(start, stop) if self.has_shards else ()
         return [(key[1:], Place._make(PLACE.unpack(row))) for key, row in rows]
 
-    def between(self, first: Digest, last: Digest) -> Iterator[Digest]:
+    def between(self, first: Digest, last: Digest) -> list[Digest]:
         """The blobs held from `first` to `last`, in digest order."""
-        for key, row in self._scan(BLOB + first, BLOB + last + b"\x00"):
-            if not PLACE.unpack(row)[3] & QUARANTINED:
-                yield Digest(key[1:])
+        rows = self._scan(BLOB + first, BLOB + last + b"\x00")
+        return [Digest(key[1:]) for key, row in rows if not row[_FLAGS_AT] & QUARANTINED]
 
     def records_between(self, first: Digest, last: Digest) -> Iterator[tuple[BlobRef, bool]]:
         """The blobs with a record from `first` to `last`, and whether each is held."""
@@ -312,16 +315,10 @@ class Index:
     def _scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         """Yield the rows of [start, stop). RocksDB ends early at a block that it cannot read: only `status` tells."""
         with translated(self._path):
-            rows = self._rows.iter()
-            rows.seek(start)
-            while rows.valid():
-                key = rows.key()
-                assert isinstance(key, bytes), "the index is opened in raw mode"
-                if key >= stop:
-                    return
-                yield key, rows.value()
-                rows.next()
-            rows.status()
+            cursor = self._rows.iter(self._uncached)
+            cursor.seek(start)
+            yield from rows_while(cursor, cursor.next, stop.__gt__)
+            cursor.status()
 
 
 class _Change:

@@ -5,14 +5,14 @@ kept in memory are those of the last write.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from itertools import chain, islice, takewhile
-from operator import itemgetter
+from itertools import chain, islice
 from typing import Final
 
 from rocksdict import Rdict, RdictIter, ReadOptions
 
 from mys3d import limits
 from mys3d.consensus.store_faults import Faults, StoreDamaged
+from mys3d.filesystem.rocksdb_rows import rows_while
 from mys3d.registry import keys
 
 # Rows that nearly every request or command reads.
@@ -38,7 +38,6 @@ _KEPT: Final = frozenset(
         keys.VOTERS,
     )
 )
-_ROW: Final = itemgetter(1, 2)
 _MEMBERS: Final = keys.stretch(keys.MEMBERS)
 
 
@@ -149,9 +148,7 @@ class SnapshotReader:
         step, is_inside = (cursor.prev, start.__le__) if reverse else (cursor.next, stop.__gt__)
         self._owner = me
         self._seek_first(start, stop, reverse=reverse)
-        # A step to each row but the first, then its key and its value: no Python code runs between them.
-        steps, inside = chain((None,), iter(step, me)), takewhile(is_inside, iter(cursor.key, None))
-        found = map(_ROW, zip(steps, inside, iter(cursor.value, None), strict=False))
+        found = rows_while(cursor, step, is_inside)
         while len(rows := list(islice(found, count))) == count:
             yield rows
             if self._owner is not me:
