@@ -5,9 +5,10 @@ anyone; a row exists only while the count is above 0. A blob that leaves one lis
 never passes through 0.
 """
 
+from bisect import bisect_right
 from collections.abc import Collection, Sequence
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -23,10 +24,11 @@ from mys3d.registry.transaction import Reader, Transaction
 _STEP: Final = 389  # coprime to 1,024: partitions are looked at from all over the digests
 _BLOBS_MIN: Final = 2_000  # enough to estimate the size of all; where there are fewer, all are counted
 _BLOBS_MAX: Final = 20_000  # that are read of one partition; how far they reach into it tells how many it has
+_SCANNED_PER_BLOB: Final = 2  # rows that a scan may read instead of one lookup
 _SPAN: Final = 2**64 // limits.partitions_count  # of a partition, in the first eight bytes of digests
 
 
-class Reference(msgspec.Struct, frozen=True, array_like=True):
+class Reference(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """How many bodies name a blob. The row exists only while it is more than 0."""
 
     format: int
@@ -41,6 +43,22 @@ _reference: Final = decoder(Reference).decode
 def reference(reader: Reader, digest: Digest) -> Reference | None:
     row = reader.get(keys.reference(digest))
     return None if row is None else _reference(row)
+
+
+def references_of(reader: Reader, digests: Sequence[Digest]) -> dict[bytes, Reference]:
+    """The rows of these blobs, which are in digest order, and perhaps of others between them.
+
+    One scan costs a fifth of the lookups if they are most blobs of their range. It ends early if they are not.
+    """
+    if not digests:
+        return {}
+    rows_max = _SCANNED_PER_BLOB * len(digests)
+    rows = list(islice(reader.scan(keys.reference(digests[0]), keys.reference(digests[-1]) + b"\x00"), rows_max))
+    found = {key[1:]: _reference(row) for key, row in rows}
+    if len(rows) == rows_max:
+        rest = digests[bisect_right(digests, rows[-1][0][1:]) :]
+        found |= {digest: row for digest in rest if (row := reference(reader, digest)) is not None}
+    return found
 
 
 def put_reference(tx: Transaction, blob: BlobRef, count: int, form: Form = Form.COPIES) -> None:
@@ -144,10 +162,29 @@ def referenced(reader: Reader, partition: Partition, after: Digest | None, limit
 
 def with_forms(reader: Reader, partition: Partition, after: Digest | None, limit: int) -> list[tuple[BlobRef, Form]]:
     """As `referenced`, each with its form."""
+    found = ((Digest(key[1:]), _reference(row)) for key, row in _rows(reader, partition, after, limit))
+    return [(BlobRef(digest, each.length), each.form) for digest, each in found]
+
+
+class FormPage(NamedTuple):
+    """The blobs of one form among some rows of a partition."""
+
+    blobs: list[BlobRef]
+    rows_count: int
+    last: Digest | None  # of any form; None: there was no row
+
+
+def of_form(reader: Reader, partition: Partition, after: Digest | None, limit: int, form: Form) -> FormPage:
+    """Read at most `limit` rows of a partition, after `after`, in digest order."""
+    rows = _rows(reader, partition, after, limit)
+    blobs = [BlobRef(Digest(key[1:]), each.length) for key, row in rows if (each := _reference(row)).form is form]
+    return FormPage(blobs, len(rows), Digest(rows[-1][0][1:]) if rows else None)
+
+
+def _rows(reader: Reader, partition: Partition, after: Digest | None, limit: int) -> list[tuple[bytes, bytes]]:
     start, stop = keys.references(partition)
     rows = reader.scan(start if after is None else max(start, keys.reference(after) + b"\x00"), stop)
-    found = ((Digest(key[1:]), _reference(row)) for key, row in islice(rows, limit))
-    return [(BlobRef(digest, each.length), each.form) for digest, each in found]
+    return list(islice(rows, limit))
 
 
 def average_partition(

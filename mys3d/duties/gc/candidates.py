@@ -149,8 +149,10 @@ class Search:
         self.records_count += len(copies) + sum(map(len, shards.values()))
         found: list[Unwanted] = []
         keeps_copies = bool(copies) and self.wants.keeps_copies(partition)
-        for digest in sorted({*copies, *shards}):
-            row = references.reference(self._reader, digest)
+        digests = sorted({*copies, *shards}) if shards else list(copies)
+        rows = references.references_of(self._reader, digests)
+        for digest in digests:
+            row = rows.get(digest)
             is_kept = keeps_copies and row is not None and row.form is Form.COPIES
             if digest in shards or not is_kept:
                 copy_bytes = 0 if is_kept else copies.get(digest, 0)

@@ -20,6 +20,7 @@ from typing import Final, NamedTuple, TypeVar
 import trio
 
 from mys3d import limits
+from mys3d.duties.cluster_load import ClusterLoad
 from mys3d.duties.duty import Duty, caught_up
 from mys3d.duties.gc import surplus
 from mys3d.duties.gc.candidates import Candidates, Search, Walk
@@ -92,6 +93,8 @@ class Collector:
         self._parked: Final[dict[Partition, _Parked]] = {}
         self._left: Final[dict[Partition, _Left]] = {}
         self._marks_count = 0  # in all of `_left`
+        self._load: Final = ClusterLoad(ports)
+        self._applied_index = 0  # at the last rest
         self.duty: Final = Duty(ports, "collection", self._look, self._rest_seconds)
 
     def hurry(self) -> None:
@@ -203,7 +206,7 @@ class Collector:
         return skipped
 
     async def _walk_marked(self, epoch: GcEpoch) -> None:
-        """A walk over a large store takes hours. The candidates of other partitions do not wait for its end."""
+        """A walk over a large store takes long. The candidates of other partitions do not wait for its end."""
         total = len(self._unwalked)
         walk = Walk(self._unwalked, _records_count(self._ports.blobs.usage()))
         visit: _Visit | None = None  # None: between two partitions
@@ -230,8 +233,12 @@ class Collector:
                 sifted_at = trio.current_time()
 
     async def _rest(self, started: float) -> None:
-        took = 0.0 if started < self._hurried_until else trio.current_time() - started
-        await trio.sleep(min(limits.gc_rest_factor * took, limits.gc_rest_seconds_max))
+        """Rest only while this node has requests, or applies the writes of others."""
+        before, self._applied_index = self._applied_index, queries.applied(self._ports.registry.view())[0]
+        is_busy = self._load.is_busy or before != self._applied_index
+        took = trio.current_time() - started if is_busy and started >= self._hurried_until else 0.0
+        factor = limits.gc_walk_rest_factor if self._unwalked else limits.gc_rest_factor
+        await trio.sleep(min(factor * took, limits.gc_rest_seconds_max))
 
     def _begin(self, partition: Partition) -> _Visit:
         """After a look that comes late in its round, the next round may follow at once."""

@@ -10,7 +10,8 @@ from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from contextlib import suppress
 from functools import partial
-from itertools import chain, islice
+from itertools import chain, compress, count, islice, pairwise
+from operator import gt
 from typing import Final
 
 import trio
@@ -440,11 +441,8 @@ def _with_copies(blobs: Sequence[BlobRef], reader: Reader) -> list[BlobRef]:
     return [blob for blob in blobs if queries.form_of(reader, blob.digest) is Form.COPIES]
 
 
-def _ascending(blobs: Sequence[BlobRef]) -> list[list[BlobRef]]:
+def _ascending(blobs: Sequence[BlobRef]) -> list[Sequence[BlobRef]]:
     """Split where the digests stop ascending: a page ends one partition and begins another, in any order."""
-    runs: list[list[BlobRef]] = []
-    for blob in blobs:
-        if not runs or blob.digest < runs[-1][-1].digest:
-            runs.append([])
-        runs[-1].append(blob)
-    return runs
+    digests = [blob.digest for blob in blobs]
+    starts = [0, *compress(count(1), map(gt, digests, digests[1:])), len(blobs)]
+    return [blobs[start:stop] for start, stop in pairwise(starts) if start < stop]

@@ -12,7 +12,7 @@ from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
 from mys3d.model.shards import Form
 from mys3d.ports import Ports
-from mys3d.registry import queries
+from mys3d.registry import references
 from mys3d.registry.transaction import Reader
 
 
@@ -45,11 +45,11 @@ def next_references(cursor: Cursor, limit: int, form: Form) -> Callable[[Reader]
         found: list[BlobRef] = []
         left_count = limit
         for position, partition in enumerate(partitions):
-            rows = queries.with_forms(reader, partition, after, left_count)
-            found += [blob for blob, its_form in rows if its_form is form]
-            left_count -= len(rows)
+            page = references.of_form(reader, partition, after, left_count, form)
+            found += page.blobs
+            left_count -= page.rows_count
             if not left_count:
-                return found, Cursor(partitions[position:], rows[-1][0].digest)
+                return found, Cursor(partitions[position:], page.last)
             after = None
         return found, None
 

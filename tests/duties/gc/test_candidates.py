@@ -230,3 +230,45 @@ async def test_a_large_partition_is_walked_in_small_pages(make_grid, monkeypatch
     assert [page.partition for page in pages if page.ends_partition] == [0, 1023]
     assert max(len(page.found) for page in pages) < 2 * step
     assert len(pages) < 2 * count / step
+
+
+async def test_a_walk_looks_up_no_row_of_a_range_that_this_node_holds(make_grid, autojump_clock, monkeypatch) -> None:
+    grid, names = await make_grid(1), digests(30, partition=7)
+    await hold(grid, names)
+    await name(grid, "named", names[:25])
+    collector = await collector_of(grid)
+    reads = count_reads(grid, monkeypatch)
+    await collector.walk()
+    assert (reads["rows"], grid[0].ports.garbage.blobs_count) == (0, 5)
+
+
+async def test_a_walk_does_not_scan_many_rows_for_few_records(make_grid, monkeypatch) -> None:
+    grid, names = await make_grid(1), sorted(digests(30, partition=7))
+    await name(grid, "named", names[:-1])
+    held, reads = [names[0], names[15], names[-1]], count_reads(grid, monkeypatch)
+    rows = references.references_of(grid[0].ports.registry.view(), held)
+    assert [each in rows for each in held] == [True, True, False]
+    assert len(rows) < 10 and reads["rows"] == 2
+
+
+@pytest.mark.parametrize("load", ["none", "requests", "writes of other nodes"])
+async def test_a_walk_rests_only_while_there_is_other_work(make_grid, autojump_clock, monkeypatch, load: str) -> None:
+    monkeypatch.setattr(limits, "gc_step_blobs", 1)
+    grid = await make_grid(1)
+    for partition in range(10):
+        await hold(grid, digests(1, partition))
+    collector, registry, steps = await collector_of(grid), grid[0].ports.registry, []
+    scan = registry.scan
+
+    async def slow_scan(query):
+        steps.append(await trio.sleep(0.01))
+        grid[0].ports.pace.requested_bytes += load == "requests"
+        if load == "writes of other nodes":
+            await registry.propose(ChangeSettings())
+        return await scan(query)
+
+    monkeypatch.setattr(registry, "scan", slow_scan)
+    began = trio.current_time()
+    await collector.walk()
+    factor = (trio.current_time() - began) / (0.01 * len(steps)) - 1
+    assert factor < 1 if load == "none" else factor > limits.gc_walk_rest_factor / 2
