@@ -140,8 +140,8 @@ gather_seconds_max: Final = 0.005
 gather_count_max: Final = 32  # It begins earlier once this many requests wait for it. More would save little.
 rows_ahead_max: Final = 64  # Rows that a scan of a snapshot reads at once.
 compare_rows_max: Final = 20_000  # Rows in one comparison of the nodes: about 25 ms of a thread.
-# The interval between comparisons of the nodes: a million rows are compared in 25 minutes.
-compare_tick_seconds: Final = 30.0
+compare_step_seconds: Final = 2.0  # The pause between two ranges: a million rows are compared in two minutes.
+compare_tick_seconds: Final = 30.0  # The pause after the last range, and after one for which a member was too busy.
 idle_pause_seconds: Final = 86_400.0  # Comparisons and epochs of an idle cluster begin again after this.
 compare_wait_seconds: Final = 5.0  # The other nodes have this long to report their checksum.
 compared_kept_max: Final = 8  # Checksums that a node remembers.

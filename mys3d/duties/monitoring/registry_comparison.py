@@ -72,7 +72,12 @@ class Comparison:
         self._ports: Final = ports
         self._idleness: Final = Idleness(ports)
         self._ends_left = 0  # how often the last row has to be reached before all were compared since the last news
-        self.duty: Final = Duty(ports, "comparison", self._go_on, limits.compare_tick_seconds, leader_only=True)
+        self._is_midway = False  # the last step left further rows, and no member was too busy for it
+        self.duty: Final = Duty(ports, "comparison", self._go_on, self._rest_seconds, leader_only=True)
+
+    def _rest_seconds(self) -> float:
+        is_midway, self._is_midway = self._is_midway, False
+        return limits.compare_step_seconds if is_midway else limits.compare_tick_seconds
 
     async def _go_on(self) -> None:
         """Compare the range after the last one. Every node remembers it, so a new leader continues there."""
@@ -84,7 +89,9 @@ class Comparison:
             self._ends_left = 2 if start else 1
         if self._ends_left:
             finding = await self.step(start)
-            if not self._idleness.others.keys().isdisjoint(finding.silent):  # it is there, and was not compared
+            was_late = not self._idleness.others.keys().isdisjoint(finding.silent)  # it is there, and was not compared
+            self._is_midway = bool(finding.next_start) and not was_late
+            if was_late:
                 self._ends_left = 2
             if not finding.next_start:
                 self._ends_left -= 1
@@ -119,11 +126,11 @@ class Comparison:
         named: dict[NodeId, Compared] = {}
         with trio.move_on_after(limits.compare_wait_seconds):
             while len(named) < len(members):
+                await trio.sleep(_look_seconds)
                 for node in members:
                     found = None if node in named else await self._ask(node, index)
                     if found is not None:
                         named[node] = found
-                await trio.sleep(_look_seconds)
         return named
 
     async def _ask(self, node: NodeId, index: LogIndex) -> Compared | None:

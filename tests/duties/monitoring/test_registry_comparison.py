@@ -1,6 +1,7 @@
 """Which nodes have other rows than most, and how that is reported."""
 
 from collections.abc import Awaitable, Callable
+from itertools import pairwise
 from typing import Any
 
 import msgspec
@@ -141,8 +142,32 @@ async def test_a_new_leader_continues_the_walk_of_the_one_before(
     first = await Comparison(grid[0].ports).step(b"")
     grid.cluster.isolate(grid.ids[0])
     await nursery.start(run_duties, [Comparison(node.ports).duty for node in grid.nodes[1:]])
-    await trio.sleep(1.5 * limits.compare_tick_seconds)
+    await trio.sleep(limits.compare_tick_seconds + limits.compare_step_seconds / 2)
     assert first.next_start and starts == [b"", first.next_start]
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+async def test_ranges_follow_each_other_quickly_unless_a_member_is_too_busy(
+    make_grid: MakeGrid,
+    nursery: trio.Nursery,
+    autojump_clock: MockClock,
+    monkeypatch: pytest.MonkeyPatch,
+    is_late: bool,
+) -> None:
+    monkeypatch.setattr(limits, "compare_rows_max", 4)
+    grid = await make_grid(3)
+    ranges_count = len(await Comparison(grid[0].ports).compare_all())
+    if is_late:
+        grid.cluster.pause(grid.ids[2])
+    times: list[float] = []
+    grid[0].ports.registry.subscribe(lambda _: times.append(trio.current_time()), [CompareRows])
+    await nursery.start(run_duties, [Comparison(grid[0].ports).duty])
+    await trio.sleep(4 * limits.compare_tick_seconds)
+    pauses = [later - earlier for earlier, later in pairwise(times)]
+    if is_late:
+        assert min(pauses) > limits.compare_tick_seconds
+    else:
+        assert len(pauses) >= ranges_count > 2 and max(pauses) < 1.5 * limits.compare_step_seconds
 
 
 async def test_without_a_majority_nothing_is_compared_and_the_duty_goes_on(
