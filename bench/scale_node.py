@@ -49,12 +49,12 @@ class RunningNode:
 
     def __init__(self, data: Path) -> None:
         self.data: Final = data
-        port = free_ports(1)
+        port = self.port = free_ports(1)  # of S3; the admin port is the next
         self.target: Target
         words = [sys.executable, "-m", "mys3d", "start", "--data", str(data), "--port", str(port)]
         words += ["--bind", HOST, "--name", "scale", "--log-level", "warning", "--until-stdin-closes"]
         environ = {name: text for name, text in os.environ.items() if not name.startswith(("MYS3D_", "S3_", "DB_"))}
-        environ |= {"S3_ACCESSKEY": KEYS.access_key, "S3_SECRETKEY": KEYS.secret_key}
+        environ |= {"S3_ACCESSKEY": KEYS.access_key, "S3_SECRETKEY": KEYS.secret_key, "MYS3D_METRICS_OPEN": "true"}
         self._log: Final = data.parent / f"{data.name}.log"
         began = time.monotonic()
         with self._log.open("wb") as log:

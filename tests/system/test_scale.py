@@ -9,6 +9,7 @@ from bench.scale_fill import BEFORE_NEIGHBOURS, body_of, key_of, neighbour_of, s
 from bench.scale_loads import deletes
 from bench.scale_node import BUCKET, KEYS, RunningNode, disk_bytes
 from bench.scale_snapshot import snapshot
+from bench.scale_walks import walks
 from mys3d.bench.load import Bounds, run
 from mys3d.bench.workload import list_page
 from mys3d.consensus.generations import GenerationStore
@@ -26,6 +27,7 @@ def test_what_was_filled_in_is_listed_read_deleted_and_frozen(tmp_path: Path) ->
         node.fill(iter(neighbours), 512, lambda done: say(f"{done}"))
     running = RunningNode(side.data)
     try:
+        assert walks(running, is_busy=True).keys() == {"repair", "garbage collection"}
         client = s3_client(f"http://{running.target.endpoints[0]}", KEYS.access_key, KEYS.secret_key)
         for key in (key_of(0), key_of(299), key_of(300), key_of(1_499), neighbours[0]):
             assert client.get_object(Bucket=BUCKET, Key=key)["Body"].read() == body_of(key, 512)
