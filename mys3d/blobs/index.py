@@ -11,6 +11,7 @@ import struct
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -25,6 +26,7 @@ from mys3d.messages import Message
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import DIGEST_BYTES, HIGHEST, LOWEST, Digest
 from mys3d.model.names import Partition
+from mys3d.runtime.caches import index_cache_bytes
 
 FORMAT: Final = 2
 QUARANTINED: Final = 1  # flag of a row: the record is damaged, so the blob is not held; a later put rewrites it
@@ -387,13 +389,19 @@ def _open(path: Path) -> Rdict:
     options.set_keep_log_file_num(2)
     options.set_max_open_files(256)
     table = BlockBasedOptions()
-    table.set_block_cache(Cache(limits.index_cache_bytes))
+    table.set_block_cache(shared_cache())
     table.set_bloom_filter(10, False)
     options.set_block_based_table_factory(table)
     if _marker(path).exists():
         raise IndexLost(Message("blobs.index-marked", path=path))
     with translated(path):
         return Rdict(str(path), options, {"default": options})  # or it is reopened without our cache and filters
+
+
+@cache
+def shared_cache() -> Cache:
+    """The block cache of all indexes of this process."""
+    return Cache(index_cache_bytes())
 
 
 @contextlib.contextmanager

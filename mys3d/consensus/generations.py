@@ -208,7 +208,9 @@ class GenerationStore:
     def adopt(self, generation: str) -> None:
         """Serve the rows of a generation that was received and switched to. Never waits."""
         self._retired.append((self._store, self._files.directory(self.generation)))
+        self._store.set_standby(True)
         self._store = self._received.pop(generation)
+        self._store.set_standby(False)
         self.live = self._store.live
         self.generation = generation
 
@@ -324,6 +326,7 @@ def _read_through(path: Path) -> RocksStore:
     """Open a store and read every row: each block's checksum is verified, and damage raises."""
     store = RocksStore(path)
     try:
+        store.set_standby(True)  # until it is adopted: the current store still has its cache
         store.read_through()
         store.flush()
     except BaseException:

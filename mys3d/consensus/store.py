@@ -40,6 +40,7 @@ from mys3d.messages import Message
 from mys3d.model.names import LogIndex, Term
 from mys3d.registry import keys
 from mys3d.registry.queries import applied
+from mys3d.runtime.caches import registry_cache_bytes
 
 _BLOCK: Final = 32 * limits.KIB
 _HEAD: Final = struct.Struct("<IHB")  # masked CRC-32C, length, kind
@@ -107,7 +108,7 @@ class RocksStore:
         self._unlogged: Final = WriteOptions()
         self._unlogged.disable_wal = True  # type: ignore[method-assign, assignment]  # its stub takes it for a method
         self._unlogged.no_slowdown = True
-        self._cache: Final = Cache(limits.registry_cache_bytes)
+        self._cache: Final = Cache(registry_cache_bytes())
         try:
             self._rows: Final = _opened(path, self._cache, is_read_only=is_read_only)
         except Exception as error:
@@ -153,8 +154,8 @@ class RocksStore:
         self.listed_deletes_count += deletes_count
 
     def set_standby(self, is_standby: bool) -> None:
-        """A store that is only written needs hardly any cache."""
-        self._cache.set_capacity(limits.standby_cache_bytes if is_standby else limits.registry_cache_bytes)
+        """A store that is only written, or read through once, needs hardly any cache."""
+        self._cache.set_capacity(limits.standby_cache_bytes if is_standby else registry_cache_bytes())
 
     def flush(self) -> None:
         """Return once everything written is on disk. Waits for the disk: call it in a thread. Raises Unavailable."""
@@ -216,6 +217,7 @@ class RocksStore:
         try:
             copy = RocksStore(path, is_read_only=True)
             try:
+                copy.set_standby(True)
                 copy.read_through()
             finally:
                 copy.close()
@@ -281,7 +283,7 @@ def _reopening(path: Path, cache: Cache) -> Options | None:
 
 
 def _options(cache: Cache) -> Options:
-    """Small in memory: small buffers, a bounded block cache that holds the index blocks as well, two threads."""
+    """Small buffers, a bounded block cache that holds the index blocks as well, two threads."""
     options = Options(raw_mode=True)
     options.create_if_missing(True)
     options.set_write_buffer_size(limits.registry_buffer_bytes)

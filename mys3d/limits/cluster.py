@@ -104,10 +104,14 @@ quarantined_stores_max: Final = 2  # Damaged stores kept aside for rescue: the n
 quarantine_period_ms: Final = 3600 * 1000
 quarantined_journals_max: Final = 2  # Journals that could not be trusted, kept aside for rescue: the newest ones.
 registry_buffer_bytes: Final = 8 * MIB  # Registry rows in memory: lost in a crash, replayed from the journal.
-registry_cache_bytes: Final = 8 * MIB  # The block cache of the registry. Flushes fill it, so all of it is in use soon.
+# The smallest block cache of the registry. Flushes fill it, so all of it is in use soon.
+registry_cache_bytes: Final = 8 * MIB
+cache_memory_bytes_min: Final = 2 * GIB  # With more memory than this, the caches of registry and blob indexes grow.
+cache_growth_divisor: Final = 16  # Together they grow by the further memory divided by this.
+cache_growth_bytes_max: Final = 1 * GIB  # The most by which they grow.
 # The partition size of the index and filter of a file: as large as a block of rows.
 registry_index_piece_bytes: Final = 4 * KIB
-standby_cache_bytes: Final = 1 * MIB  # The cache of a mirror of the registry that is not read.
+standby_cache_bytes: Final = 1 * MIB  # The cache of a mirror or a copy of the registry that serves no requests.
 # A metadata mirror counts as lost when its journal takes this much longer than another's.
 mirror_hang_seconds: Final = 4.0
 # A mirror counts as lost when its flush takes this much longer, or it accepts no rows for this long.

@@ -109,8 +109,7 @@ reclaim_seconds: Final = 5.0  # The space of deleted blobs is freed this often: 
 punches_waiting_max: Final = 10_000  # Dead records remembered for punching; the rest is left to compaction.
 index_buffer_bytes: Final = 4 * MIB  # Index rows in memory: lost in a crash, read again from the volumes.
 index_rows_max: Final = 10_000  # Rows in one batch while an index is rebuilt: bounds its memory.
-# The cache of the blob index. It is small: lookups by digest are random, and the page cache serves them as well.
-index_cache_bytes: Final = 4 * MIB
+index_cache_bytes: Final = 4 * MIB  # The smallest block cache that the blob indexes of all directories share.
 # The largest reserve of free space. A directory becomes read-only below its reserve.
 disk_reserve_bytes_max: Final = 2 * GIB
 disk_reserve_bytes_min: Final = 64 * MIB  # The smallest reserve of free space.

@@ -6,11 +6,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from mys3d import limits
 from mys3d.blobs.index import Index, IndexLost, Place, Position, Use, remove
 from mys3d.model.body import BlobRef
 from mys3d.model.digest import Digest
 from mys3d.model.names import Partition
+from mys3d.runtime.caches import index_cache_bytes
 
 OURS = b"d" * 16
 A, B = Digest(b"a" * 32), Digest(b"b" * 32)
@@ -37,7 +37,7 @@ def test_a_reopened_index_keeps_its_cache_and_bloom_filters(tmp_path: Path) -> N
         Index(tmp_path, OURS).close()
     options = (tmp_path / "LOG").read_text()
     assert "filter_policy: bloomfilter" in options
-    assert f"capacity : {limits.index_cache_bytes}" in options
+    assert f"capacity : {index_cache_bytes()}" in options
 
 
 def test_a_later_record_replaces_an_earlier_one_and_is_counted_once(index: Index) -> None:

@@ -12,6 +12,7 @@ from mys3d.consensus.snapshot import SnapshotUnusable
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.errors import Unavailable
 from mys3d.ports import SnapshotFile
+from mys3d.runtime.caches import registry_cache_bytes
 
 
 @pytest.fixture
@@ -217,3 +218,14 @@ def test_no_snapshot_is_written_into_an_empty_mount_point(tmp_path: Path) -> Non
             work()
     store.close()
     assert list(point.iterdir()) == []
+
+
+def test_only_the_current_generation_has_a_large_cache(store, other):
+    def capacity(reader):
+        return reader._rows.property_int_value("rocksdb.block-cache-capacity")
+
+    old, received = store.reader(), receive(store, other)
+    assert (capacity(old), capacity(received.reader)) == (registry_cache_bytes(), limits.standby_cache_bytes)
+    store.switch(received.generation)
+    store.adopt(received.generation)
+    assert (capacity(old), capacity(store.reader())) == (limits.standby_cache_bytes, registry_cache_bytes())

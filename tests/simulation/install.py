@@ -30,6 +30,7 @@ from mys3d import limits
 from mys3d.auth import cluster_keys
 from mys3d.blobs import space, volume
 from mys3d.blobs.committer import Committer
+from mys3d.blobs.index import shared_cache
 from mys3d.blobs.file_systems import Holes
 from mys3d.blobs.index import Index
 from mys3d.blobs.store import BlobStore
@@ -175,6 +176,7 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
         id(rocksdict.WriteBatch): rocks.WriteBatch,
         id(rocksdict.Checkpoint): rocks.Checkpoint,
         id(rocksdict.AccessType): rocks.AccessType,
+        id(shared_cache): rocks.Options,  # or it would keep a simulated cache for the real indexes of later tests
         id(own_thread): lambda: nullcontext(in_thread),
         id(Worker): threads.Worker,
         id(Committer): threads.LoopCommitter,

@@ -14,6 +14,7 @@ from blake3 import blake3
 
 from mys3d import limits
 from mys3d.node.gateways.calls import Load
+from mys3d.runtime.caches import growth_bytes
 from mys3d.runtime.cgroups import cgroups, memory_bytes, text_of
 
 IS_SUPPORTED: Final = hasattr(os, "memfd_create") and hasattr(os, "sched_getaffinity")
@@ -52,7 +53,7 @@ class Machine:
     def gateways_max(self) -> int:
         """One for each further core, as far as a memory limit has room for them."""
         size = memory_bytes(self._root)
-        fitting = (size - limits.gateway_node_memory_bytes) // limits.gateway_memory_bytes
+        fitting = (size - limits.gateway_node_memory_bytes - growth_bytes(size)) // limits.gateway_memory_bytes
         return max(0, min(math.floor(self.cores() - 0.5), fitting, limits.gateways_max))
 
     def idle_seconds(self) -> float:
