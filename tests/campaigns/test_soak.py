@@ -4,8 +4,9 @@ Run by `make soak`. Needs no root. The first three minutes fill caches and pools
 """
 
 import itertools
+import resource
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 from random import Random
@@ -142,7 +143,17 @@ def run(cluster: Cluster, seconds: float, seed: int) -> None:
     verdict.conclude()
 
 
+@pytest.fixture
+def small_machine() -> Iterator[None]:
+    """The nodes inherit this limit, and size their caches as on a machine with 2 GiB. Larger ones fill for longer."""
+    before = resource.getrlimit(resource.RLIMIT_RSS)
+    resource.setrlimit(resource.RLIMIT_RSS, (2 * 2**30, before[1]))
+    yield
+    resource.setrlimit(resource.RLIMIT_RSS, before)
+
+
 @pytest.mark.campaign
+@pytest.mark.usefixtures("small_machine")
 def test_ten_minutes_of_load_leak_nothing(loopback_cluster: Callable[..., Cluster], seed: int, scale: float) -> None:
     run(loopback_cluster(3), SECONDS * scale, seed)
 
