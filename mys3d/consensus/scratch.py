@@ -6,6 +6,7 @@ journal, registry and blobs may need the same disk.
 
 import os
 import tempfile
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -24,11 +25,13 @@ class ScratchFile:
         self._directory: Final = directory
         self._free_bytes: Final = free_bytes
         self._length = 0
+        # A call that hangs is abandoned. If the file were closed under it, it would go on with a reused descriptor.
+        self._in_use: Final = threading.Lock()
         with self._translated():
             self._file: Final = tempfile.TemporaryFile(dir=directory, buffering=0)  # noqa: SIM115 # until `close`
 
     def append(self, data: bytes) -> None:
-        with self._translated():
+        with self._in_use, self._translated():
             free = self._free_bytes(self._directory)
             room = (free + self._length - limits.snapshot_reserve_bytes) // limits.spill_free_divisor
             if self._length + len(data) > room:
@@ -37,16 +40,16 @@ class ScratchFile:
         self._length += len(data)
 
     def read(self, start: int, stop: int) -> bytes:
-        with self._translated():
+        with self._in_use, self._translated():
             return os.pread(self._file.fileno(), stop - start, start)
 
     def close(self) -> None:
-        with suppress(OSError):  # nothing of it is needed any more
+        with self._in_use, suppress(OSError):  # nothing of it is needed any more
             self._file.close()
 
     @contextmanager
     def _translated(self) -> Iterator[None]:
         try:
             yield
-        except OSError as error:
+        except (OSError, ValueError) as error:  # the second: it was closed while this call waited
             raise Unavailable(f"a temporary file in {self._directory} cannot be used: {error}") from error
