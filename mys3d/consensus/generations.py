@@ -49,6 +49,7 @@ class GenerationStore:
         self._free_bytes: Final = free_bytes
         self.generation = self._files.open()
         self._store = RocksStore(self._files.directory(self.generation))
+        self._store.set_standby(False)
         self.live = self._store.live  # what `reader` returns
         sync_folder(path)  # RocksDB syncs the files in a directory that it creates, but not the directory's own name
         self._disk = threading.Lock()  # held by everything that must not run while a store is closed

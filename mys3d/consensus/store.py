@@ -108,7 +108,7 @@ class RocksStore:
         self._unlogged: Final = WriteOptions()
         self._unlogged.disable_wal = True  # type: ignore[method-assign, assignment]  # its stub takes it for a method
         self._unlogged.no_slowdown = True
-        self._cache: Final = Cache(registry_cache_bytes())
+        self._cache: Final = Cache(limits.registry_cache_bytes)  # it grows once the store serves requests
         try:
             self._rows: Final = _opened(path, self._cache, is_read_only=is_read_only)
         except Exception as error:

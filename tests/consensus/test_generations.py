@@ -9,6 +9,7 @@ import pytest
 from mys3d import limits
 from mys3d.consensus.generations import GenerationStore, free_bytes
 from mys3d.consensus.snapshot import SnapshotUnusable
+from mys3d.consensus.store import RocksStore
 from mys3d.consensus.store_faults import StoreDamaged
 from mys3d.errors import Unavailable
 from mys3d.ports import SnapshotFile
@@ -218,6 +219,12 @@ def test_no_snapshot_is_written_into_an_empty_mount_point(tmp_path: Path) -> Non
             work()
     store.close()
     assert list(point.iterdir()) == []
+
+
+def test_a_store_that_is_opened_for_a_backup_or_a_repair_has_the_smallest_cache(tmp_path):
+    store = RocksStore(tmp_path / "rows")
+    assert store.reader()._rows.property_int_value("rocksdb.block-cache-capacity") == limits.registry_cache_bytes
+    store.close()
 
 
 def test_only_the_current_generation_has_a_large_cache(store, other):
