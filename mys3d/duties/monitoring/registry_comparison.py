@@ -73,6 +73,7 @@ class Comparison:
         self._idleness: Final = Idleness(ports)
         self._ends_left = 0  # how often the last row has to be reached before all were compared since the last news
         self._is_midway = False  # the last step left further rows, and no member was too busy for it
+        self._slow_steps_count = 0  # that follow a difference, which status shows only while its checksum is kept
         self.duty: Final = Duty(ports, "comparison", self._go_on, self._rest_seconds, leader_only=True)
 
     def _rest_seconds(self) -> float:
@@ -90,7 +91,10 @@ class Comparison:
         if self._ends_left:
             finding = await self.step(start)
             was_late = not self._idleness.others.keys().isdisjoint(finding.silent)  # it is there, and was not compared
-            self._is_midway = bool(finding.next_start) and not was_late
+            self._slow_steps_count = (
+                limits.compared_kept_max if finding.differing else max(0, self._slow_steps_count - 1)
+            )
+            self._is_midway = bool(finding.next_start) and not was_late and not self._slow_steps_count
             if was_late:
                 self._ends_left = 2
             if not finding.next_start:

@@ -170,6 +170,28 @@ async def test_ranges_follow_each_other_quickly_unless_a_member_is_too_busy(
         assert len(pauses) >= ranges_count > 2 and max(pauses) < 1.5 * limits.compare_step_seconds
 
 
+async def test_a_difference_that_no_majority_settles_is_reported_long_enough_for_an_alert(
+    make_grid: MakeGrid, nursery: trio.Nursery, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "compare_rows_max", 4)
+    grid = await make_grid(2)
+    rows = [(b"t" + bytes([number]) * 32, b"v") for number in range(60)]
+    for node in grid.nodes:
+        node.ports.registry.rows.commit(rows)
+    grid[1].ports.registry.rows.commit([(rows[0][0], b"rot")])
+    await nursery.start(run_duties, [Comparison(grid[0].ports).duty])
+
+    def differs() -> bool:
+        return bool(differing_nodes({node.ports.node: node.ports.registry.status().compared for node in grid.nodes}))
+
+    with trio.fail_after(600):
+        while not differs():  # noqa: ASYNC110 # virtual time
+            await trio.sleep(1)
+    for _ in range(limits.compared_kept_max - 1):
+        await trio.sleep(limits.compare_tick_seconds)
+        assert differs()
+
+
 async def test_without_a_majority_nothing_is_compared_and_the_duty_goes_on(
     make_grid: MakeGrid, nursery: trio.Nursery, autojump_clock: MockClock
 ) -> None:
