@@ -46,6 +46,7 @@ class Spilling:
         self._file: Scratch | None = None
         self._file_bytes = 0
         self._file_number = 0  # the spill's `clears_count` when the file was opened
+        self._has_written = False  # since the last truncation of the log
         self._due = trio.Event()
 
     @property
@@ -65,7 +66,10 @@ class Spilling:
         if not self._awaited:
             return
         spill = self._spill
-        if sum(page.bytes_count for page in spill.unwritten) > limits.spill_unwritten_bytes_max:
+        # When a snapshot releases the log, most of it arrives here at once, which a working disk may take time for.
+        allowed_bytes = limits.log_bytes_max if self._has_written else limits.spill_unwritten_bytes_max
+        self._has_written = False
+        if sum(page.bytes_count for page in spill.unwritten) > allowed_bytes:
             self._give_up("its disk is slower than the writes")
         elif len(spill.pages) >= limits.spill_pages_max:
             self._give_up(f"it has {len(spill.pages)} pages")
@@ -132,10 +136,12 @@ class Spilling:
         if self._file is None:
             self._file_number = self._spill.clears_count
             self._file = await result_of(sync, self._store.scratch)
+            if self.has_dropped_file:  # a purge may have returned meanwhile, and nothing of the page may reach the disk
+                return
         assert page.entries is not None, f"entry {page.first} is neither in memory nor in the file"
         start = self._file_bytes
         length, checksum = await result_of(sync, partial(_append, self._file, page.entries))
-        self._file_bytes += length
+        self._file_bytes, self._has_written = start + length, True
         if not self.has_dropped_file:
             page.place = (start, start + length, checksum)
             self._cached.append(self._spill.unwritten.popleft())

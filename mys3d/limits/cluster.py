@@ -145,7 +145,7 @@ gather_count_max: Final = 32  # It begins earlier once this many requests wait f
 rows_ahead_max: Final = 64  # Rows that a scan of a snapshot reads at once.
 compare_rows_max: Final = 20_000  # Rows in one comparison of the nodes: about 25 ms of a thread.
 compare_step_seconds: Final = 2.0  # The pause between two ranges: a million rows are compared in two minutes.
-compare_tick_seconds: Final = 30.0  # The pause after the last range, and after one for which a member was too busy.
+compare_tick_seconds: Final = 30.0  # The pause after the last range, a difference, or a member that was too busy.
 idle_pause_seconds: Final = 86_400.0  # Comparisons and epochs of an idle cluster begin again after this.
 compare_wait_seconds: Final = 5.0  # The other nodes have this long to report their checksum.
 compared_kept_max: Final = 8  # Checksums that a node remembers.
@@ -177,7 +177,7 @@ spill_free_divisor: Final = 4  # The spill takes at most the free space of its d
 spill_page_bytes: Final = 1 * MIB  # The size of the entries of the spill that are written and read together.
 spill_pages_max: Final = 16_384  # Pages of the spill, each of which keeps about 300 bytes in memory.
 spill_pages_cached_max: Final = 8  # Pages of the spill that are in memory to be sent. Further members wait.
-# The spill is dropped when more than this still waits for its disk at the next truncation of the log.
+# The spill is dropped when more than this waits for a disk that wrote nothing between two truncations of the log.
 spill_unwritten_bytes_max: Final = 16 * MIB
 # The time to remove deleted bodies from journal and registry; a rewrite under way is finished.
 purge_seconds: Final = 60.0

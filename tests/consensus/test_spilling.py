@@ -146,3 +146,27 @@ def test_a_member_that_lost_spilled_entries_which_it_acknowledged_is_told(world)
     world.start(C)
     with pytest.raises(JournalForgot):
         world.pump(10)
+
+
+def test_a_file_that_opens_after_the_spill_was_dropped_gets_none_of_its_entries(world, monkeypatch):
+    rows, spilling = world.rows[A], world.nodes[A].spilling
+    monkeypatch.setattr(world, "spill", lambda node: None)
+    write(world, 20)
+    spilling.discard()
+    type(world).spill(world, A)
+    write(world, 20)
+    opened_count, scratch = len(rows.scratches), rows.scratch
+    monkeypatch.setattr(rows, "scratch", lambda: spilling.discard() or scratch())
+    type(world).spill(world, A)
+    assert [file.data for file in rows.scratches[opened_count:]] == [b""]
+
+
+def test_a_backlog_is_kept_while_the_disk_works_it_off(world, monkeypatch):
+    monkeypatch.setattr(limits, "spill_unwritten_bytes_max", 1000)
+    export, compaction = world.rows[A].export(), world.nodes[A].compaction
+    held_index = world.nodes[A].raft.last_applied
+    compaction.held_index = lambda: held_index
+    write(world, 120)
+    compaction.held_index = lambda: None
+    write(world, 12)
+    assert catches_up(world, export)

@@ -30,9 +30,8 @@ from mys3d import limits
 from mys3d.auth import cluster_keys
 from mys3d.blobs import space, volume
 from mys3d.blobs.committer import Committer
-from mys3d.blobs.index import shared_cache
 from mys3d.blobs.file_systems import Holes
-from mys3d.blobs.index import Index
+from mys3d.blobs.index import Index, shared_cache
 from mys3d.blobs.store import BlobStore
 from mys3d.consensus import store
 from mys3d.consensus.disk import Loaded, Work
