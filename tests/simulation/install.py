@@ -158,10 +158,8 @@ class Patches:
             setattr(holder, name, value)
 
 
-@contextmanager
-def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
-    """`outside` replaces names of `node.life` and `node.running`: network, clock, chance, fronts."""
-    patches = Patches()
+def _stand_ins() -> dict[int, object]:
+    """By the id of what each replaces in the modules of the product."""
     exchanged = {
         id(os): machine.OS,
         id(Path): machine.AnyPath,
@@ -185,6 +183,14 @@ def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
     for name in ("Options", "ReadOptions", "WriteOptions", "BlockBasedOptions", "Cache"):
         if hasattr(rocksdict, name):
             exchanged[id(getattr(rocksdict, name))] = rocks.Options
+    return exchanged
+
+
+@contextmanager
+def installed(seed: int, outside: dict[str, object]) -> Iterator[Patches]:
+    """`outside` replaces names of `node.life` and `node.running`: network, clock, chance, fronts."""
+    patches = Patches()
+    exchanged = _stand_ins()
     try:
         for module in product_modules():
             for name, value in list(vars(module).items()):
