@@ -178,6 +178,7 @@ spill_page_bytes: Final = 1 * MIB  # The size of the entries of the spill that a
 spill_pages_max: Final = 16_384  # Pages of the spill, each of which keeps about 300 bytes in memory.
 spill_pages_cached_max: Final = 8  # Pages of the spill that are in memory to be sent. Further members wait.
 # The spill is dropped when more than this waits for a disk that wrote nothing between two truncations of the log.
+# A disk that is only slow may be behind by `log_bytes_max`.
 spill_unwritten_bytes_max: Final = 16 * MIB
 # The time to remove deleted bodies from journal and registry; a rewrite under way is finished.
 purge_seconds: Final = 60.0

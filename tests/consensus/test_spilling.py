@@ -170,3 +170,21 @@ def test_a_backlog_is_kept_while_the_disk_works_it_off(world, monkeypatch):
     compaction.held_index = lambda: None
     write(world, 12)
     assert catches_up(world, export)
+
+
+def test_a_disk_that_writes_but_falls_ever_further_behind_loses_the_spill(world, monkeypatch):
+    monkeypatch.setattr(limits, "spill_unwritten_bytes_max", 1000)
+    monkeypatch.setattr(limits, "log_bytes_max", 20_000)
+    monkeypatch.setattr(limits, "spill_page_bytes", 1)
+    monkeypatch.setattr(world, "spill", lambda node: None)
+    spill, compaction = world.nodes[A].raft.spill, world.nodes[A].compaction
+    backlogs, before_trim = [], compaction.before_trim
+
+    def write_one_page(floor):
+        type(world).spill(world, A)
+        before_trim(floor)
+        backlogs.append(sum(page.bytes_count for page in spill.unwritten))
+
+    compaction.before_trim = write_one_page
+    write(world, 400)
+    assert limits.log_bytes_max < max(backlogs) < 1.5 * limits.log_bytes_max
