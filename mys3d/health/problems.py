@@ -328,7 +328,7 @@ def _standstill(reports: Reports) -> Iterator[Problem]:
 def _no_majority(reports: Reports) -> Problem:
     """A node is named for the recovery only if it has kept its journal, and no other is ahead of it."""
     logs = {node: answer.raft for node, answer in reports.answers.items()}
-    reset = {node for node, log in logs.items() if log.awaits_promotion}
+    reset = reports.reset
     best = max(logs, key=lambda node: (logs[node].last_index, node not in reset, node == reports.node))
     silent = set(reports.voters).difference(logs)
     if reset and not silent:

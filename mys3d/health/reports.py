@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import combinations
+from typing import Final
 
 import trio
 
@@ -37,6 +38,7 @@ from mys3d.registry import queries, single_machine
 
 # How far the clock of each node is ahead of that of the asking one, in milliseconds: at least, and at most.
 Offsets = dict[NodeId, tuple[int, int]]
+_EMPTY_LOG_INDEX: Final = 1  # every log starts after this entry
 
 
 @dataclass(frozen=True)
@@ -123,9 +125,25 @@ class Reports:
         return frozenset(node for node in following if not self.answers[node].raft.is_stalled) - self.late
 
     @cached_property
+    def without_registry(self) -> Nodes:
+        """They have not fetched the registry yet, so they know no members and list none as reached."""
+        return frozenset(node for node, answer in self.answers.items() if not answer.raft.voters)
+
+    @cached_property
+    def reset(self) -> Nodes:
+        """They lost their journals. One that lost its registry too cannot know that it was a voter, and without a
+        leader it cannot fetch one."""
+        waiting = frozenset(node for node, answer in self.answers.items() if answer.raft.awaits_promotion)
+        if self.is_confirmed or self.leader is not None:
+            return waiting
+        emptied = (node for node in self.without_registry if self.answers[node].raft.last_index <= _EMPTY_LOG_INDEX)
+        return waiting.union(set(self.voters).intersection(emptied))
+
+    @cached_property
     def cuts(self) -> frozenset[Nodes]:
         """Pairs of running members of which at least one says that it does not reach the other."""
-        reaches = {node: set(answer.reaches) for node, answer in self.answers.items() if answer.reaches is not None}
+        informed = {node: answer for node, answer in self.answers.items() if node not in self.without_registry}
+        reaches = {node: set(answer.reaches) for node, answer in informed.items() if answer.reaches is not None}
         pairs = combinations(self.up & self.expected, 2)
         return frozenset(
             frozenset((one, other))
@@ -269,8 +287,7 @@ class Reports:
     @property
     def voters_up(self) -> Nodes:
         """A voter that lost its journal is listed, but its vote does not count until it is promoted again."""
-        waiting = (node for node, answer in self.answers.items() if answer.raft.awaits_promotion)
-        return self.up.intersection(self.voters).difference(waiting)
+        return self.up.intersection(self.voters) - self.reset
 
     @cached_property
     def standstill(self) -> Message | None:

@@ -111,6 +111,22 @@ def test_recover_is_never_suggested_on_a_node_that_lost_its_journal(reset, down,
     assert remedy.startswith(start) and choice in remedy and " on n1" not in remedy
 
 
+@pytest.mark.parametrize(("last_index", "first"), [(1, "Voters that can vote: 1 of 3."), (9, "No leader is known.")])
+def test_a_node_without_its_registry_is_not_taken_for_a_broken_link(last_index, first):
+    """With its journal it still votes. Without it, the third voter has to be started."""
+    state = reports(3, down=[2])
+    answers = {
+        node: replace(each, raft=replace(each.raft, leader=None, is_leader=False))
+        for node, each in state.answers.items()
+    }
+    answers["n3"] = replace(
+        answers["n3"], raft=replace(answers["n3"].raft, voters=(), last_index=last_index), reaches=()
+    )
+    state = replace(state, answers=answers, is_confirmed=False)
+    assert not state.cuts
+    assert problems_of(state, NOW)[0].text.startswith(first)
+
+
 def test_a_node_that_is_cut_off_from_the_leader_alone_does_not_suggest_recover():
     assert not [problem for problem in problems_of(reports(3, cuts=[(1, 2)], at=2), NOW) if problem.commands]
 
