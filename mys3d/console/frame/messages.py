@@ -12,7 +12,7 @@ from mys3d import limits
 from mys3d.console.frame import drawing
 from mys3d.console.frame.forms import FieldError
 from mys3d.console.frame.replies import Refusal
-from mys3d.errors import OutcomeUnknown, Rejected, S3Error, Unavailable, message_of
+from mys3d.errors import NO_MAJORITY, OutcomeUnknown, Rejected, S3Error, Unavailable, message_of
 from mys3d.messages import Message, verbatim
 from mys3d.messages.catalogue import entry_of
 from mys3d.s3 import errors
@@ -82,6 +82,8 @@ def _status_and_message(error: Exception, page: str) -> tuple[int, Message]:
             return error.status if isinstance(error, Refusal) else errors.status_of(error), _of_s3(error)
         case Rejected():
             return HTTPStatus.CONFLICT, _marked(message_of(error), "pages.refused")
+        case Unavailable() if _unwrapped(message_of(error)).is_a(*NO_MAJORITY):
+            return HTTPStatus.SERVICE_UNAVAILABLE, Message("pages.no-majority")
         case Unavailable() | OutcomeUnknown():
             return HTTPStatus.SERVICE_UNAVAILABLE, _marked(message_of(error), "pages.unavailable")
         case ValueError(args=(Message() as message,)):
@@ -106,9 +108,15 @@ def _of_s3(error: S3Error) -> Message:
 
 def _marked(message: Message, summary_id: str) -> Message:
     """A message that has no translation follows a summary that has one, as a technical detail."""
-    if message.is_a("refusals.at-node") and isinstance(cause := message.values.get("cause"), Message):
-        return _marked(cause, summary_id)
+    message = _unwrapped(message)
     entry = entry_of(message.id)
     if entry is not None and entry.fr and not message.is_a("general.verbatim"):
         return message
     return Message("pages.with-detail", summary=Message(summary_id), detail=message)
+
+
+def _unwrapped(message: Message) -> Message:
+    """Without the id of the node that has refused, which means nothing to the reader."""
+    if message.is_a("refusals.at-node") and isinstance(cause := message.values.get("cause"), Message):
+        return _unwrapped(cause)
+    return message

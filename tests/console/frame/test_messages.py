@@ -182,3 +182,10 @@ def test_the_failures_of_single_nodes_are_french_in_the_stored_error_of_a_job(st
 )
 def test_why_a_mirror_has_failed_is_french(reported: str, french: str) -> None:
     assert say("fr", recognize(reported)) == french
+
+
+@pytest.mark.parametrize("cause", ["consensus.no-majority", "consensus.no-confirmed-leader"])
+def test_a_page_that_needs_a_majority_says_where_the_remedy_is(cause: str) -> None:
+    error = Unavailable(Message("refusals.at-node", node="0a", cause=Message(cause)))
+    assert explain(error, "en", "")[1].endswith("The overview shows what to do.")
+    assert explain(error, "fr", "")[1].endswith("La vue d’ensemble indique quoi faire.")
