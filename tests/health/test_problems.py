@@ -127,6 +127,16 @@ def test_a_node_without_its_registry_is_not_taken_for_a_broken_link(last_index, 
     assert problems_of(state, NOW)[0].text.startswith(first)
 
 
+def test_a_pair_is_not_told_to_recover_while_it_elects_with_a_node_that_lost_everything():
+    state = reports(2)
+    rafts = {node: replace(each.raft, leader=None, is_leader=False) for node, each in state.answers.items()}
+    rafts["n2"] = replace(rafts["n2"], voters=(), last_index=1)
+    answers = {node: replace(each, raft=rafts[node]) for node, each in state.answers.items()}
+    state = replace(state, answers=answers, is_confirmed=False)
+    assert len(state.voters) == 2
+    assert problems_of(state, NOW)[0].text == "No leader is known."
+
+
 def test_a_node_that_is_cut_off_from_the_leader_alone_does_not_suggest_recover():
     assert not [problem for problem in problems_of(reports(3, cuts=[(1, 2)], at=2), NOW) if problem.commands]
 

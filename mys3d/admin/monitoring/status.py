@@ -127,7 +127,7 @@ def _state_of(reports: Reports, member: Member) -> str:
 def _node(reports: Reports, member: Member) -> NodeState:
     answer = reports.answers.get(member.id)
     commit = max(each.raft.commit_index for each in reports.answers.values())
-    votes = member.id in reports.voters and (answer is None or not answer.raft.awaits_promotion)
+    votes = member.id in reports.voters and member.id not in reports.reset
     role = "leader" if member.id == reports.leader else "follower" if votes else "learner"
     disk = answer.disk if answer is not None else DiskUsage(0, 0, 0, False)
     return NodeState(
