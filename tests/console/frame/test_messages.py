@@ -187,5 +187,5 @@ def test_why_a_mirror_has_failed_is_french(reported: str, french: str) -> None:
 @pytest.mark.parametrize("cause", ["consensus.no-majority", "consensus.no-confirmed-leader"])
 def test_a_page_that_needs_a_majority_says_where_the_remedy_is(cause: str) -> None:
     error = Unavailable(Message("refusals.at-node", node="0a", cause=Message(cause)))
-    assert explain(error, "en", "")[1].endswith("The overview shows what to do.")
-    assert explain(error, "fr", "")[1].endswith("La vue d’ensemble indique quoi faire.")
+    assert explain(error, "en", "")[1].endswith("An administrator finds the remedy in the overview.")
+    assert explain(error, "fr", "")[1].endswith("Un administrateur trouvera le remède dans la vue d’ensemble.")
