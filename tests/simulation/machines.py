@@ -108,6 +108,10 @@ class Machine(SimulatedNode):
             self.config = replace(self.config, accepted_loss=refusal.number)
             await self._start()
 
+    def may_lose_vote_without(self, name: str) -> bool:
+        """Without the note, too few disks are left to prove its mirrors current, and it starts as a learner."""
+        return not self.is_note_current and len(self._listed() - {name}) <= self.survive_max
+
     def _listed(self) -> set[str]:
         """The working disks that must have the list of mirrors."""
         return self.working().keys() - self.unlisted - self.leaving
