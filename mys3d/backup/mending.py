@@ -22,10 +22,12 @@ from mys3d.registry import (
     counters,
     entries,
     keys,
+    links,
     naming,
     parts,
     references,
     snapshot_rows,
+    snapshots,
     trash,
     uploads,
     usage,
@@ -60,7 +62,6 @@ def mend(rows: Transaction, index: int, taken_at: int, tell: Callable[[bytes, Ve
         rows.put(keys.NOW, encode(entries.NowRow(FORMAT, Instant(max(latest, taken_at)))))
     _clear(rows, keys.BODIES, keys.COMPLETED, keys.COMPLETED_AT, keys.NULLS, keys.REFERENCES, keys.TRASH_QUEUE)
     _clear(rows, *deleted.TABLES)
-    _clear(rows, keys.LINKS)  # any of their versions may be lost; the restored cluster links each key again
     owners = Counter[BodyId]()
     _mend_versions(rows, owners, tell)
     _mend_parts(rows, owners)
@@ -73,6 +74,8 @@ def mend(rows: Transaction, index: int, taken_at: int, tell: Callable[[bytes, Ve
         rows.put(keys.trash_queue(kept.expires_at, item.row_key), trash.QUEUED)
     for blob in naming.all_named(rows):
         references.change(rows, added=[blob])
+    for bucket in sorted({BucketId(keys.body_id(key)) for key, _ in rows.scan(*keys.stretch(keys.LINKS))}):
+        links.rebuild(rows, bucket, snapshots.versions_with_bodies(rows, bucket))
     _count_again(rows)
 
 

@@ -13,7 +13,7 @@ A group has one successor: if a restored or copied version is appended to as wel
 Source: docs/decisions/0113-shared-bodies-count-once.md.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import Final
 
@@ -167,6 +167,37 @@ def forget(tx: Transaction, bucket: BucketId, rows_max: int) -> bool:
     if tx.get(keys.link_progress(bucket)) is not None:
         tx.delete(keys.link_progress(bucket))
     return True
+
+
+def rebuild(tx: Transaction, bucket: BucketId, remaining: Iterable[tuple[VersionId, bool]]) -> None:
+    """After rows were lost, keep the links of the `remaining` versions. With each: the bucket or its trash has it.
+
+    It reads all links of the bucket, so it is for a backup and not for a command. The caller recounts the counters.
+    LIMIT: a version whose link or group is lost is linked again only with equal bodies of its key.
+    """
+    rows = tx.scan(*keys.stretch(keys.link_groups(bucket)))
+    former = {VersionId(int.from_bytes(key[-8:], "big")): _group(row) for key, row in rows}
+    linked = [
+        (version, group, is_there)
+        for version, is_there in remaining
+        if (group := group_of(tx, bucket, version)) is not None and group in former
+    ]
+    for key, _ in tx.scan(*keys.stretch(keys.LINKS + keys.number(bucket))):
+        tx.delete(key)
+    kept: dict[VersionId, Group] = {}
+    for version, group, is_there in linked:
+        tx.put(keys.link(bucket, version), encode(Link(FORMAT, group)))
+        old = kept.get(group) or Group(FORMAT, former[group].length)
+        kept[group] = Group(FORMAT, old.length, old.in_bucket_count + is_there, old.saved_count + (not is_there))
+    for group in list(kept):
+        longer = former[group].successor
+        while longer is not None and longer not in kept:
+            longer = former[longer].successor if longer in former else None
+        if longer is not None:
+            kept[group] = replace(kept[group], successor=longer)
+            kept[longer] = replace(kept[longer], predecessor=group)
+    for group, row in kept.items():
+        tx.put(keys.link_group(bucket, group), encode(row))
 
 
 def cursor_of(reader: Reader, bucket: BucketId) -> bytes | None:

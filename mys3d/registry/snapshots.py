@@ -395,14 +395,14 @@ def check_links(reader: Reader) -> Iterator[str]:
         counted, found = Counter[bool](), Counter[bool]()  # by whether the bucket or its trash has the version
         for group in links.groups(reader, bucket):
             counted.update({True: group.in_bucket_count, False: group.saved_count})
-        for version, is_there in _versions_with_bodies(reader, bucket):
+        for version, is_there in versions_with_bodies(reader, bucket):
             found[is_there] += links.group_of(reader, bucket, version) is not None
         if counted != found or found.total() != links_count:
             yield f"bucket {bucket}: {links_count} links, {found.total()} linked versions, {counted.total()} in groups"
         yield from links.check_successors(reader, bucket)
 
 
-def _versions_with_bodies(reader: Reader, bucket: BucketId) -> Iterator[tuple[VersionId, bool]]:
+def versions_with_bodies(reader: Reader, bucket: BucketId) -> Iterator[tuple[VersionId, bool]]:
     """Each once, and whether the bucket or its trash has it."""
     for table in (keys.LIVE, keys.VERSIONS):
         for _, row in reader.scan(*keys.stretch(table + keys.number(bucket))):

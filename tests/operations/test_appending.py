@@ -15,6 +15,7 @@ from botocore.credentials import Credentials
 from mys3d import limits
 from mys3d.admin import calls
 from mys3d.admin.buckets import trash
+from mys3d.admin.integrity import damage
 from mys3d.backup.export.reading import Keys, ObjectReader
 from mys3d.engine import get
 from mys3d.engine.hashing import hash_of
@@ -24,6 +25,7 @@ from mys3d.operations.dispatch import dispatch
 from mys3d.registry import members, queries
 from mys3d.registry.commands import GrantVersion, LimitBucket
 from mys3d.registry.invariants import violations
+from mys3d.registry.naming import namings
 from tests.backup.export.conftest import Stored
 from tests.backup.export.test_reading import read as read_exported
 from tests.operations.conftest import URL, Body, read_answer
@@ -284,6 +286,29 @@ async def test_a_snapshot_a_running_download_and_the_trash_keep_their_lengths(bu
     await trash.undo_object(ports, calls.UndoObject("photos", "k"))
     await append(bucket, len(base) + 4, b"!")
     assert await read(bucket) == base + b"more!"
+
+
+@pytest.mark.parametrize("trash_days", [0, 1])
+@pytest.mark.parametrize(
+    ("lost", "is_replaced", "kept"),
+    [(b"c", False, [b"base", b"basea", b"baseab"]), (b"a", False, [b"base"]), (b"b", True, [b"base", b"basea"])],
+)
+async def test_giving_up_a_lost_append_leaves_the_shorter_lengths(bucket, trash_days, lost, is_replaced, kept):
+    ports = bucket.services.ports
+    await bucket("PUT", "/photos/k", b"base")
+    for offset, name in enumerate("abc", 4):
+        await take(bucket, name)
+        await append(bucket, offset, name.encode())
+    if is_replaced:
+        await bucket("PUT", "/photos/k", b"other")
+    await trash.set_trash(ports, calls.SetTrash("photos", trash_days))
+    for found in list(namings(ports.registry.view(), {digest_of(lost)})):
+        assert await damage._remove(ports, damage._object(found, {digest_of(lost): 0}))
+    answers = [await bucket("GET", f"{MONDAY.replace('monday', name)}/k") for name in "abc"]
+    assert [each.body for each in answers if each.status != 404] == kept
+    totals, view = await used(bucket), ports.registry.view()
+    assert (totals.bytes_count, totals.snapshot_bytes, totals.trash_bytes) == (5 * is_replaced, len(kept[-1]), 0)
+    assert (list(namings(view, {digest_of(lost)})), violations(view)) == ([], [])
 
 
 async def test_a_read_of_many_cached_appends_lets_other_requests_run(bucket, monkeypatch, nursery):

@@ -308,6 +308,9 @@ def test_every_version_keeps_its_bytes_whatever_shares_them_and_all_are_released
     deleted.drop_deleted(backup, lambda: None)
     model.check(backup)
     assert rows_in(backup, keys.DEAD_BODIES) == []
+    whole = counters.held(backup, bucket)
+    mending.mend(backup, machine.index, 0, lambda *lost: pytest.fail(f"{lost}"))
+    assert (counters.held(backup, bucket), invariants.violations(backup)) == (whole, [])
     for snapshot in snapshots.of_bucket(machine.rows, bucket):
         drop_snapshot(machine, bucket, snapshot.name)
     for row_key, version in list(versions.all_versions(machine.rows)):
@@ -334,6 +337,27 @@ def test_a_backup_that_lost_a_row_keeps_the_versions_that_do_not_need_it(machine
         assert all(blobs_of(left, each) == blobs_of(machine.rows, each) for each in kept.values())
         survivors.add("".join(kept))
     assert survivors == {"", "a", "ab", "abck"}
+
+
+def test_a_backup_that_lost_a_row_charges_snapshots_only_for_the_longest_length(machine, bucket):
+    machine.done(make.put(bucket, "k", "0123456789"))
+    for name in "abc":
+        machine.done(CreateSnapshot(bucket, name))
+        made = append(machine, bucket, "k", name)
+    machine.done(commands.RenameObject(bucket, "rotated", "k", made.index, None))
+    machine.done(make.put(bucket, "other", "x"))
+
+    def totals_without_each_row_of(table):
+        for lost in rows_in(machine.rows, table):
+            left = Overlay(MemoryRows(row for row in machine.rows.rows() if row[0] != lost))
+            mending.mend(left, machine.index, 0, lambda *_: None)
+            assert invariants.violations(left) == []
+            yield counters.held(left, bucket).total_bytes
+
+    assert list(totals_without_each_row_of(keys.LIVE)) == [13, 12 + 1]
+    assert list(totals_without_each_row_of(keys.SAVED)) == [13 + 1] * 3
+    assert list(totals_without_each_row_of(keys.APPENDS)) == [10 + 1, 11 + 1, 12 + 1]
+    assert min(totals_without_each_row_of(keys.LINKS)) == 13 + 1
 
 
 def test_the_check_of_the_rows_notices_a_missing_append_and_a_wrong_jump(machine, bucket):

@@ -246,7 +246,7 @@ def check_backups(machine, bucket):
     whole = counters.held(rows, bucket)
     mending.mend(rows, machine.index, 0, lambda *lost: pytest.fail(f"{lost}"))
     assert invariants.violations(rows) == []
-    assert counters.held(rows, bucket).snapshot_bytes >= whole.snapshot_bytes
+    assert counters.held(rows, bucket) == whole
 
 
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 24))])
