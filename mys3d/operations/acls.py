@@ -42,7 +42,7 @@ from mys3d.operations.objects import object_key
 from mys3d.policy import canned
 from mys3d.policy.decide import ANONYMOUS, Resource, is_owner_or_root
 from mys3d.policy.minio_actions import GRANT_ON_UPLOAD
-from mys3d.registry import queries
+from mys3d.registry import append_rows, queries
 from mys3d.registry.commands import BlockPublicAccess, GrantBucket, GrantVersion, SetOwnership
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import grantees, version_ids, xml
@@ -293,8 +293,11 @@ async def put_object_acl(call: Call, request: PutObjectAcl) -> Response:
     _check_lists_count(bucket)
     before = bucket.acl_of(version.acl)
     grants = await _wanted(call, request, before, lambda name: canned.of_object(name, before.owner, bucket.owner))
+    acl = kept(bucket, Acl(before.owner, grants))
     try:
-        await _grant(call, bucket, key, version, kept(bucket, Acl(before.owner, grants)))
+        await _grant(call, bucket, key, version, acl)
+        if named is None and not version.is_null:
+            await _grant_to_appended(call, bucket, key, version, acl)
     except Rejected as refusal:
         if refusal.reason is Reason.NO_SUCH_VERSION and named is None:
             raise _replaced(refusal) from refusal
@@ -313,20 +316,41 @@ async def _grant(call: Call, bucket: Bucket, key: ObjectKey, version: Version, a
             return
         except Rejected as refusal:
             live = queries.live(call.services.ports.registry.view(), bucket.id, key)
-            if refusal.reason is not Reason.NO_SUCH_VERSION or live is None or not _continues(live, version):
+            if refusal.reason is not Reason.NO_SUCH_VERSION or not version.is_null:
+                raise
+            if live is None or not _is_appended(live) or not _has_same_access(live, version):
                 raise
             if not retries_left:
                 raise _replaced(refusal) from refusal
             version = live
 
 
+async def _grant_to_appended(call: Call, bucket: Bucket, key: ObjectKey, version: Version, acl: Acl | None) -> None:
+    """While versioning is suspended, a version with an id outlives an append, which may have copied its former grants.
+
+    Raises as `_grant` does.
+    """
+    view = call.services.ports.registry.view()
+    live = queries.live(view, bucket.id, key)
+    if live is None or live.acl == acl or not _is_appended(live):
+        return
+    if append_rows.held_from(view, live) != version.arrived_at:  # another object has replaced it
+        return
+    if not _has_same_access(live, version):
+        raise Rejected(Reason.NO_SUCH_VERSION, key)
+    await _grant(call, bucket, key, live, acl)
+
+
 def _replaced(refusal: Rejected) -> Unavailable:
     return Unavailable(Message("requests.replaced-during-acl", cause=refusal_as_cause(refusal)))
 
 
-def _continues(live: Version, seen: Version) -> bool:
-    is_appended = seen.is_null and live.is_null and isinstance(live.body, AppendedBody)
-    return is_appended and (live.acl, live.content) == (seen.acl, seen.content)
+def _is_appended(live: Version) -> bool:
+    return live.is_null and isinstance(live.body, AppendedBody)
+
+
+def _has_same_access(live: Version, seen: Version) -> bool:
+    return (live.acl, live.content) == (seen.acl, seen.content)
 
 
 def _check_lists_count(bucket: Bucket) -> None:

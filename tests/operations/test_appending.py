@@ -23,7 +23,7 @@ from mys3d.model.digest import digest_of
 from mys3d.model.usage import Quota
 from mys3d.operations.dispatch import dispatch
 from mys3d.registry import members, queries
-from mys3d.registry.commands import GrantVersion, LimitBucket
+from mys3d.registry.commands import GrantVersion, LimitBucket, TagVersion
 from mys3d.registry.invariants import violations
 from mys3d.registry.naming import namings
 from tests.backup.export.conftest import Stored
@@ -164,6 +164,33 @@ async def test_a_grant_is_revoked_although_appends_overtake_it(client, ann, bob,
     answer = await ann("PUT", f"/photos/k?acl{query}", headers={"x-amz-acl": "private"})
     expected = (404 if query else 503, granted) if is_replaced else (200, None)
     assert (answer.status, row(ann, "k").acl) == expected and granted is not None
+
+
+@pytest.mark.parametrize("case", ["appended", "named", "tagged", "replaced"])
+async def test_a_grant_is_revoked_although_the_first_append_since_a_suspension_is_faster(ann, bob, monkeypatch, case):
+    shared = {"x-amz-grant-read": f"id={'b' * 64}"}
+    await ann("PUT", "/photos", headers={"x-amz-object-ownership": "ObjectWriter"})
+    await set_versioning(ann, "Enabled")
+    version = "versionId=" + (await ann("PUT", "/photos/k", b"a", shared)).headers["x-amz-version-id"]
+    await set_versioning(ann, "Suspended")
+    registry, offsets = ann.services.ports.registry, [2, 1]
+    propose = registry.propose
+
+    async def overtaken(command):
+        if isinstance(command, GrantVersion) and offsets:
+            if case == "replaced":
+                await ann("PUT", "/photos/k", b"b", shared)
+            assert (await append(ann, offsets.pop(), b"b")).status == 200
+            if case == "tagged":
+                await propose(TagVersion(command.bucket, "k", None, (("a", "b"),)))
+        return await propose(command)
+
+    monkeypatch.setattr(registry, "propose", overtaken)
+    query = f"&{version}" if case == "named" else ""
+    answer = await ann("PUT", f"/photos/k?acl{query}", headers={"x-amz-acl": "private"})
+    current, older = [(await bob("GET", url)).status for url in ("/photos/k", f"/photos/k?{version}")]
+    assert (answer.status, older) == (503 if case == "tagged" else 200, 403)
+    assert current == (403 if case == "appended" else 200)
 
 
 async def test_of_racing_writers_one_succeeds(bucket):
