@@ -2,13 +2,17 @@
 
 from collections.abc import Callable
 from contextlib import closing
+from typing import Any
 
+import boto3
 import pytest
 import trio
 
+from mys3d import limits
 from mys3d.admin.transfer.backup_status import backup_warnings
 from mys3d.auth.schedules import seal, secret_of
 from mys3d.auth.vault import Vault
+from mys3d.cli.admin_client import ask_any
 from mys3d.config import NodeConfig
 from mys3d.consensus.generations import GenerationStore
 from mys3d.model.names import AccessKey
@@ -17,7 +21,7 @@ from mys3d.node.offline import recovering
 from mys3d.node.offline.doctor import examine
 from mys3d.node.world import MachineClock, MachineEntropy
 from mys3d.peers import identity as identities
-from mys3d.registry import keys, queries, schedules
+from mys3d.registry import keys, queries, schedules, usage
 from mys3d.registry.codec import encode
 from mys3d.registry.memory import MemoryRows
 from tests.node.test_running import started
@@ -48,6 +52,48 @@ async def test_its_data_is_there_under_new_keys_without_other_members(config_of:
         assert Vault(after.cluster_key).open(AccessKey("ROOTKEY"), found.sealed_secret) == "root-secret-key"
     finally:
         store.close()
+
+
+def s3_of(config: NodeConfig) -> Any:
+    keys_of_root = {"aws_access_key_id": config.access_key, "aws_secret_access_key": config.secret_key}
+    return boto3.client("s3", config.region, endpoint_url=config.endpoint, **keys_of_root)
+
+
+async def test_an_appended_object_and_its_length_in_a_snapshot_stay(config_of: Callable[..., NodeConfig]) -> None:
+    config = config_of(bucket="logs")
+    pieces = [b"base", b"in the log", b"x" * (limits.carried_bytes_max + 1), b"after the snapshot", b"recovered"]
+
+    def append(s3: Any, number: int) -> None:
+        s3.put_object(Bucket="logs", Key="k", Body=pieces[number], WriteOffsetBytes=sum(map(len, pieces[:number])))
+
+    def before(s3: Any) -> None:
+        s3.put_object(Bucket="logs", Key="k", Body=pieces[0])
+        append(s3, 1)
+        append(s3, 2)
+        ask_any(config.data, "POST", "/snapshot-create", {"bucket": "logs", "name": "monday"})
+        append(s3, 3)
+
+    def after(s3: Any) -> None:
+        append(s3, 4)
+        for bucket, count in (("logs", 5), ("sthree-logs--monday", 3)):
+            assert s3.get_object(Bucket=bucket, Key="k")["Body"].read() == b"".join(pieces[:count])
+
+    async def serve(requests: Callable[[Any], None]) -> None:
+        async with trio.open_nursery() as nursery:
+            life = await started(nursery, config)
+            with closing(s3_of(config)) as s3:
+                await trio.to_thread.run_sync(requests, s3)
+            await life.stop()
+
+    await serve(before)
+    held = await recovering.look(config)
+    assert (held.objects_count, held.blobs_count, held.missing_count) == (1, 4, 0)
+    recovering.recover(config, MachineClock(), MachineEntropy())
+    await serve(after)
+    assert list(examine(config)) == []
+    with closing(GenerationStore(config.registry_path)) as store:
+        counted = usage.census(store.reader()).total
+    assert (counted.bytes_count, counted.snapshot_bytes) == (sum(map(len, pieces)), 0)
 
 
 @pytest.mark.slow
