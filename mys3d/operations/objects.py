@@ -46,6 +46,7 @@ from mys3d.registry.codec import FORMAT
 from mys3d.registry.transaction import Reader
 from mys3d.s3 import checksums, conditions, dates, mime, sosapi, tags, version_ids, xml
 from mys3d.s3.conditions import Range, ReadConditions, Verdict
+from mys3d.s3.extensions import HEADER_ENCODING, IN_UTF_8
 from mys3d.s3.message import Response
 from mys3d.s3.table import Header, Query, Uri, operation
 
@@ -156,6 +157,7 @@ class Read(msgspec.Struct, frozen=True):
     customer_key_md5: Annotated[str | None, Header("x-amz-server-side-encryption-customer-key-md5")] = None
     encryption: Annotated[str | None, Header("x-amz-server-side-encryption")] = None  # refused: it stores nothing
     tagging_directive: Annotated[str | None, Header("x-amz-tagging-directive")] = None  # MinIO's; ACCESS: send the tags
+    header_encoding: Annotated[str | None, Header(HEADER_ENCODING)] = None  # see `IN_UTF_8`
     response_cache_control: Annotated[str | None, Query("response-cache-control")] = None
     response_content_disposition: Annotated[str | None, Query("response-content-disposition")] = None
     response_content_encoding: Annotated[str | None, Query("response-content-encoding")] = None
@@ -299,11 +301,11 @@ def _validators(version: Version) -> Headers:
 
 def _of_caches(request: Read, version: Version) -> Headers:
     """RFC 9110, 15.4.5: the headers of a 200 that say how long a cache may keep the object."""
-    described = _described(version.content, _overrides(request))
+    described = _described(request, version.content, _overrides(request))
     return [each for each in described if each[0] in (b"cache-control", b"expires")]
 
 
-def _described(content: Content, overrides: dict[str, str]) -> Headers:
+def _described(request: Read, content: Content, overrides: dict[str, str]) -> Headers:
     """Content-Type and the other headers that are stored with an object, unless the query overrides them.
 
     S3 returns a header of a PUT as the bytes that it was given, and text from a form or a query in Latin-1.
@@ -311,9 +313,9 @@ def _described(content: Content, overrides: dict[str, str]) -> Headers:
     stored = {"content-type": content.content_type}
     stored.update(content.headers)
     in_latin = stored.pop(LATIN_HEADERS, "")
-    if not in_latin and not overrides:
-        return [*starmap(header, stored.items())]
-    texts = stored | overrides
+    texts = stored | overrides if overrides else stored
+    if request.header_encoding == IN_UTF_8[HEADER_ENCODING] or not (in_latin or overrides):
+        return [*starmap(header, texts.items())]
     names = {*in_latin.split(",")} - overrides.keys()
     names |= {name for name, text in overrides.items() if max(text) <= "\xff"}  # S3 refuses the others
     return [(latin_header if name in names else header)(name, text) for name, text in texts.items()]
@@ -321,7 +323,7 @@ def _described(content: Content, overrides: dict[str, str]) -> Headers:
 
 def _headers(call: Call, request: Read, version: Version, sent: Stretch, codec: Codec) -> Headers:
     content = version.content
-    described = _described(content, _overrides(request) if call.context.query else {})
+    described = _described(request, content, _overrides(request) if call.context.query else {})
     found = [*_validators(version), (b"accept-ranges", b"bytes"), *described]
     found += starmap(metadata_header, content.metadata)
     if content.storage_class != "STANDARD":

@@ -1,4 +1,4 @@
-"""The headers of MinIO's extensions of S3.
+"""The headers of MinIO's extensions of S3, and one of our own.
 
 Source: MinIO RELEASE.2025-01-20, as `make minio-habits` compares it.
 """
@@ -11,6 +11,9 @@ ARCHIVE_PREFIX: Final = "x-amz-meta-minio-snowball-prefix"
 IGNORE_DIRECTORIES: Final = "x-amz-meta-minio-snowball-ignore-dirs"
 IGNORE_ERRORS: Final = "x-amz-meta-minio-snowball-ignore-errors"
 OF_BATCH_UPLOADS: Final = frozenset((AUTO_EXTRACT, ARCHIVE_PREFIX, IGNORE_DIRECTORIES, IGNORE_ERRORS))
+HEADER_ENCODING: Final = "x-mys3d-header-encoding"
+# A read with this gets the fields of a form upload as they are stored. Latin-1 would have spaces for some characters.
+IN_UTF_8: Final = {HEADER_ENCODING: "utf-8"}
 
 
 def is_true(value: str | None) -> bool:

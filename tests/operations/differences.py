@@ -109,7 +109,8 @@ OTHERWISE: Final[tuple[tuple[str, str, str, str], ...]] = (
         "only operators decide where data is sent",
     ),
     (
-        "`Content-Disposition` and the like in Latin-1: as the header of an upload, or in the replica of a form upload",
+        "`Content-Disposition` and the like in Latin-1: as the header of an upload, or of a form upload that was "
+        "replicated, imported or edited in the console",
         "returned in Latin-1",
         "returned in UTF-8",
         "headers are stored and replicated as text",

@@ -18,6 +18,7 @@ BEYOND = {
     (Header, "x-amz-grant-write"),  # S3 takes it for objects as well; it grants nothing there
     (Header, "x-amz-tagging-directive"),  # of reads: `mc cp --preserve` asks for the tags with it
     (Header, "x-amz-mys3d-replica"),  # from another mys3d
+    (Header, "x-mys3d-header-encoding"),  # from the console, an import or a comparison of replicas
     (Header, "x-minio-force-delete"),  # extensions of MinIO
     (Query, "metadata"),
 }

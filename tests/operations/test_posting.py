@@ -40,6 +40,16 @@ def request_of(body: bytes, bucket: str = "photos", content_type: str = TYPE) ->
     return Request("POST", f"/{bucket}".encode(), b"", raw, "http", "", "0" * 16)
 
 
+def signed_form(access_key: str, secret: str, token: str | None, fields: dict[str, str]) -> dict[str, str]:
+    """For any bucket, with a policy that allows exactly these fields."""
+    asked = AWSRequest("POST", "http://localhost:9000/")
+    conditions = [["starts-with", "$bucket", ""], *({name: text} for name, text in fields.items())]
+    asked.context["s3-presign-post-fields"] = signed = dict(fields)
+    asked.context["s3-presign-post-policy"] = {"expiration": "2099-01-01T00:00:00Z", "conditions": conditions}
+    HmacV1PostAuth(Credentials(access_key, secret, token or None)).add_auth(asked)
+    return signed
+
+
 @pytest.fixture(params=["v2", "v4"])
 def sign(request: Any) -> Any:
     """Sign the fields of a form as boto3 does, in both versions."""

@@ -17,6 +17,7 @@ from mys3d.model.locks import Lock, Mode
 from mys3d.model.names import Instant
 from mys3d.s3 import dates
 from mys3d.s3.encoding import decode_metadata
+from mys3d.s3.extensions import IN_UTF_8
 
 META: Final = "x-amz-meta-"
 KEPT: Final = (
@@ -53,7 +54,7 @@ class Described:
 
 async def describe(visitor: Visitor, named: Named) -> Described:
     """Raises Refusal."""
-    asked = {"x-amz-checksum-mode": "ENABLED"}
+    asked = {"x-amz-checksum-mode": "ENABLED", **IN_UTF_8}
     return read((await visitor.s3("HEAD", named.bucket, named.key, named.versioned, asked)).headers)
 
 

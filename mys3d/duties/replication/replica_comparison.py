@@ -20,6 +20,7 @@ from mys3d.remote.client import etag_of
 from mys3d.remote.errors import Refused
 from mys3d.s3 import sosapi
 from mys3d.s3.encoding import decode_words
+from mys3d.s3.extensions import IN_UTF_8
 
 _METADATA: Final = "x-amz-meta-"
 
@@ -54,7 +55,7 @@ def _query(version_id: str) -> dict[str, str]:
 async def compare(route: Route, key: ObjectKey, version: Version, version_id: str = "") -> Comparison:
     """Compare with the copy of this id, or without one with the current object. Raises Unavailable."""
     try:
-        answer = await route.remote.send("HEAD", key, _query(version_id))
+        answer = await route.remote.send("HEAD", key, _query(version_id), IN_UTF_8)
     except Refused as error:
         if error.status not in (404, 405):  # the latter: it is a delete marker
             raise

@@ -24,6 +24,7 @@ from mys3d.model.objects import Checksum, is_etag_of_append
 from mys3d.ports import HttpAnswer
 from mys3d.remote.errors import Refused
 from mys3d.s3 import checksums
+from mys3d.s3.extensions import IN_UTF_8
 
 _WITH_CHECKSUMS: Final = {"x-amz-checksum-mode": "ENABLED"}
 _FIRST_BYTE: Final = {"range": "bytes=0-0"}
@@ -138,6 +139,7 @@ class VersionReader:
         self, method: str, version: SourceVersion, headers: Mapping[str, str], bytes_max: int = 0
     ) -> HttpAnswer:
         query = self._details.query(version)
+        headers = {**headers, **IN_UTF_8}  # to every store, since a mys3d behind a proxy may not be recognised
         if version.etag and not (query and self._maker is Maker.SEAWEEDFS):  # it compares the current version's ETag
             headers = {**headers, "if-match": f'"{version.etag}"'}
         try:

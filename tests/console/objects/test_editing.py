@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from mys3d.console.frame.visitor import Visitor
+from mys3d.console.frame.visitor import Given, Visitor
 from mys3d.console.objects.described import describe, tags_of
 from mys3d.console.objects.listing import Row, versions
 from mys3d.console.objects.named import Named
@@ -13,6 +13,7 @@ from mys3d.console.objects.selection import value_of
 from tests.console.buckets.test_trash import sign_in_with
 from tests.console.objects.test_object_page import VERSIONS
 from tests.operations.test_encryption import AES, customer
+from tests.operations.test_posting import made, request_of, signed_form
 
 KEY = "a/ü\n b.txt"
 OBJECT = Named("pictures", KEY)
@@ -102,3 +103,14 @@ async def test_the_form_for_metadata_says_that_the_acl_is_reset(root: Any, visit
     await root.post("save-metadata", path="/pictures/a", etag=etag, name="b", value="c")
     assert "Public URL" not in (await root.get("object?bucket=pictures&key=a")).text
     assert ("Public URL" in before, "does not keep the ACL" in before) == (True, True)
+
+
+async def test_the_fields_of_a_form_upload_are_shown_and_saved_whole(root: Any, visitor: Visitor) -> None:
+    given = {"content-disposition": "inline; filename=grün—猫.txt", "cache-control": "Ã¼"}
+    body = made(signed_form(visitor.access_key, visitor.session.secret, visitor.token, {"key": "k"} | given))
+    assert (await visitor.parts.serve(request_of(body, "pictures"), Given(body))).status == 204
+    named = Named("pictures", "k")
+    found = await describe(visitor, named)
+    assert given["content-disposition"] in (await root.get(f"object{named.address}")).text
+    assert (await root.post("save-metadata", path=named.path, etag=found.etag, **found.headers)).status == 303
+    assert given.items() <= (await describe(visitor, named)).headers.items()

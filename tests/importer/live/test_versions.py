@@ -10,6 +10,7 @@ from mys3d.importer.source import Changed, Unreadable
 from mys3d.model.objects import Checksum
 from mys3d.ports import HttpAnswer
 from tests.importer.stores import bytes_of, newest, source_of, when, without
+from tests.operations.test_posting import made, request_of, signed_form
 from tests.sites import refusal
 
 sites, store = tests.sites.sites, tests.importer.stores.store
@@ -113,3 +114,14 @@ async def test_the_parts_of_an_appended_object_are_not_asked_for(store, autojump
     store.received.clear()
     download = await source.open("plain", version)
     assert (await bytes_of(download, 0, 8), download.parts, len(store.received)) == (b"basemore", (), 1)
+
+
+@pytest.mark.parametrize(("server", "body"), [("mys3d", b"small"), ("nginx", b"large" * 5)])
+async def test_the_fields_of_a_form_upload_are_read_whole(store, autojump_clock, server, body):
+    given = {"cache-control": "ü", "content-disposition": "inline; filename=grün—猫.txt"}
+    form = made(signed_form(store.client.access_key, store.client.secret, None, {"key": "a"} | given), body)
+    assert (await store.client.send(request_of(form), form)).status == 204
+    source = await source_of(store, server)
+    version = await newest(source, "a")
+    for details in (await source.details("photos", version), (await source.open("photos", version)).details):
+        assert dict(details.content.headers) == given
