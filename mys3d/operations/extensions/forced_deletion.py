@@ -17,13 +17,13 @@ from mys3d import limits
 from mys3d.auth import needs
 from mys3d.errors import Reason, Rejected, S3Error
 from mys3d.messages import Message
-from mys3d.model.buckets import Bucket
+from mys3d.model.buckets import Bucket, Versioning
 from mys3d.model.replication import ReplicationRule
 from mys3d.objects.bulk_delete import Progress, Result, delete_page, resume
 from mys3d.operations.buckets import DeleteBucket, check_deleting_snapshots, delete_empty
 from mys3d.operations.call import Call, bucket_for_write, bucket_now, check_not_revoked, writing_to
 from mys3d.operations.objects import object_key
-from mys3d.operations.removing import DeleteObject, named
+from mys3d.operations.removing import DeleteObject, delete_object, named
 from mys3d.policy.decide import ANONYMOUS, Resource
 from mys3d.registry import queries, snapshots
 from mys3d.registry.contents import Page, Place, removable
@@ -35,20 +35,30 @@ _HAS_LOCKS: Final = "A forced deletion is not allowed in a bucket with object lo
 
 
 async def delete_folder(call: Call, request: DeleteObject) -> Response:
-    """`q/` covers the keys that begin so. `q` covers that key and the longer ones among those."""
+    """`q/` covers the keys that begin so. `q` covers that key and the longer ones among those.
+
+    With a condition, or without a signature of the header, at most the ordinary deletion of the key is done.
+    """
     key = object_key(request.key)
-    if (request.if_match, request.if_match_size, request.if_match_last_modified_time) != (None, None, None):
-        raise S3Error("NotImplemented", "A deletion with a condition cannot be forced", Header=FORCE_DELETE)
     bucket = await _bucket_of(call, request.bucket)
+    until, _ = queries.applied(call.services.ports.registry.view())
+    folder = Place(bucket.id, key if key.endswith("/") else f"{key}/", until)
+    places = [folder] if key.endswith("/") else [folder, Place(bucket.id, key, until, is_key=True)]
+    deletion = _Deletion(call, bucket, folder.prefix)
+    is_conditional = (request.if_match, request.if_match_size, request.if_match_last_modified_time) != (None,) * 3
+    if is_conditional or not _is_signed(call):
+        if await deletion.needs_force(places):
+            why = "A deletion with a condition cannot be forced on versions or on a folder"
+            raise S3Error("NotImplemented", why, Header=FORCE_DELETE) if is_conditional else _not_signed()
+        if bucket.versioning is Versioning.NEVER or request.if_match is not None:
+            return await delete_object(call, request)
+        return Response(204)  # the key has no version, and an ordinary deletion would give it a delete marker
     if bucket.lock is not None:
         raise S3Error("InvalidRequest", _HAS_LOCKS)
     overlapping = (rule for rule in _rules(call, bucket) if key.startswith(rule.prefix) or rule.prefix.startswith(key))
     if any(rule.copies_deletes for rule in overlapping):  # MinIO would keep the replicas
         raise S3Error("InvalidRequest", "A forced deletion is not allowed where deletions of versions are replicated.")
-    until, _ = queries.applied(call.services.ports.registry.view())
-    folder = Place(bucket.id, key if key.endswith("/") else f"{key}/", until)
-    places = [folder] if key.endswith("/") else [folder, Place(bucket.id, key, until, is_key=True)]
-    await _Deletion(call, bucket, folder.prefix).run(places)
+    await deletion.run(places)
     return Response(204)
 
 
@@ -62,6 +72,8 @@ async def delete_bucket(call: Call, request: DeleteBucket) -> Response:
     except S3Error as error:
         if error.code != "BucketNotEmpty":
             raise
+    if not _is_signed(call):
+        raise _not_signed()
     bucket = await _bucket_of(call, request.bucket)
     await call.acting("s3:ForceDeleteBucket").check(Resource(bucket))
     if bucket.lock is not None:
@@ -77,11 +89,17 @@ async def delete_bucket(call: Call, request: DeleteBucket) -> Response:
     return await delete_empty(call, bucket)
 
 
+def _is_signed(call: Call) -> bool:
+    """Other headers than x-amz- ones need no signature, so the holder of a presigned URL could add this one."""
+    return call.caller == ANONYMOUS or FORCE_DELETE in call.signed_headers.split(";")
+
+
+def _not_signed() -> S3Error:
+    why = f"{FORCE_DELETE} must be signed in an Authorization header of Signature Version 4."
+    return S3Error("AccessDenied", why, HeadersNotSigned=FORCE_DELETE)
+
+
 async def _bucket_of(call: Call, name: str) -> Bucket:
-    # Other headers than x-amz- ones need no signature, so the holder of a presigned URL could add this one.
-    if call.caller != ANONYMOUS and FORCE_DELETE not in call.signed_headers.split(";"):
-        why = f"{FORCE_DELETE} must be signed in an Authorization header of Signature Version 4."
-        raise S3Error("AccessDenied", why, HeadersNotSigned=FORCE_DELETE)
     await call.services.ports.registry.barrier()
     return await bucket_now(call, name)
 
@@ -116,6 +134,23 @@ class _Deletion:
                 await resume(
                     ports, self._bucket, place.prefix, progress, self._delete, repeats=True, is_key=place.is_key
                 )
+
+    async def needs_force(self, places: Sequence[Place]) -> bool:
+        """False if they hold nothing, or only the named object of a bucket that never had versions."""
+        ordinary = self._call.key if self._bucket.versioning is Versioning.NEVER else None
+        registry = self._call.services.ports.registry
+        for place in places:
+            after = b""
+            for _ in range(limits.forced_checked_pages_max):
+                page = await registry.scan(partial(removable, place=place, after=after, limit=limits.delete_keys_max))
+                if any(each.key != ordinary for each in self._covered(page).removals):
+                    return True
+                after = page.after
+                if not after or page.uploads:  # they come last
+                    break
+            else:
+                return True
+        return False
 
     async def _check_ahead(self, place: Place) -> None:
         """So a request that is refused deletes nothing, unless it covers very many versions."""

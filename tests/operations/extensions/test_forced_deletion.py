@@ -14,9 +14,12 @@ from mys3d.objects.bulk_delete import Result, delete_page
 from mys3d.operations.extensions import forced_deletion
 from mys3d.registry import queries
 from mys3d.registry.replication import REPLICATION
+from tests.operations import test_links
 from tests.operations.extensions.test_batch_upload import VERSIONING, anonymous, keys, presigned
 from tests.operations.test_audit_events import Heard
 from tests.operations.test_snapshots import set_policy, take
+
+sign_v2 = test_links.sign_v2
 
 FORCE = {"x-minio-force-delete": "true"}
 KEYS = ["p", "q", "q.txt", "q/", "q/a", "q/d/", "q/d/b", "q0", "qq/a"]
@@ -129,6 +132,46 @@ async def test_the_header_counts_only_if_it_is_signed(full):
     for request in (added, presigned(full, "DELETE", "/photos/q", {}, FORCE), anonymous("DELETE", "/photos/q", FORCE)):
         assert (await full.send(request)).code == "AccessDenied"
     assert await keys(full) == KEYS
+
+
+@pytest.fixture(params=["version 2", "presigned", "condition"])
+def weakly(request, full, sign_v2):
+    """Send a forced deletion in a way that cannot delete more than an ordinary one."""
+
+    async def send(key, client=full):
+        path = f"/photos/{key}"
+        if request.param == "condition":
+            return await force(client, f"/{key}", {"x-amz-if-match-size": "1"})
+        if request.param == "presigned":
+            return await client.send(presigned(client, "DELETE", path, {}, FORCE))
+        return await client.send(sign_v2(client, "DELETE", path, FORCE))
+
+    return send
+
+
+async def test_one_object_needs_no_force(full, bob, weakly):
+    assert (await weakly("p", bob)).code == "AccessDenied"
+    await full("POST", "/photos/p/big?uploads")
+    assert [(await weakly(key)).status for key in ("p", "q/a", "absent")] == [204] * 3
+    for key in ("q", "q/", "qq", "q/d"):
+        assert (await weakly(key)).code in ("AccessDenied", "NotImplemented")
+    assert [(await weakly(key)).status for key in ("q/d/b", "q/d", "q/d/")] == [204] * 3
+    assert set(KEYS) - set(await keys(full)) == {"p", "q/a", "q/d/", "q/d/b"}
+
+
+async def test_versions_do_need_force(full, weakly):
+    await full("PUT", "/photos?versioning", VERSIONING)
+    await full("PUT", "/photos/new", b"x")
+    for key in ("p", "new", "qq"):
+        assert (await weakly(key)).code in ("AccessDenied", "NotImplemented")
+    assert (await weakly("absent")).status == 204
+    assert await keys(full) == ["new", *KEYS]
+
+
+async def test_the_condition_of_a_forced_deletion_holds(full):
+    etag = (await full("HEAD", "/photos/p")).headers["etag"]
+    assert [(await force(full, "/p", {"If-Match": each})).status for each in ('"other"', etag)] == [412, 204]
+    assert await keys(full) == KEYS[1:]
 
 
 async def test_a_long_deletion_says_that_it_is_unfinished_and_continues(full, monkeypatch):
