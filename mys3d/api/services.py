@@ -15,6 +15,7 @@ from mys3d.duties.buckets.access_logs import AccessLogs
 from mys3d.duties.monitoring.key_uses import KeyUses
 from mys3d.engine.budget import BufferBudget
 from mys3d.model.cors import ConsolePlace, CorsRule
+from mys3d.objects.batch import BatchMemory
 from mys3d.objects.listeners import Listeners
 from mys3d.ports import ObjectPorts
 from mys3d.s3.sigv4 import SigningKeys
@@ -46,7 +47,7 @@ class Services:
     console: ConsolePlace = field(default_factory=ConsolePlace)  # whose pages may use every bucket
     space: "RecentSpace | None" = None  # None: this is a worker process
     pages: BufferBudget = field(default_factory=lambda: BufferBudget(limits.pages_bytes_max))  # of lists, until sent
-    batches: BufferBudget = field(default_factory=lambda: BufferBudget(limits.batches_bytes_max))  # of batch uploads
+    batches: BatchMemory = field(default_factory=BatchMemory)  # of batch uploads
     key_uses: KeyUses = field(default_factory=KeyUses)
     access_logs: AccessLogs = field(default_factory=AccessLogs)
     listeners: Listeners = field(default_factory=Listeners)

@@ -21,7 +21,12 @@ batch_first_bytes: Final = 4 * MIB
 batch_carried_bytes_max: Final = 8 * MIB  # The small objects that one batch upload keeps in memory until their commits.
 batch_buffered_bytes_max: Final = 128 * KIB  # Objects of a batch upload up to this size are stored concurrently.
 batch_together_max: Final = 16  # Objects of one batch upload that are stored, or committed, concurrently.
-batches_bytes_max: Final = 64 * MIB  # The memory of all batch uploads of a node, apart from their body buffers.
+batches_bytes_max: Final = 64 * MIB  # The memory that the batch uploads of a node share, apart from body buffers.
+# Further memory for one batch upload at a time, when the shared memory is used up: enough for the largest.
+batch_reserve_bytes: Final = (
+    batch_descriptions_bytes_max + batch_together_max * batch_buffered_bytes_max - batch_first_bytes
+)
+batch_wait_seconds: Final = 25.0  # A batch upload that waits longer for memory gets 503 SlowDown. SDKs wait 30 to 60 s.
 forced_deletion_seconds: Final = 20.0  # A forced deletion that takes longer gets 503 SlowDown. SDKs wait 30 to 60 s.
 # Pages of rows whose permissions a forced deletion checks before it deletes anything: enough for 10,000 versions.
 forced_checked_pages_max: Final = 32

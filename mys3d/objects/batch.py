@@ -40,29 +40,54 @@ class _Waiting:
     prepared: Prepared | None = None  # None: not yet, or its commit has begun
 
 
-class Batch:
-    """The objects of one request. `keep` runs beside the other methods, and `abandon` comes last."""
+class BatchMemory:
+    """The memory of all batches of a node.
 
-    def __init__(self, ports: ObjectPorts, buffers: BufferBudget, held: Reservation) -> None:
+    A batch waits for shared memory only while it has none: batches that held some and waited for more could all fail.
+    One that cannot grow there waits for the reserve, which is enough for any batch, so its holder never waits.
+    """
+
+    def __init__(self) -> None:
+        self.shared: Final = BufferBudget(limits.batches_bytes_max, limits.batch_wait_seconds)
+        self.reserve: Final = BufferBudget(limits.batch_reserve_bytes, limits.batch_wait_seconds)
+
+
+class Batch:
+    """The objects of one request. `keep` runs beside the other methods, `abandon` after a failure, `close` last."""
+
+    def __init__(self, ports: ObjectPorts, buffers: BufferBudget, memory: BatchMemory) -> None:
         self._ports: Final = ports
         self._buffers: Final = buffers
-        self._held: Final = held
+        self._shared: Final = Reservation(memory.shared)
+        self._reserve: Final = Reservation(memory.reserve)
         self._objects: Final[list[_Waiting]] = []
         self._buffered: Final[list[Callable[[], Awaitable[None]]]] = []  # each prepares one small object
         self._fixed_bytes = self._described_bytes = self._carried_bytes = 0
-        self._buffered_bytes = 0
+        self._buffered_bytes = self._reserve_bytes = 0
+        self._has_begun = False
 
     async def reserve(self, size: int) -> None:
-        """Take `size` bytes until the request ends, together with what a usual batch needs. Raises Unavailable.
+        """Take `size` bytes until the request ends, together with what a usual batch needs. Raises S3Error SlowDown."""
+        assert not self._has_begun, "a batch waits for shared memory only once"
+        self._fixed_bytes, self._has_begun = size, True
+        await _wait_for(self._shared, self._needed_bytes())
 
-        A batch that asked for more later would queue behind those that wait for the memory which it holds.
-        """
-        self._fixed_bytes += size
-        await self._held.cover(self._needed_bytes())
+    def close(self) -> None:
+        self._shared.give_back()
+        self._reserve.give_back()
 
     def _needed_bytes(self) -> int:
-        growing = max(limits.batch_first_bytes, self._described_bytes + self._buffered_bytes)
+        """Of the shared memory."""
+        growing = max(limits.batch_first_bytes, self._described_bytes + self._buffered_bytes - self._reserve_bytes)
         return self._fixed_bytes + self._carried_bytes + growing
+
+    async def _grow(self) -> None:
+        if not self._has_begun:
+            await self.reserve(0)
+        if not self._shared.cover_now(self._needed_bytes()):
+            await _wait_for(self._reserve, limits.batch_reserve_bytes)
+            self._reserve_bytes = limits.batch_reserve_bytes
+            self._shared.shrink(self._needed_bytes())
 
     async def add(self, new: NewObject, source: Source, size: int, commit: Commit, commit_bytes: int) -> None:
         """Read the `size` bytes of an object. `commit_bytes`: the memory that `commit` holds.
@@ -75,9 +100,9 @@ class Batch:
             raise S3Error("BadRequest", "The keys and metadata of the archive are too large. Send smaller archives.")
         is_buffered = size <= limits.batch_buffered_bytes_max
         self._buffered_bytes += size if is_buffered else 0
-        await self._held.cover(self._needed_bytes())
+        await self._grow()
         is_small = size <= min(limits.carried_bytes_max, limits.batch_carried_bytes_max - self._carried_bytes)
-        carried = size if is_small and self._held.cover_now(self._needed_bytes() + size) else 0  # it is only faster
+        carried = size if is_small and self._shared.cover_now(self._needed_bytes() + size) else 0  # it is only faster
         self._carried_bytes += carried
         waiting = _Waiting(new, commit)
         self._objects.append(waiting)
@@ -139,6 +164,14 @@ class Batch:
         if waiting.prepared is prepared:
             stored = replace(stored, layout_epoch=named.layout_epoch, gc_epoch=named.gc_epoch, shards=named.shards)
             waiting.prepared = replace(prepared, stored=stored)
+
+
+async def _wait_for(held: Reservation, size: int) -> None:
+    try:
+        await held.cover(size)
+    except Unavailable as error:
+        why = "Other batch uploads keep this node busy. Nothing was stored. Send the request again."
+        raise S3Error("SlowDown", why) from error
 
 
 async def _commit_in_order(objects: list[_Waiting]) -> None:

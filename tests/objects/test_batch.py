@@ -54,8 +54,9 @@ async def test_a_commit_in_doubt_is_no_success_and_staged_bodies_are_dropped(buc
 async def test_memory_is_bounded_for_one_upload_and_for_all(bucket, monkeypatch, autojump_clock):
     monkeypatch.setattr(limits, "batch_descriptions_bytes_max", 10_000)
     assert "too large" in (await upload(bucket, entry("a") * 10)).message
-    await bucket.services.batches.take(limits.batches_bytes_max)
-    assert (await bucket("PUT", "/photos/t", TWO, EXTRACT)).code == "SlowDown"
+    await bucket.services.batches.shared.take(limits.batches_bytes_max)
+    refused = await bucket("PUT", "/photos/t", TWO, EXTRACT)
+    assert refused.code == "SlowDown" and "Nothing was stored" in refused.message
     assert await keys(bucket) == []
 
 
@@ -79,4 +80,26 @@ async def test_uploads_that_hold_memory_do_not_wait_for_those_that_want_some(buc
         for number in range(10):
             nursery.start_soon(send, number)
     assert statuses == [200] * 10
-    assert bucket.services.batches.free_bytes == limits.batches_bytes_max
+    assert bucket.services.batches.shared.free_bytes == limits.batches_bytes_max
+
+
+async def test_uploads_that_outgrow_the_shared_memory_take_turns(bucket, monkeypatch, autojump_clock):
+    class Slow(conftest.Body):
+        async def read(self):
+            await trio.sleep(0.1)
+            return await super().read()
+
+    async def send(number):
+        pieces = [entry(f"k{number}/{at}") for at in range(6)]
+        request = bucket.signed("PUT", "/photos/t", b"".join(pieces), EXTRACT)
+        answers.append(await dispatch(bucket.services, request, Slow(*pieces)))
+
+    monkeypatch.setattr(batch, "_RECORDS_BYTES", 3 << 20)  # so six entries weigh as much as 10,000
+    answers = []
+    async with trio.open_nursery() as nursery:
+        for number in range(8):
+            nursery.start_soon(send, number)
+    assert [answer.status for answer in answers] == [200] * 8
+    assert len(await keys(bucket)) == 48
+    assert bucket.services.batches.shared.free_bytes == limits.batches_bytes_max
+    assert bucket.services.batches.reserve.free_bytes == limits.batch_reserve_bytes

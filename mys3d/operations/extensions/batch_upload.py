@@ -8,6 +8,7 @@ Source: MinIO RELEASE.2025-01-20, as `make minio-habits` compares it.
 
 import posixpath
 from collections.abc import Mapping
+from contextlib import closing
 from functools import partial
 from typing import Final
 
@@ -15,7 +16,6 @@ import trio
 from msgspec.structs import replace
 
 from mys3d import limits
-from mys3d.engine.budget import Reservation
 from mys3d.engine.hashing import BodyHashes
 from mys3d.errors import Rejected, S3Error
 from mys3d.model.buckets import Bucket, Versioning
@@ -58,11 +58,8 @@ async def upload(call: Call, request: PutObject) -> Response:
     if request.write_offset is not None:
         raise S3Error("NotImplemented", "A batch upload cannot append", Header="x-amz-write-offset-bytes")
     await call.services.ports.registry.barrier()
-    held = Reservation(call.services.batches)
-    try:
-        return await _Upload(call, bucket_known(call, request.bucket), held).run()
-    finally:
-        held.give_back()
+    with closing(Batch(call.services.ports, call.services.budget, call.services.batches)) as batch:
+        return await _Upload(call, bucket_known(call, request.bucket), batch).run()
 
 
 class _Hashed:
@@ -89,11 +86,11 @@ class _Hashed:
 class _Upload:
     """One request, from its first entry to its last commit."""
 
-    def __init__(self, call: Call, bucket: Bucket, held: Reservation) -> None:
+    def __init__(self, call: Call, bucket: Bucket, batch: Batch) -> None:
         headers = call.context.headers
         self._call: Final = call
         self._bucket: Final = bucket
-        self._batch: Final = Batch(call.services.ports, call.services.budget, held)
+        self._batch: Final = batch
         self._shared: Final = {name: text for name, text in headers.items() if name not in _OF_THE_ARCHIVE}
         folder = _cleaned(headers.get(extensions.ARCHIVE_PREFIX, ""))
         self._prefix: Final = folder and f"{folder}/"

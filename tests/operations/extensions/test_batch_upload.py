@@ -31,7 +31,7 @@ VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConf
 
 async def upload(client, data, headers=None):
     answer = await client("PUT", "/photos/snowball.tar", data, EXTRACT | (headers or {}))
-    assert client.services.batches.free_bytes == limits.batches_bytes_max
+    assert client.services.batches.shared.free_bytes == limits.batches_bytes_max
     return answer
 
 
