@@ -118,6 +118,7 @@ def test_a_bucket_is_deleted_by_force_unless_it_has_object_lock(server: Server) 
     bucket = server.bucket()
     assert server.send("DELETE", f"/{bucket}", **FORCE).status == 204
     server.mc(f"mb --with-lock s/{bucket}")
+    server.client().put_object(Bucket=bucket, Key="k")  # here an empty bucket needs no force, and is deleted
     assert [server.send("DELETE", f"/{bucket}{key}", **FORCE).status for key in ("", "/k")] == [405, 400]
 
 
